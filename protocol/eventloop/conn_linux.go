@@ -223,7 +223,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 		if c.impatient {
 			return 0, ErrNothing
 		}
-		if err := c.await(&c.readUntil, func() bool { return c.state.Load() == notified }); err != nil {
+		if err := c.Await(); err != nil {
 			return 0, err
 		}
 	}

@@ -155,11 +155,11 @@ func TestCrowd(t *testing.T) {
 	crowd.Wait()
 }
 
-// TestPatience: who reads or writes as a net.Conn waits, up to the deadline or to Close.
-func TestPatience(t *testing.T) {
+// TestReadWaits: who reads as a net.Conn waits, up to the deadline or to Close.
+func TestReadWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
-	b := make([]byte, 1<<20)
+	b := make([]byte, 64)
 	go func() { time.Sleep(time.Millisecond); _, _ = client.Write([]byte("x")) }()
 	if n, err := c.Read(b); n != 1 || err != nil {
 		t.Errorf("got %d bytes, %v", n, err)
@@ -174,26 +174,43 @@ func TestPatience(t *testing.T) {
 		t.Errorf("got %v, want the deadline", err)
 	}
 	_ = c.SetReadDeadline(time.Time{})
+	go func() { time.Sleep(time.Millisecond); _ = c.Close() }()
+	if _, err := c.Read(b); !errors.Is(err, net.ErrClosed) && err != io.EOF {
+		t.Errorf("after Close: %v", err)
+	}
+}
+
+// TestWriteWaits: who writes as a net.Conn waits for the client, up to the deadline or to Hurry.
+func TestWriteWaits(t *testing.T) {
+	client, c := pair(t)
+	defer c.Release()
+	read := func(n int) {
+		_ = client.SetReadDeadline(time.Now().Add(time.Minute))
+		if _, err := io.CopyN(io.Discard, client, int64(n)); err != nil {
+			t.Errorf("what was written has not arrived: %v", err)
+		}
+	}
+	b := make([]byte, 16<<20) // more than the buffers of a socket take
 	for i := range 2 {
-		_ = c.SetWriteDeadline(time.Now().Add(20 * time.Second))
-		go func() { time.Sleep(time.Millisecond); _, _ = io.CopyN(io.Discard, client, 16<<20) }()
-		for range 16 {
-			if n, err := c.Write(b); n != len(b) || err != nil {
-				t.Fatalf("round %d: %d bytes written, %v", i, n, err)
+		_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
+		var reader sync.WaitGroup
+		reader.Go(func() { time.Sleep(time.Millisecond); read(len(b)) })
+		if n, err := c.Write(b); n != len(b) || err != nil {
+			t.Errorf("round %d: %d bytes written, %v", i, n, err)
+		}
+		reader.Wait()
+	}
+	unread := 0
+	flood := func() error {
+		for {
+			n, err := c.Write(b)
+			if unread += n; err != nil {
+				return err
 			}
 		}
 	}
 	_ = c.SetWriteDeadline(time.Now().Add(time.Millisecond))
-	flood := func() (err error) {
-		for range 100 {
-			if _, err = c.Write(b); err != nil {
-				break
-			}
-		}
-		return err
-	}
-	err := flood()
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a client that does not read: %v", err)
 	}
 	_ = c.SetWriteDeadline(time.Time{})
@@ -201,14 +218,8 @@ func TestPatience(t *testing.T) {
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("Hurry has not ended a write that waits: %v", err)
 	}
-	if _, err := io.CopyN(io.Discard, client, 1<<20); err != nil {
-		t.Fatal(err)
-	}
-	if _, err = c.Write(b[:1]); err != nil {
+	read(unread)
+	if _, err := c.Write(b[:1]); err != nil {
 		t.Errorf("a write that need not wait, after Hurry: %v", err)
-	}
-	go func() { time.Sleep(time.Millisecond); _ = c.Close() }()
-	if _, err := c.Read(b); !errors.Is(err, net.ErrClosed) && err != io.EOF {
-		t.Errorf("after Close: %v", err)
 	}
 }
