@@ -17,6 +17,7 @@ func serveEpoll(l *net.TCPListener) error {
 	if err != nil {
 		return err
 	}
+	defer f.Close() // without a use of f, the first garbage collection would close the descriptor
 	listener := int(f.Fd())
 	if err := unix.SetNonblock(listener, true); err != nil { // a client may leave before it is accepted
 		return err

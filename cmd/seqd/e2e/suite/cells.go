@@ -205,13 +205,13 @@ func (s *suite) restart(names []string) {
 }
 
 func (s *suite) connect() error {
-	m, err := s.inTurn("Connect", []string{seqdDisk, before, postgres, nullProto}, func(v *server) (map[string]float64, error) {
+	m, err := s.inTurn("Connect", []string{seqdDisk, before, postgres, nullRaw, nullProto}, func(v *server) (map[string]float64, error) {
 		_, f, err := s.drive(v, drive.Load{Clients: 8, Protocol: result.Simple, Depth: 1, Batch: 1, Session: result.Reconnect, Every: 1})
 		return f, err
 	})
 	if err != nil {
 		return err
 	}
-	s.compare(m, "connect + one value, per second (trust), 8 clients", rateUnit, atLeast(0.9, nullProto))
+	s.compare(m, "connect + one value, per second (trust), 8 clients", rateUnit, atLeast(0.9, nullRaw))
 	return nil
 }
