@@ -200,8 +200,16 @@ PG_SRC ?= ../postgresql-15
 REGRESS ?=
 .PHONY: regress
 regress: build ## Play PostgreSQL's own regression tests (PG_SRC=folder, REGRESS="names", or all) on both servers, statement by statement
-	SEQD_BIN=$(CURDIR)/$(BIN) SEQD_PG_REGRESS=$(PG_SRC)/src/test/regress/sql SEQD_REGRESS_FILES="$(REGRESS)" \
+	SEQD_BIN=$(CURDIR)/$(BIN) SEQD_PG_REGRESS=$(abspath $(PG_SRC))/src/test/regress/sql SEQD_REGRESS_FILES="$(REGRESS)" \
 	  $(GO) test -count=1 -v -timeout 20m -run TestRegress ./cmd/seqd/e2e
+
+# ISOLATION_ON: seqd, follower (of three nodes), or postgres, where all must be equal.
+ISOLATION ?=
+ISOLATION_ON ?= seqd
+.PHONY: isolation
+isolation: build ## Play PostgreSQL's own isolation specs (PG_SRC=folder, ISOLATION="names", or all), permutation by permutation
+	SEQD_BIN=$(CURDIR)/$(BIN) SEQD_PG_ISOLATION=$(abspath $(PG_SRC))/src/test/isolation SEQD_ISOLATION_SPECS="$(ISOLATION)" \
+	  SEQD_ISOLATION_ON=$(ISOLATION_ON) $(GO) test -count=1 -v -timeout 30m -run 'TestIsolation$$' ./cmd/seqd/e2e
 
 .PHONY: clean
 clean: ## Remove what was built (not the data)
