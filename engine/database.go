@@ -52,6 +52,7 @@ type Database struct {
 	defaults   pairs // sequence, table with a default or check that uses it
 	indexed    pairs // table, index of it
 	references pairs // table, table with a foreign key to it
+	viewed     pairs // object, view that depends on it
 
 	// mentions counts, for each role, how often objects name it as owner or in an ACL. DROP
 	// ROLE needs these counts, so roles that can't be dropped are left out.
@@ -95,6 +96,7 @@ func (d *Database) fork() *Database {
 		defaults:      d.defaults.fork(),
 		indexed:       d.indexed.fork(),
 		references:    d.references.fork(),
+		viewed:        d.viewed.fork(),
 		mentions:      d.mentions.fork(),
 	}
 }

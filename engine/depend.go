@@ -102,7 +102,7 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 		return
 	}
 	p.seen[x.Ref] = 0
-	children := p.d.dependents(x.Ref)
+	children := append(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref)...)
 	// PostgreSQL deletes the newest first, and reports backwards.
 	slices.SortStableFunc(children, func(a, b dependent) int {
 		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.made(), a.made())) // an array is older than its type
@@ -213,7 +213,7 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	})
 	d.Tables(func(t *Table) bool {
 		for i := range t.Columns {
-			if c := &t.Columns[i]; !c.Dropped {
+			if c := &t.Columns[i]; !c.Dropped && t.View == nil { // a view goes as a whole, with what gave it the type
 				list = onType(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
 			}
 		}

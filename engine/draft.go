@@ -137,6 +137,9 @@ func (v *draft) link(o Object) {
 	case *Table:
 		o.uses(func(seq OID) { v.d.defaults.add(seq, o.OID) }, func(table OID) { v.d.references.add(table, o.OID) })
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.add(seq, o.OID) })
+		for _, u := range o.viewUses() {
+			v.d.viewed.add(u.OID, o.OID)
+		}
 	case *Index:
 		v.d.indexed.add(o.Table, o.OID)
 	case *Type:
@@ -168,6 +171,9 @@ func (v *draft) unlink(o Object) {
 	case *Table:
 		o.uses(func(seq OID) { v.d.defaults.remove(seq, o.OID) }, func(table OID) { v.d.references.remove(table, o.OID) })
 		o.eachCheckSequence(func(seq OID) { v.d.defaults.remove(seq, o.OID) })
+		for _, u := range o.viewUses() {
+			v.d.viewed.remove(u.OID, o.OID)
+		}
 	case *Index:
 		v.d.indexed.remove(o.Table, o.OID)
 	case *Type:

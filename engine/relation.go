@@ -15,6 +15,7 @@ const (
 	KindSequence RelationKind = 'S'
 	KindTable    RelationKind = 'r'
 	KindIndex    RelationKind = 'i'
+	KindView     RelationKind = 'v'
 )
 
 // Relation is an object with a name in a schema's name space of relations: *Sequence, *Table
@@ -26,7 +27,7 @@ type Relation interface {
 	Where() (schema OID, name string)
 }
 
-// Table is a declared table: it has no rows. A published one is immutable.
+// Table is the definition of a table or a view. A published one is immutable.
 type Table struct {
 	OID         OID
 	Schema      OID
@@ -39,6 +40,7 @@ type Table struct {
 	Constraints []Constraint // in the order in which they were made
 	ACL         acl.ACL
 	Version     uint64
+	View        *View // nil: a table
 }
 
 // Column is a row of pg_attribute.
@@ -186,7 +188,12 @@ func (i *Index) Key() Key { return RelationKey(i.OID) }
 func RelationKey(oid OID) Key { return Key{Class: ClassRelation, OID: oid} }
 
 // Kind implements Relation.
-func (*Table) Kind() RelationKind { return KindTable }
+func (t *Table) Kind() RelationKind {
+	if t.View != nil {
+		return KindView
+	}
+	return KindTable
+}
 
 // Kind implements Relation.
 func (*Index) Kind() RelationKind { return KindIndex }
@@ -213,7 +220,7 @@ func (i *Index) at(version uint64) Object {
 }
 
 func (t *Table) size() int {
-	n := len(t.Name) + aclSize(t.ACL)
+	n := len(t.Name) + aclSize(t.ACL) + t.View.size()
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		n += 64 + len(c.Name) + aclSize(c.ACL)
@@ -250,6 +257,9 @@ func (t *Table) ConstraintByOID(oid OID) *Constraint {
 // lastOID returns the greatest OID among those of the table, its constraints and its defaults.
 func (t *Table) lastOID() OID {
 	last := t.OID
+	if t.View != nil {
+		last = max(last, t.View.Rule)
+	}
 	for i := range t.Constraints {
 		last = max(last, t.Constraints[i].OID)
 	}

@@ -171,6 +171,9 @@ func (v *draft) settled(writes []Write, before []Object) *sqlstate.Error {
 
 // used tells whether anything still refers to the dropped object was, whose key is k.
 func (v *draft) used(k Key, was Object) (used bool) {
+	if (k.Class == ClassRelation || k.Class == ClassType || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
+		return true
+	}
 	switch k.Class {
 	case ClassRole:
 		v.c.Mentions(k.OID, func(OID, int) bool { used = true; return false })
@@ -254,7 +257,7 @@ func (v *draft) refersToWhatIs(o Object) bool {
 // tableSound tells whether everything exists that a table refers to, and whether the table
 // still has all columns that own a sequence.
 func (v *draft) tableSound(t *Table) bool {
-	ok := true
+	ok := v.d.viewsSound(t)
 	t.uses(func(seq OID) {
 		_, found := v.d.sequences.get(seq)
 		ok = ok && found

@@ -79,6 +79,7 @@ func goldenEntries() map[string]Entry {
 		"notifications": {Term: 3, Command: &engine.Commit{Database: 5, Sender: 7<<32 | 4711,
 			Notifications: []engine.Notification{{Channel: "Kanäle", Payload: "x"}, {Channel: "c"}}}},
 		"types":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
+		"view":    {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
 		"recheck": {Term: 3, Command: &engine.Recheck{}},
 		"piece":   {Term: 3, Piece: &Piece{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"rows-relied": {Term: 3, Command: &engine.Commit{Database: 5, Rows: []engine.ChangeRows{
@@ -210,7 +211,7 @@ func someStore(seed uint64, entries int) (*engine.Store, Header) {
 func someCluster() *Cluster {
 	id := engine.SequenceID{Database: 5, Sequence: 16384}
 	return &Cluster{
-		Format: 4, Largest: 1 << 63,
+		Format: 5, Largest: 1 << 63,
 		Pieces: []Piece{{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}},
 			Rows: []engine.ChangeRows{{Table: 16386, Expect: 70, Relied: 71, Touch: true, Clear: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
 		Lease:   lease.Record{Holder: "a", Boot: "b", Term: 3, Millis: 1500},
@@ -343,8 +344,9 @@ func describe(h Header, s *engine.Store) string {
 	fmt.Fprintf(&b, "%+v next OID %d\n", h, s.Catalog().NextOID())
 	say := func(o engine.Object) bool {
 		text, err := json.Marshal(o)
-		// A column has more fields now than when the first of these were written.
+		// Columns and tables have more fields now than when the first of these were written.
 		text = bytes.ReplaceAll(text, []byte(`,"Domain":0,"Generated":false,"From":null`), nil)
+		text = bytes.ReplaceAll(text, []byte(`,"View":null`), nil)
 		fmt.Fprintf(&b, "%T %s\n", o, text)
 		return err == nil
 	}

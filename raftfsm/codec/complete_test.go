@@ -98,7 +98,7 @@ func TestEveryCommandIsEncoded(t *testing.T) {
 // TestEveryObjectIsEncoded reads the engine for types that are objects.
 func TestEveryObjectIsEncoded(t *testing.T) {
 	known := map[string]bool{"Sequence": true} // has writes of its own
-	for _, w := range append(everyObject(), everyType()...) {
+	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		known[reflect.TypeOf(w.(*engine.Put).Object).Elem().Name()] = true
 	}
 	files, err := filepath.Glob("../../engine/*.go")
@@ -200,7 +200,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	for _, v := range []any{seq, pos} {
 		set.walk(reflect.ValueOf(v))
 	}
-	for _, w := range append(everyObject(), everyType()...) {
+	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		set.walk(reflect.ValueOf(w))
 	}
 	set.walk(reflect.ValueOf(someCluster()))               // comes back equal in TestSnapshotsRoundTrip
@@ -215,7 +215,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	for _, name := range []string{"pg_monitor"} {
 		want = append(want, &engine.Role{OID: 3373, Name: name})
 	}
-	for _, w := range append(everyObject(), everyType()...) {
+	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		want = append(want, w.(*engine.Put).Object)
 	}
 	want = append(want, &seq)
@@ -256,4 +256,13 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	if gotPos, _ := back.Position(id); gotPos != pos || len(got) != len(want) {
 		t.Errorf("position %+v, %d objects for %d", gotPos, len(got), len(want))
 	}
+}
+
+// someView is a view with every field set, on a table of everyObject.
+func someView() engine.Write {
+	return &engine.Put{Expect: 2, Object: &engine.Table{OID: 16409, Schema: 16390, Name: "v", Owner: 16385, Persistence: engine.Permanent, Version: 9,
+		Columns: []engine.Column{{Name: "id", Type: 20, Typmod: -1}},
+		View: &engine.View{Rule: 16410, Query: "SELECT id FROM t", Escapes: true, Options: []engine.Parameter{{Name: "check_option", Value: "local"}},
+			Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: 16386, Value: "n", Columns: []string{"id", "a", ""}}},
+			Uses:     []engine.Use{{Ref: engine.TableRef(16386, 1), Type: 20}, {Ref: engine.ConstraintRef(16386, 16392)}}}}}
 }

@@ -59,7 +59,7 @@
 //	                       Type type = 12 /* since format 4 */; } }
 //
 // The fields of these messages are those of the engine's types, with the numbers
-// that their append functions give them.
+// that their append functions give them. Since format 5 a Table may have a View.
 //
 //	message State        { sint64 last_value = 1; sint64 log_count = 2; bool is_called = 3; }
 //	message Params       { uint32 type = 1; sint64 start = 2; sint64 increment = 3; sint64 min = 4;

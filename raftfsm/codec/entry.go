@@ -17,7 +17,7 @@ import (
 // EntryVersion is the newest format of log entries that this program knows. It
 // reads this and all earlier ones, and writes an entry in the oldest one that has
 // all that it says (FormatOf).
-const EntryVersion = 4
+const EntryVersion = 5
 
 // FormatOf returns the oldest format that can express an entry. The cluster's format
 // (Cluster.Format) must not be older when the entry is proposed, because a member that does not
@@ -26,6 +26,9 @@ const EntryVersion = 4
 // Whoever adds something to entries or snapshots raises EntryVersion, once in a release, and says
 // here what needs the new format.
 func FormatOf(e Entry) uint64 {
+	if hasViews(e) {
+		return viewsFormat
+	}
 	if e.Join != 0 {
 		return 3
 	}

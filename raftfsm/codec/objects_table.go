@@ -16,7 +16,11 @@ func appendTable(b []byte, o *engine.Table) []byte {
 	b = appendAll(b, 6, o.Columns, appendColumn)
 	b = appendAll(b, 7, o.Constraints, appendConstraint)
 	b = appendACL(b, 8, o.ACL)
-	return appendUint(b, 9, o.Version)
+	b = appendUint(b, 9, o.Version)
+	if o.View != nil {
+		b = appendMessage(b, 10, func(b []byte) []byte { return appendView(b, o.View) })
+	}
+	return b
 }
 
 func decodeTable(b []byte, o *engine.Table) error {
@@ -40,6 +44,9 @@ func decodeTable(b []byte, o *engine.Table) error {
 			return readACL(x, &o.ACL)
 		case 9:
 			return x.uint(&o.Version)
+		case 10:
+			o.View = &engine.View{}
+			return embedded(x, func(b []byte) error { return decodeView(b, o.View) })
 		}
 		return errUnknownField
 	})

@@ -14,7 +14,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-var newest = &Cluster{Format: rowsFormat}
+var newest = &Cluster{Format: EntryVersion}
 
 // world is a cluster whose databases are branched, changed and dropped.
 type world struct {

@@ -21,7 +21,8 @@ import (
 //   - Version 3 has objects of all kinds. It says for each database all that the database holds.
 //   - Version 4 says once what several databases share.
 //   - Version 5 has the rows of tables.
-const SnapshotVersion = 5
+//   - Version 6 has views.
+const SnapshotVersion = 6
 
 // oldestSnapshot is the oldest version that a release has written. Release 0.1.0 writes it before
 // the first leader of a cluster has raised the format.
@@ -43,8 +44,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 3
 	case f < rowsFormat:
 		return 4
+	case f < viewsFormat:
+		return 5
 	}
-	return 5
+	return 6
 }
 
 const snapshotMagic = "seqdsnap"

@@ -141,6 +141,11 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 	}
 	if i := slices.IndexFunc(known, func(r engine.Relation) bool { return r.Kind() == engine.KindSequence }); i >= 0 {
 		t.Columns[0].Default = &engine.Default{OID: g.oid(), Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{known[i].Key().OID}}
+		if t.OID%3 == 0 {
+			on := known[len(known)-1].Key().OID
+			t.View = &engine.View{Rule: t.OID, Query: "TABLE t", Uses: []engine.Use{{Ref: engine.TableRef(on, 0)}},
+				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: on, Value: "public", Columns: []string{"id"}}}}
+		}
 	}
 	return t
 }

@@ -21,10 +21,11 @@ import (
 var releases = []struct{ commit, format, binary string }{
 	{"95b8e21", "2", "SEQD_RELEASE_BEFORE"},
 	{"da950c7", "3", "SEQD_RELEASE_DA950C7"},
+	{"c172a73", "4", "SEQD_RELEASE_C172A73"},
 }
 
 // formatNow is the format of this one.
-const formatNow = "4"
+const formatNow = "5"
 
 func earlierRelease(t *testing.T, commit, variable string) string {
 	t.Helper()
