@@ -17,7 +17,7 @@ const regressDir = "SEQD_PG_REGRESS"
 
 // TestRegress plays scripts of PostgreSQL's own regression tests on both servers:
 // make regress PG_SRC=…. What is equal is a report, not a gate: many statements are about what
-// stands in rows. The number of equal statements must not fall (regressFloor), and no
+// seqd does not serve. The number of equal statements must not fall (regressFloor), and no
 // statement may end in an internal error, end its session, or hang.
 func TestRegress(t *testing.T) {
 	dir := os.Getenv(regressDir)
@@ -38,28 +38,25 @@ func TestRegress(t *testing.T) {
 	}
 	for _, name := range files {
 		t.Run(name, func(t *testing.T) {
-			script, err := os.ReadFile(filepath.Join(dir, name+".sql"))
+			script, err := regress.Load(dir, name)
 			if err != nil {
 				t.Fatal(err)
 			}
-			r, err := regress.Compare(regress.Split(string(script)), pg, seqd)
+			r, err := regress.Compare(script, pg, seqd)
 			if err != nil {
 				t.Fatal(err)
 			}
-			fmt.Printf("regress %-16s %4d equal, %4d different, %4d not served\n", name, r.Equal, len(r.Different), len(r.NotServed))
-			if testing.Verbose() {
-				for _, d := range r.Different {
-					t.Log(d)
-				}
-				for _, d := range r.NotServed {
-					t.Log("not served: " + d)
+			fmt.Printf("regress %-18s %v\n", name, r)
+			for _, v := range []regress.Verdict{regress.Different, regress.NotServed, regress.Moot} {
+				for _, statement := range r.By[v] {
+					t.Logf("%s: %s", v, statement)
 				}
 			}
 			for _, b := range r.Broken {
 				t.Error(b)
 			}
-			if r.Equal < regressFloor[name] {
-				t.Errorf("%d statements are equal; it were %d", r.Equal, regressFloor[name])
+			if n := len(r.By[regress.Equal]) + len(r.By[regress.Unordered]); n < regressFloor[name] {
+				t.Errorf("%d statements are equal; it were %d", n, regressFloor[name])
 			}
 		})
 	}
@@ -77,14 +74,16 @@ func allScripts(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// regressFloor is the number of equal statements reached so far, by script.
+// regressFloor is the number of equal statements reached so far, by script. Those in another
+// order count, too: the order is a matter of the plan.
 var regressFloor = map[string]int{
-	"advisory_lock": 37, "aggregates": 367, "alter_table": 1315, "arrays": 415, "case": 55,
-	"constraints": 287, "copy": 67, "copy2": 145, "create_role": 96, "create_schema": 21, "create_table": 129,
-	"create_table_like": 136, "delete": 10, "dependency": 58, "domain": 385, "drop_if_exists": 44,
-	"enum": 156, "foreign_key": 950, "guc": 189, "identity": 179, "insert": 284, "insert_conflict": 223,
-	"int8": 130, "join": 509, "namespace": 22, "prepare": 30, "prepared_xacts": 71, "privileges": 848,
-	"regproc": 81, "returning": 64, "roleattributes": 80, "select": 84, "select_distinct": 56,
-	"select_having": 22, "sequence": 245, "subselect": 200, "temp": 120, "transactions": 314, "truncate": 168,
-	"union": 149, "update": 216, "window": 238, "with": 202, "xid": 47,
+	"advisory_lock": 19, "aggregates": 263, "alter_table": 985, "arrays": 380, "case": 49, "constraints": 230,
+	"copy": 42, "copy2": 81, "create_role": 93, "create_schema": 21, "create_table": 69,
+	"create_table_like": 123, "delete": 10, "dependency": 55, "domain": 232, "drop_if_exists": 142,
+	"enum": 151, "foreign_key": 629, "groupingsets": 107, "guc": 184, "identity": 162, "insert": 69,
+	"insert_conflict": 156, "int8": 137, "join": 433, "limit": 67, "namespace": 18, "prepare": 28,
+	"prepared_xacts": 66, "privileges": 707, "regproc": 81, "returning": 39, "roleattributes": 80,
+	"select": 69, "select_distinct": 52, "select_distinct_on": 3, "select_having": 22, "select_implicit": 44,
+	"select_into": 37, "sequence": 260, "subselect": 156, "temp": 113, "transactions": 348, "truncate": 125,
+	"tsrf": 46, "union": 133, "update": 72, "window": 199, "with": 176, "xid": 56,
 }

@@ -1,10 +1,14 @@
 package regress
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/seqd/e2e/scenario"
 	"seqd/cmd/seqd/e2e/target"
@@ -12,12 +16,22 @@ import (
 
 // Report is how a script's statements compare.
 type Report struct {
-	Equal     int
-	NotServed []string // statements on rows, views, functions …, refused by seqd with 0A000 and played on neither
-	Different []string // what was sent, and the two answers
+	// By has the statements by their verdicts. Those that are different come with the two answers.
+	By map[Verdict][]string
 	// Broken are those that end in an internal error, end the session, or keep it, where
 	// PostgreSQL answers: there may be none.
 	Broken []string
+}
+
+// String gives the numbers.
+func (r Report) String() string {
+	var parts []string
+	total := 0
+	for _, v := range Verdicts {
+		total += len(r.By[v])
+		parts = append(parts, fmt.Sprintf("%4d %s", len(r.By[v]), v))
+	}
+	return fmt.Sprintf("%4d statements: %s", total, strings.Join(parts, ","))
 }
 
 // passesMax bounds how often a script is played to find what seqd refuses. A refused
@@ -25,15 +39,15 @@ type Report struct {
 // the statements behind it along.
 const passesMax = 50
 
-// Compare plays the statements on both servers.
-func Compare(statements []Statement, postgres, seqd target.Target) (Report, error) {
-	var r Report
-	c := toCase(statements)
+// Compare plays a script on both servers.
+func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
+	r := Report{By: map[Verdict][]string{}}
+	c := toCase(s.Statements)
 	var answers [][]string
 	took, expected := map[*scenario.Step]time.Duration{}, map[*scenario.Step]time.Duration{}
 	for pass := 1; ; pass++ {
 		var err error
-		if answers, err = play(c, seqd, true, took); err != nil {
+		if answers, err = s.play(c, seqd, true, took); err != nil {
 			return r, fmt.Errorf("seqd: %w", err)
 		}
 		if !leaveOutRefused(c, answers) {
@@ -43,7 +57,7 @@ func Compare(statements []Statement, postgres, seqd target.Target) (Report, erro
 			return r, fmt.Errorf("seqd goes on refusing other statements after %d passes", pass)
 		}
 	}
-	wanted, err := play(c, postgres, false, expected)
+	wanted, err := s.play(c, postgres, false, expected)
 	if err != nil {
 		return r, fmt.Errorf("PostgreSQL: %w", err)
 	}
@@ -51,16 +65,17 @@ func Compare(statements []Statement, postgres, seqd target.Target) (Report, erro
 		if why := broken(wanted[i], answers[i], expected[step], took[step]); why != "" {
 			r.Broken = append(r.Broken, fmt.Sprintf("line %d: %s: %s", step.Line, why, step.SQL))
 		}
-		switch {
-		case step.Kind != scenario.Query:
-		case !step.Runs(true):
-			r.NotServed = append(r.NotServed, fmt.Sprintf("line %d: %s", step.Line, step.SQL))
-		case slices.Equal(wanted[i], answers[i]):
-			r.Equal++
-		default:
-			r.Different = append(r.Different, fmt.Sprintf("line %d: %s\n  PostgreSQL:\n    %s\n  seqd:\n    %s\n", step.Line, step.SQL,
-				strings.Join(wanted[i], "\n    "), strings.Join(answers[i], "\n    ")))
+		if step.Kind == scenario.Action {
+			continue
 		}
+		verdict, text := NotServed, fmt.Sprintf("line %d: %s", step.Line, step.SQL)
+		if step.Runs(true) {
+			verdict = s.judge(step.SQL, wanted[i], answers[i])
+		}
+		if verdict == Different {
+			text += fmt.Sprintf("\n  PostgreSQL:\n    %s\n  seqd:\n    %s\n", strings.Join(wanted[i], "\n    "), strings.Join(answers[i], "\n    "))
+		}
+		r.By[verdict] = append(r.By[verdict], text)
 	}
 	return r, nil
 }
@@ -70,7 +85,8 @@ func toCase(statements []Statement) *scenario.Case {
 	c := &scenario.Case{}
 	user := "postgres"
 	connect := func(line int) {
-		c.Steps = append(c.Steps, &scenario.Step{Session: "A", Kind: scenario.Action, SQL: "connect user=" + user, Line: line})
+		action := fmt.Sprintf("connect user=%s statement_timeout=%d", user, timeLimit.Milliseconds())
+		c.Steps = append(c.Steps, &scenario.Step{Session: "A", Kind: scenario.Action, SQL: action, Line: line})
 	}
 	connect(1)
 	for _, s := range statements {
@@ -82,10 +98,36 @@ func toCase(statements []Statement) *scenario.Case {
 			connect(s.Line)
 			continue
 		}
-		c.Steps = append(c.Steps, &scenario.Step{Session: "A", Kind: scenario.Query, SQL: s.SQL, Line: s.Line})
+		c.Steps = append(c.Steps, toStep(s))
 	}
 	return c
 }
+
+// toStep makes a step of a statement. The rows of COPY go with it in one write: a server that
+// refuses the statement passes over them.
+func toStep(s Statement) *scenario.Step {
+	step := &scenario.Step{Session: "A", Kind: scenario.Query, SQL: s.SQL, Line: s.Line}
+	if s.Rows != "" {
+		query, _ := json.Marshal(pgproto3.Query{String: s.SQL}) // texts can always be written
+		rows, _ := json.Marshal(pgproto3.CopyData{Data: []byte(s.Rows)})
+		step.Kind, step.SQL = scenario.Wire, fmt.Sprintf("Query %s\nCopyData %s\nCopyDone", query, rows)
+	}
+	return step
+}
+
+// withErrorLine adds to the messages that answer a COPY the line that other errors have.
+func withErrorLine(answer []string) []string {
+	for _, line := range answer {
+		var e struct{ Severity, Code, Message string }
+		if body, ok := strings.CutPrefix(line, "ErrorResponse "); ok && json.Unmarshal([]byte(body), &e) == nil {
+			return append(answer, e.Severity+": "+e.Code+": "+e.Message)
+		}
+	}
+	return answer
+}
+
+// timeLimit ends a statement that hangs.
+const timeLimit = patience + time.Second
 
 // patience is how long a statement may take that PostgreSQL answers in a tenth of that.
 const patience = 3 * time.Second
@@ -106,12 +148,18 @@ func broken(wanted, got []string, expected, took time.Duration) string {
 	return ""
 }
 
-func play(c *scenario.Case, on target.Target, isSeqd bool, took map[*scenario.Step]time.Duration) ([][]string, error) {
+func (s *Script) play(c *scenario.Case, on target.Target, isSeqd bool, took map[*scenario.Step]time.Duration) ([][]string, error) {
 	env, err := on.Fresh(false)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.prepare(env.Addr(), isSeqd); err != nil {
+		return nil, errors.Join(err, env.Close())
+	}
 	answers, err := scenario.Run(c, env, scenario.Mode{Seqd: isSeqd, Record: true, Took: func(s *scenario.Step, d time.Duration) { took[s] = d }})
+	for i := range answers {
+		answers[i] = withErrorLine(answers[i])
+	}
 	if closing := env.Close(); err == nil {
 		err = closing
 	}
@@ -122,7 +170,7 @@ func play(c *scenario.Case, on target.Target, isSeqd bool, took map[*scenario.St
 // refusal that is PostgreSQL's own, with the same code, says nothing of seqd.
 func leaveOutRefused(c *scenario.Case, answers [][]string) (found bool) {
 	for i, step := range c.Steps {
-		if step.Kind == scenario.Query && step.Runs(true) && refused(answers[i]) {
+		if step.Kind != scenario.Action && step.Runs(true) && refused(answers[i]) {
 			step.Postgres = []string{scenario.NotRun}
 			found = true
 		}

@@ -12,12 +12,13 @@ import (
 type Statement struct {
 	SQL     string // "" for a new connection
 	Connect string // \c: user to connect as; "-" keeps the user
+	Rows    string // the data of COPY FROM stdin
 	Line    int
 }
 
 // Split cuts a psql script into statements, as psql's own scanner does: at
 // semicolons outside of quotes, comments, parentheses and dollar quotes. Backslash
-// commands are left out, but for \c; so are the data lines of COPY FROM stdin.
+// commands are left out, but for \c.
 func Split(script string) []Statement {
 	s := splitter{rest: script, line: 1}
 	for s.rest != "" {
@@ -96,7 +97,8 @@ func (s *splitter) end() {
 	}
 	s.out = append(s.out, Statement{SQL: sql, Line: s.begun})
 	if copyStdin.MatchString(sql) {
-		s.skip(until(s.rest, "\\.\n", 0))
+		s.skip(until(s.rest, "\n", 0))
+		s.out[len(s.out)-1].Rows = s.skip(until(s.rest, "\\.\n", 0))
 	}
 }
 

@@ -13,7 +13,7 @@ func TestSplit(t *testing.T) {
 		{SQL: `SELECT ';', E'\';', "a;b"`, Line: 2},
 		{SQL: "/* ; /* ; */ */ SELECT 2", Line: 2},
 		{SQL: "DO $a$ ; $$ ; $a$", Line: 5},
-		{SQL: "COPY t FROM stdin", Line: 6},
+		{SQL: "COPY t FROM stdin", Rows: "1;2\n\\.\n", Line: 6},
 		{SQL: "SELECT 3 AS x", Line: 9},
 		{Connect: "someone", Line: 10},
 		{SQL: "CREATE RULE r AS ON x DO (a; b)", Line: 11},

@@ -1,0 +1,112 @@
+package regress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Script is one of PostgreSQL's regression tests.
+type Script struct {
+	Statements []Statement
+	// setup makes and fills the common tables that the statements name.
+	setup []Statement
+	// expected is what psql prints when PostgreSQL plays all of the script.
+	expected string
+}
+
+// Load reads a script from dir, which is src/test/regress/sql of PostgreSQL's source.
+func Load(dir, name string) (*Script, error) {
+	var failed error
+	read := func(path string) string {
+		b, err := os.ReadFile(filepath.Join(dir, "..", path))
+		failed = errors.Join(failed, err)
+		return string(b)
+	}
+	text := read("sql/" + name + ".sql")
+	s := &Script{Statements: Split(text), expected: read("expected/" + name + ".out")}
+	if name == "test_setup" {
+		return s, failed
+	}
+	common := Split(copyFile.ReplaceAllStringFunc(read("sql/test_setup.sql"), func(lines string) string {
+		m := copyFile.FindStringSubmatch(lines)
+		return m[2] + " stdin;\n" + read(m[1]) + "\\.\n"
+	}))
+	var indexes []Statement
+	if name != "create_index" {
+		indexes = Split(read("sql/create_index.sql"))
+	}
+	s.setup = setupFor(text, common, indexes)
+	return s, failed
+}
+
+var (
+	// copyFile is a COPY from a file of the server. Its rows are sent by the client instead.
+	copyFile = regexp.MustCompile(`\\set filename :abs_srcdir '(.*)'\n(COPY \w+ FROM) :'filename';\n`)
+	// aboutTable finds the table that a statement makes or fills.
+	aboutTable = regexp.MustCompile(`(?i)^(?:create table|insert into|copy|vacuum analyze|vacuum) (\w+)`)
+	// aboutIndex finds an index, and its table.
+	aboutIndex = regexp.MustCompile(`^CREATE INDEX (\w+) ON (\w+)`)
+)
+
+// setupFor chooses the statements about the tables that a script names, and about those that they
+// are made of. Loading all would take longer than most scripts do.
+func setupFor(script string, common, indexes []Statement) (setup []Statement) {
+	named, made := strings.ToLower(script), map[string]bool{}
+	for _, s := range slices.Backward(common) {
+		m := aboutTable.FindStringSubmatch(strings.ToLower(s.SQL))
+		switch {
+		case strings.HasPrefix(s.SQL, "GRANT "):
+		case m != nil && regexp.MustCompile(`\b`+m[1]+`\b`).MatchString(named):
+			named += " " + strings.ToLower(s.SQL)
+			made[m[1]] = true
+		default:
+			continue
+		}
+		setup = append(setup, s)
+	}
+	slices.Reverse(setup)
+	for _, s := range indexes {
+		// Those that stay for later scripts are named after their tables.
+		if m := aboutIndex.FindStringSubmatch(s.SQL); m != nil && made[m[2]] && strings.HasPrefix(m[1], m[2]+"_") {
+			setup = append(setup, s)
+		}
+	}
+	return setup
+}
+
+// prepare plays the setup on a server. What seqd can't make is taken out of it, so that PostgreSQL
+// goes without it, too.
+func (s *Script) prepare(addr string, isSeqd bool) error {
+	ctx := context.Background()
+	conn, err := pgconn.Connect(ctx, "postgres://postgres@"+addr+"/postgres?sslmode=disable")
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	var played []Statement
+	for _, st := range s.setup {
+		if st.Rows != "" {
+			_, err = conn.CopyFrom(ctx, strings.NewReader(st.Rows), st.SQL)
+		} else {
+			err = conn.Exec(ctx, st.SQL).Close()
+		}
+		var refusal *pgconn.PgError
+		switch {
+		case err == nil:
+			played = append(played, st)
+		case isSeqd && errors.As(err, &refusal) && (refusal.Code == "0A000" || refusal.Code == "42P01"):
+		default:
+			return fmt.Errorf("%s: %w", st.SQL, err)
+		}
+	}
+	s.setup = played
+	return nil
+}
