@@ -4,7 +4,6 @@ package bouncer
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,13 +35,10 @@ func Start(server int, mode string, pool int) (*Bouncer, error) {
 	return b, nil
 }
 
-func (b *Bouncer) start(server int, mode string, pool int) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+func (b *Bouncer) start(server int, mode string, pool int) (err error) {
+	if b.Port, err = proc.FreePort(); err != nil {
 		return err
 	}
-	b.Port = l.Addr().(*net.TCPAddr).Port
-	_ = l.Close()
 	ini := fmt.Sprintf("[databases]\n* = host=127.0.0.1 port=%d\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\n"+
 		"auth_type = trust\nauth_file = %s/users\npool_mode = %s\ndefault_pool_size = %d\n", server, b.Port, b.dir, mode, pool)
 	for name, text := range map[string]string{"ini": ini, "users": "\"postgres\" \"\"\n"} {
@@ -57,20 +53,8 @@ func (b *Bouncer) start(server int, mode string, pool int) error {
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "-u", "nobody") // it does not run as root
 	}
-	if b.proc, err = proc.Start(cmd, syscall.SIGKILL, nil); err != nil {
-		return err
-	}
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", b.Port)); err == nil {
-			return c.Close()
-		}
-		select {
-		case <-b.proc.Done():
-			return fmt.Errorf("pgbouncer ended at start\n%s", b.proc.Tail())
-		default:
-		}
-	}
-	return fmt.Errorf("pgbouncer does not listen\n%s", b.proc.Tail())
+	b.proc, err = proc.StartListening(cmd, b.Port)
+	return err
 }
 
 // PID returns its process.

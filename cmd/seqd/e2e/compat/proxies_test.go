@@ -17,47 +17,6 @@ import (
 	"seqd/cmd/seqd/proc"
 )
 
-// background runs a program until the test ends.
-func background(t *testing.T, cmd *exec.Cmd) *proc.Process {
-	t.Helper()
-	p, err := proc.Start(cmd, syscall.SIGKILL, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = p.End(syscall.SIGKILL, 10*time.Second) })
-	return p
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
-// listening waits until somebody accepts connections on a port.
-func listening(t *testing.T, p *proc.Process, port int) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err == nil {
-			c.Close()
-			return
-		}
-		select {
-		case <-p.Done():
-			t.Fatalf("ended at start\n%s", p.Tail())
-		default:
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("nobody listens: %v\n%s", err, p.Tail())
-		}
-	}
-}
-
 // pgbouncer stands between, with one connection to the server.
 func pgbouncer(mode string) func(*testing.T, server) server {
 	return func(t *testing.T, on server) server {
@@ -78,14 +37,21 @@ func haproxy(t *testing.T, on server) server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	port, socket := freePort(t), filepath.Join(dir, "stats")
+	port, err := proc.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	socket := filepath.Join(dir, "stats")
 	cfg := fmt.Sprintf("global\n  stats socket %s\ndefaults\n  mode tcp\n  timeout connect 60s\n  timeout check 60s\n  timeout client 60s\n  timeout server 60s\n"+
 		"listen pg\n  bind 127.0.0.1:%d\n  option pgsql-check user postgres\n  server one 127.0.0.1:%d check inter 100ms\n", socket, port, on.port)
 	if err := os.WriteFile(filepath.Join(dir, "cfg"), []byte(cfg), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p := background(t, exec.Command("haproxy", "-db", "-f", filepath.Join(dir, "cfg")))
-	listening(t, p, port)
+	p, err := proc.StartListening(exec.Command("haproxy", "-db", "-f", filepath.Join(dir, "cfg")), port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.End(syscall.SIGKILL, 10*time.Second) })
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		status, text, err := checkOf(socket)
 		if err == nil && status != "INI" {

@@ -230,7 +230,7 @@ func (s *Server) Restart() error {
 func (s *Server) startOnce() error {
 	port, err := s.opts.Port, error(nil)
 	if port == 0 {
-		port, err = freePort()
+		port, err = proc.FreePort()
 	}
 	if err != nil {
 		return err
@@ -356,15 +356,6 @@ func unprivileged() (*syscall.Credential, error) {
 		return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 	}
 	return nil, errors.New("running as root, and there is neither a user postgres nor nobody to run PostgreSQL as")
-}
-
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
 func sortedKeys(m map[string]string) []string {

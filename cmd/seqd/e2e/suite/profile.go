@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -54,12 +53,10 @@ func (s *suite) profiledDrive(load drive.Load) func(*server) error {
 // profile runs one load on a server of its own. The CPU profile ends with the load or a
 // little before.
 func (s *suite) profile(dir, name string, run func(*server) error) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := seqdserver.FreePort()
 	if err != nil {
 		return err
 	}
-	port := l.Addr().String()
-	_ = l.Close()
 	v, err := startSeqd(seqdserver.Options{DataDir: filepath.Join(s.folder, name), Args: []string{"--admin-listen", port}})
 	if err != nil {
 		return err

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -136,30 +134,21 @@ func (s *suite) startRedis() (*server, error) {
 		s.notes = append(s.notes, "Redis (redis-server) is not installed: no column of it.")
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := proc.FreePort()
 	if err != nil {
 		return nil, err
 	}
-	addr := l.Addr().String()
-	_ = l.Close()
-	_, port, _ := net.SplitHostPort(addr)
 	dir := filepath.Join(s.folder, "redis")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
 	// As it comes: appendonly is off, so what it hands out is not durable.
-	p, err := proc.Start(exec.Command(program, "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", ""), syscall.SIGKILL, nil)
+	p, err := proc.StartListening(exec.Command(program, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--save", ""), port)
 	if err != nil {
 		return nil, err
 	}
-	v := &server{name: redis, addr: addr, pids: []int{p.PID()}, stop: func() { _ = p.End(syscall.SIGKILL, 5*time.Second) }}
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if c, err := net.Dial("tcp", addr); err == nil {
-			return v, c.Close()
-		}
-	}
-	v.stop()
-	return nil, errors.New("it does not answer")
+	stop := func() { _ = p.End(syscall.SIGKILL, 5*time.Second) }
+	return &server{name: redis, addr: fmt.Sprint("127.0.0.1:", port), pids: []int{p.PID()}, stop: stop}, nil
 }
 
 func (s *suite) stopAll() {
