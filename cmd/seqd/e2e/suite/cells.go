@@ -37,6 +37,22 @@ func (s *suite) prepared() error {
 	return nil
 }
 
+func (s *suite) simple() error {
+	const clients = 32
+	m, err := s.inTurn("Simple32", everybody, func(v *server) (map[string]float64, error) {
+		if v.name == redis {
+			f, _, err := s.incr(v, clients, 1)
+			return f, err
+		}
+		return s.script(v, clients, "simple", "SELECT nextval('s');\n", 1)
+	})
+	if err != nil {
+		return err
+	}
+	s.compare(m, "server CPU s per million values, simple, 32 clients", cpuUnit, atMost(1.15, nullRaw), atMost(0.85, redis))
+	return nil
+}
+
 func (s *suite) pipelined() error {
 	const clients, depth = 8, 100
 	m, err := s.inTurn("Pipelined100", everybody, func(v *server) (map[string]float64, error) {
@@ -197,9 +213,7 @@ func (s *suite) restart(names []string) {
 		if v := s.running[name]; v != nil {
 			v.stop()
 			delete(s.running, name)
-			if name == seqdDisk {
-				_ = os.RemoveAll(filepath.Join(s.folder, "seqd"))
-			}
+			_ = os.RemoveAll(filepath.Join(s.folder, name)) // The data of a seqd lie under its name.
 		}
 	}
 }

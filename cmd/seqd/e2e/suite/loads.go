@@ -54,6 +54,17 @@ func (s *suite) pgbench(v *server, clients, pipeline int) (map[string]float64, e
 
 // script has pgbench run a script that draws so many values.
 func (s *suite) script(v *server, clients int, protocol, text string, values int) (map[string]float64, error) {
+	run, err := s.runPgbench(v, clients, protocol, text)
+	if err != nil {
+		return nil, err
+	}
+	return costs(run.transactions*float64(values), run.seconds, run.cpuSeconds), nil
+}
+
+// pgbenchRun tells how often a script has run to its end, in what time, and what that cost the server.
+type pgbenchRun struct{ transactions, seconds, cpuSeconds float64 }
+
+func (s *suite) runPgbench(v *server, clients int, protocol, text string) (*pgbenchRun, error) {
 	script := filepath.Join(s.folder, "script.sql")
 	if err := os.WriteFile(script, []byte(text), 0o644); err != nil {
 		return nil, err
@@ -76,7 +87,7 @@ func (s *suite) script(v *server, clients int, protocol, text string, values int
 	}
 	count, _ := strconv.ParseFloat(string(n[1]), 64)
 	perSecond, _ := strconv.ParseFloat(string(rate[1]), 64)
-	return map[string]float64{rateUnit: perSecond * float64(values), cpuUnit: used / (count * float64(values)) * 1e6}, nil
+	return &pgbenchRun{transactions: count, seconds: count / perSecond, cpuSeconds: used}, nil
 }
 
 func pgbenchProgram() (string, error) {

@@ -33,6 +33,7 @@ type part struct {
 
 var allParts = []part{
 	{"prepared", "one prepared statement a round trip, 32 and 8 clients, pgbench", (*suite).prepared},
+	{"simple", "one Query message a round trip, 32 clients, pgbench", (*suite).simple},
 	{"pipelined", "pipelines of 100, 8 clients, pgbench", (*suite).pipelined},
 	{"lean", "pipelines of 100, 8 connections of the lean client", (*suite).lean},
 	{"series", "generate_series(1, 1000), 8 connections of the lean client", (*suite).series},
@@ -44,6 +45,7 @@ var allParts = []part{
 	{"pooled", "PgBouncer in front, 32 clients, pgbench", (*suite).pooled},
 	{"crowded", "10,000 connections of which 100 are busy, pgbench", (*suite).crowded},
 	{"branches", "a new database from a template with rows", (*suite).branches},
+	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients, pgbench", (*suite).rowLocks},
 	{"cluster", "three nodes: one hot sequence, and draws by way of a follower", (*suite).cluster},
 	{"many", "1,000,000 sequences; cold and hot ones together", (*suite).many},
 }

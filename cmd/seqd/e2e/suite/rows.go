@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+)
+
+const (
+	rowClients = 32
+	workUnit   = "transactions/s"
+)
+
+// rowLoad is transactions that change rows.
+type rowLoad struct {
+	bench, row string
+	tables     string // are made anew for each turn
+	setup      string
+	script     string // for pgbench
+	// done counts the work in the tables, since a worker that finds no job has had a transaction, too. It
+	// gives NULL if they are not as they must be.
+	done string
+}
+
+var rowLoads = []rowLoad{
+	{
+		bench: "Queue32", row: "jobs/s of a queue of 1,000 (SKIP LOCKED; each job adds one)", tables: "jobs",
+		setup: `CREATE TABLE jobs (id bigserial PRIMARY KEY, generation int);
+			INSERT INTO jobs (generation) SELECT 0 FROM generate_series(1, 1000)`,
+		script: `BEGIN;
+			WITH job AS (DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id FOR UPDATE SKIP LOCKED LIMIT 1) RETURNING generation)
+				INSERT INTO jobs (generation) SELECT generation + 1 FROM job;
+			COMMIT;`,
+		done: "SELECT CASE count(*) WHEN 1000 THEN sum(generation) END FROM jobs",
+	},
+	{
+		bench: "Gapless32", row: "numbers/s of a gapless counter (UPDATE … RETURNING, INSERT)", tables: "counter, invoices",
+		setup: `CREATE TABLE counter (id int PRIMARY KEY, n bigint); INSERT INTO counter VALUES (1, 0);
+			CREATE TABLE invoices (n bigint PRIMARY KEY)`,
+		script: `BEGIN;
+			UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n \gset
+			INSERT INTO invoices VALUES (:n);
+			COMMIT;`,
+		done: "SELECT CASE count(*) WHEN max(n) THEN count(*) END FROM invoices",
+	},
+	{
+		bench: "OwnRows32", row: "updates/s of different rows of one table (BEGIN, UPDATE, COMMIT)", tables: "accounts",
+		setup: "CREATE TABLE accounts (id int PRIMARY KEY, n bigint); INSERT INTO accounts SELECT generate_series(0, 999), 0",
+		script: `BEGIN;
+			UPDATE accounts SET n = n + 1 WHERE id = :client_id;
+			COMMIT;`,
+		done: "SELECT sum(n) FROM accounts",
+	},
+}
+
+// rowLocks measures what people build of row locks.
+func (s *suite) rowLocks() error {
+	for _, l := range rowLoads {
+		m, err := s.inTurn(l.bench, []string{seqdDisk, before, postgres}, func(v *server) (map[string]float64, error) {
+			return s.changeRows(v, l)
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.bench, err)
+		}
+		s.compare(m, fmt.Sprintf("%s, %d clients", l.row, rowClients), workUnit)
+	}
+	return nil
+}
+
+// changeRows is one turn of a load.
+func (s *suite) changeRows(v *server, l rowLoad) (map[string]float64, error) {
+	if err := execute(v.dsn(), l.setup); err != nil {
+		return nil, err
+	}
+	run, err := s.runPgbench(v, rowClients, "prepared", l.script)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := ask(v.dsn(), l.done)
+	if err != nil {
+		return nil, err
+	}
+	done, err := strconv.ParseFloat(answer, 64)
+	if err != nil || done == 0 || done > run.transactions {
+		return nil, fmt.Errorf("the tables are wrong after %g transactions: %s gives %q", run.transactions, l.done, answer)
+	}
+	return map[string]float64{workUnit: done / run.seconds}, execute(v.dsn(), "DROP TABLE "+l.tables)
+}
