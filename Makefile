@@ -195,6 +195,18 @@ faults: build ## A cluster's clients through every fault, ROUNDS (3) times each;
 	SEQD_BIN=$(CURDIR)/$(BIN) CLUSTER_ROUNDS=$(or $(ROUNDS),3) $(GO) test -count=1 -v -timeout 60m -run 'Cluster(Network)?Faults$$|FailoverTime' ./cmd/seqd/e2e \
 	  | grep -vE '^ *(=== |--- PASS)'
 
+# Debian has one version of PostgreSQL; these are conda-forge's builds, which work only where
+# they were installed. Root's tests run them as another user, who may not enter root's home.
+OTHERS := $(if $(filter 0,$(shell id -u)),/var/cache/seqd-tests,.cache)/postgres
+OTHER_POSTGRES ?= 12 18
+.PHONY: other-postgres
+other-postgres: $(OTHER_POSTGRES:%=$(OTHERS)/%/bin/postgres) ## Get PostgreSQL 12 and 18, for the tests of seqd doctor and feed (needs micromamba)
+
+# Older builds need tzdata without saying so.
+$(OTHERS)/%/bin/postgres:
+	@command -v micromamba >/dev/null || { echo "PostgreSQL $* comes from conda-forge: install micromamba, which is not on PATH" >&2; exit 1; }
+	umask 022; micromamba create -q -y -p "$(abspath $(OTHERS))/$*" --override-channels -c conda-forge postgresql=$* tzdata
+
 # PG_SRC: PostgreSQL 15's source, unpacked (Debian: apt-get source postgresql-15).
 PG_SRC ?= ../postgresql-15
 REGRESS ?=

@@ -291,9 +291,6 @@ func (s *Server) initdb() error {
 		if err := os.Chown(s.dir, int(cred.Uid), int(cred.Gid)); err != nil {
 			return err
 		}
-		if err := s.reach(cred); err != nil {
-			return err
-		}
 	}
 	cmd, err := s.command("initdb", "-D", s.dataDir(), "-U", "postgres", "-A", "trust",
 		"-E", "UTF8", "--locale=C", "--no-sync")
