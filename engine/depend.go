@@ -78,6 +78,11 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 		}
 		p.visit(dependent{Ref: r, silent: true}, Ref{})
 	}
+	for i, x := range p.list {
+		if _, whole := p.seen[TableRef(x.OID, 0)]; whole && x.Sub != 0 {
+			p.list[i].Silent = true // a column of a table that goes
+		}
+	}
 	slices.Reverse(p.list)
 	return p.list, nil
 }

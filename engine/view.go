@@ -24,6 +24,7 @@ const (
 	BindType     BindingKind = 't'
 	BindFunction BindingKind = 'f' // of an extension
 	BindLiteral  BindingKind = 'l'
+	BindSetting  BindingKind = 's' // by which literals are read
 )
 
 // Binding is what a name or a literal in a view's query meant when the view was made.

@@ -128,8 +128,10 @@ func (c *changes) conflicting(t *changedTable, k *indexKey) ([]uint32, error) {
 
 // violated is the error for a row whose key another one has.
 func (t *changedTable) violated(k *indexKey) error {
-	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name).
-		WithDetail("Key %s already exists.", k.describe(t.f))
+	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
+	if k.readable(t.f.run) {
+		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
+	}
 	err.Constraint = k.index.Name
 	return t.of(t.f.Session, err)
 }

@@ -1,11 +1,13 @@
 package query
 
 import (
+	"bytes"
 	"reflect"
 	"strconv"
 	"strings"
 
 	"seqd/engine"
+	"seqd/engine/query/builtin"
 	"seqd/engine/query/namespace"
 	"seqd/protocol/parser"
 	"seqd/protocol/pgtypes"
@@ -133,14 +135,15 @@ func usesSQLSyntax(v reflect.Value) bool {
 // deparser writes an expression's text.
 type deparser struct {
 	s       Session
-	b       strings.Builder
+	b       bytes.Buffer
 	pretty  bool
 	cells   map[int]expr // what a cell stands for
 	unknown bool         // a node was met that it does not write
 	indent  int          // of the next line: how many spaces
 	// sequences are those that sequenceMark stands for; nil: they stand in the text.
 	sequences *[]engine.OID
-	stored    bool // a sequence stands there by its OID, as the catalog keeps it, not by name
+	stored    bool        // a sequence stands there by its OID, as the catalog keeps it, not by name
+	view      *viewWriter // nil unless the expression is part of a view
 }
 
 // deparseStored returns the text of an expression that the catalog keeps.
@@ -186,6 +189,9 @@ func (d *deparser) operand(e expr, implicit bool, parent expr) {
 
 // expr is get_rule_expr; implicit: casts that nobody wrote are shown.
 func (d *deparser) expr(e expr, implicit bool) {
+	if d.view != nil && d.view.node(e, implicit) {
+		return
+	}
 	switch n := e.(type) {
 	case *constExpr:
 		d.constant(n, true)
@@ -210,7 +216,7 @@ func (d *deparser) expr(e expr, implicit bool) {
 	case *notExpr:
 		d.wrapped(func() { d.put("NOT "); d.operand(n.arg, false, n) })
 	case *nullTestExpr:
-		d.unknown = d.unknown || n.row
+		d.unknown = d.unknown || n.row && d.view == nil
 		d.wrapped(func() {
 			d.operand(n.arg, true, n)
 			d.put(map[bool]string{false: " IS NULL", true: " IS NOT NULL"}[n.not])
@@ -260,6 +266,9 @@ func (d *deparser) function(e expr) {
 			d.operand(n.call.args[0], true, n)
 			d.put(" ", n.call.op, " ", map[bool]string{true: "ALL", false: "ANY"}[n.all], " (")
 			d.operand(n.arr, true, n)
+			if sub, ok := n.arr.(*sublinkExpr); ok && sub.kind == parser.SubLinkExpr {
+				d.put("::", pgtypes.Format(sub.t)) // or it would be compared row by row
+			}
 			d.put(")")
 		})
 	case *letExpr:
@@ -284,13 +293,18 @@ func (d *deparser) function(e expr) {
 	}
 }
 
-// choice writes a CASE without a test value, with a line for each part.
+// choice writes a CASE, with a line for each part.
 func (d *deparser) choice(n *caseExpr) {
-	d.unknown = d.unknown || n.arg != nil
 	d.line("CASE")
 	d.indent += 4
+	if n.arg != nil {
+		d.list(" ", []expr{n.arg}, "")
+	}
 	for _, w := range n.whens {
 		d.line("WHEN ")
+		if equal, ok := w.cond.(*callExpr); ok && n.arg != nil {
+			w.cond = equal.args[1]
+		}
 		d.expr(w.cond, false)
 		d.put(" THEN ")
 		d.expr(w.result, true)
@@ -307,10 +321,17 @@ func (d *deparser) choice(n *caseExpr) {
 
 // line begins a new line with a word. No spaces stay at the end of the line before.
 func (d *deparser) line(word string) {
-	before := strings.TrimRight(d.b.String(), " ")
-	d.b.Reset()
-	d.put(before, "\n", strings.Repeat(" ", d.indent), word)
+	// Far to the right the steps get smaller and begin at the left again, so that the text does not grow by the square.
+	const far = 40
+	spaces := max(d.indent, 0)
+	if spaces >= far {
+		spaces = (spaces - far) / 4 % far
+	}
+	d.trim()
+	d.put("\n", strings.Repeat(" ", spaces), word)
 }
+
+func (d *deparser) trim() { d.b.Truncate(len(bytes.TrimRight(d.b.Bytes(), " "))) }
 
 func (d *deparser) list(before string, args []expr, after string) {
 	d.put(before)
@@ -349,15 +370,19 @@ func (d *deparser) call(n *callExpr, implicit bool) {
 	case n.cast:
 		d.cast(n.args[0], n, n.implicit, implicit)
 	default:
-		name := parser.QuoteIdent(n.Fn.Name)
-		if n.Fn.Extension != "" {
-			name = pgtypes.Mark(n.Fn.OID)
-		} else if n.Fn.Schema != "pg_catalog" {
-			name = n.Fn.Schema + "." + name
-		}
 		d.unknown = d.unknown || n.Variadic
-		d.list(name+"(", n.args, ")")
+		d.list(functionName(n.Fn)+"(", n.args, ")")
 	}
+}
+
+func functionName(fn *builtin.Function) string {
+	name := parser.QuoteIdent(fn.Name)
+	if fn.Extension != "" {
+		name = pgtypes.Mark(fn.OID)
+	} else if fn.Schema != "pg_catalog" {
+		name = fn.Schema + "." + name
+	}
+	return name
 }
 
 // cast writes a conversion as arg::type. It leaves one out that nobody has written, unless show
@@ -416,73 +441,4 @@ func (d *deparser) sequence(oid engine.OID) {
 	}
 	*d.sequences = append(*d.sequences, oid)
 	d.put(sequenceMark)
-}
-
-// simple is isSimpleNode: whether a part needs no parentheses in the pretty form.
-func (d *deparser) simple(e, parent expr) bool {
-	switch n := e.(type) {
-	case *constExpr, *columnExpr, *arrayExpr, *coalesceExpr, *minMaxExpr, *valueFuncExpr, *nullIfExpr, *caseExpr:
-		return true
-	case *cellExpr:
-		x := d.cells[n.slot]
-		return x != nil && d.simple(x, parent)
-	case *relabelExpr:
-		return d.simple(n.arg, n)
-	case *ioCastExpr:
-		return d.simple(n.arg, n)
-	case *callExpr:
-		if n.op == "" {
-			return true
-		}
-		if p, ok := parent.(*callExpr); ok && p.op != "" {
-			return bindsTighter(n, p)
-		}
-		return separates(parent)
-	case *nullTestExpr, *booleanTestExpr, *distinctExpr:
-		return separates(parent)
-	case *boolExpr:
-		if p, ok := parent.(*boolExpr); ok {
-			return !n.or || p.or
-		}
-		return separates(parent)
-	case *notExpr:
-		return separates(parent)
-	}
-	return false
-}
-
-// separates tells whether a node's parts stand between key words or in parentheses of
-// its own.
-func separates(parent expr) bool {
-	switch p := parent.(type) {
-	case *callExpr:
-		return p.op == "" && !p.cast
-	case *boolExpr, *arrayExpr, *coalesceExpr, *minMaxExpr, *nullIfExpr, *caseExpr:
-		return true
-	}
-	return false
-}
-
-// bindsTighter tells whether an operator needs no parentheses as an operand of another one. That
-// is known of + - and * / % alone.
-func bindsTighter(n, parent *callExpr) bool {
-	priority := func(c *callExpr) int {
-		switch {
-		case len(c.args) != 2 || len(c.op) != 1:
-			return 0
-		case strings.Contains("+-", c.op):
-			return 1
-		case strings.Contains("*/%", c.op):
-			return 2
-		}
-		return 0
-	}
-	own, above := priority(n), priority(parent)
-	switch {
-	case own == 0 || above == 0, own < above:
-		return false
-	case own > above:
-		return true
-	}
-	return parent.args[0] == expr(n)
 }

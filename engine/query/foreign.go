@@ -229,7 +229,7 @@ func (c *changes) present(e event) error {
 		return err
 	}
 	return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
-		WithDetail("Key %s is not present in table \"%s\".", c.describe(k, false, values), k.parent.Name))
+		WithDetail("Key%s is not present in table \"%s\".", c.describe(k, false, values), k.parent.Name))
 }
 
 func (k *foreignKey) violated(format string, args ...any) *sqlstate.Error {
@@ -241,18 +241,21 @@ func (k *foreignKey) violated(format string, args ...any) *sqlstate.Error {
 // stillReferred is the error for a row of the parent that somebody refers to.
 func (c *changes) stillReferred(k *foreignKey, values []value) error {
 	err := k.violated("update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", k.parent.Name, k.Name, k.child.Name).
-		WithDetail("Key %s is still referenced from table \"%s\".", c.describe(k, true, values), k.child.Name)
+		WithDetail("Key%s is still referenced from table \"%s\".", c.describe(k, true, values), k.child.Name)
 	return (&guard{rel: &heapRelation{t: k.child}}).of(c.Session, err)
 }
 
 func (c *changes) describe(k *foreignKey, referenced bool, values []value) string {
 	key := k.side(c.Database(), referenced)
+	if !key.readable(c.run) {
+		return ""
+	}
 	var names, texts []string
 	for i, v := range values {
 		names = append(names, key.rel.columns[key.rel.place(key.index.Columns[i].Number)].Name)
 		texts = append(texts, c.Style().TextOf(key.types[i], v))
 	}
-	return "(" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
+	return " (" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
 }
 
 // act is CASCADE, SET NULL and SET DEFAULT: it deletes or changes the rows that refer to a row.

@@ -57,6 +57,14 @@ func refuseValue(rel *heapRelation, column int, overriding string) error {
 	return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name), c, true)
 }
 
+// refuseUpdate is refuseValue for UPDATE.
+func refuseUpdate(rel *heapRelation, column int) error {
+	if c := &rel.t.Columns[rel.columns[column].Attnum-1]; c.Generated || c.Identity == 'a' {
+		return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT", c.Name), c, false)
+	}
+	return nil
+}
+
 // aboutGenerated says in an error why a column takes no value.
 func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 	if c.Generated {

@@ -23,6 +23,7 @@ type modification struct {
 	from       int // the first target that is a column of RETURNING
 	returns    bool
 	onConflict *onConflict
+	viewChecks []viewCheck
 }
 
 type verb byte
@@ -76,6 +77,9 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	case *parser.DeleteStmt:
 		err = s.delete(m, stmt)
 	}
+	if err == nil {
+		err = s.computeColumns(m.q)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +97,15 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 		return nil, err
 	}
 	if view != nil {
-		verb := [...]string{"insert into", "update", "delete from"}[v]
-		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", verb, n.Name).
-			WithDetail("Views that do not select from a single table or view are not automatically updatable.")
+		return nil, errNotUpdatable(v, n.Name, notSingle)
 	}
 	switch r := found.(type) {
 	case *heapRelation:
+		if r.t.View != nil {
+			if r, err = s.targetView(r.t, v); err != nil {
+				return nil, err
+			}
+		}
 		if m.guard, err = newGuard(s.a.s, r); err != nil {
 			return nil, err
 		}
@@ -116,6 +123,7 @@ type rowAccess struct {
 	table     engine.OID
 	privilege acl.Privileges
 	columns   []int16
+	as        engine.OID // the owner of the view through which it is done; 0: the current user needs the privilege
 }
 
 // assign converts an expression to the type of a column (transformAssignedExpr).
@@ -127,7 +135,7 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 	}
 	if r == nil {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but expression is of type %s",
-			c.Name, pgtypes.Format(c.Type), pgtypes.Format(e.typ())).
+			s.through.nameOf(c), pgtypes.Format(c.Type), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos()))
 	}
 	return s.a.toDomain(r, pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain), false)
@@ -135,6 +143,9 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 
 // assigned finds the column that an assignment names.
 func (s *scope) assigned(rel *heapRelation, t *parser.AssignTarget, update bool) (int, error) {
+	if s.through != nil {
+		return s.through.place(t)
+	}
 	for i := range rel.columns {
 		if rel.columns[i].Name == t.Name {
 			return i, nil
@@ -217,8 +228,11 @@ func defaultValue(r *run, rel *heapRelation, column int) (value, error) {
 	return e.eval(&frame{run: own})
 }
 
-// returning analyses RETURNING.
+// returning analyses RETURNING. Its columns are the last targets, so the conditions of views come first.
 func (s *scope) returning(m *modification, list []parser.ResTarget) error {
+	if err := s.viewConditions(m); err != nil {
+		return err
+	}
 	m.from = len(m.q.targets)
 	if list == nil {
 		return nil

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine"
@@ -31,7 +32,7 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	for i := range rel.columns {
 		e := given[i]
 		if e == nil {
-			if e, err = s.a.defaultOf(rel, i); err != nil {
+			if e, err = s.insertDefault(rel, i); err != nil {
 				return err
 			}
 		}
@@ -41,6 +42,9 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	// RETURNING and ON CONFLICT see the table, and nothing else of the statement.
 	s.names = nil
 	item := s.row(m, rel, &stmt.Relation)
+	if err := s.asView(item); err != nil {
+		return err
+	}
 	s.rels[len(s.rels)-1] = item
 	if stmt.OnConflict != nil {
 		if err := s.conflictClause(m, rel, item, stmt); err != nil {
@@ -70,7 +74,9 @@ func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *nam
 	item.system, src.system = s.systemColumns(rel)
 	if m.table == nil {
 		m.table = src
-		s.a.reads = append(s.a.reads, readRelation{relation: rel.t.OID, source: src, changed: true})
+		if s.through == nil {
+			s.a.reads = append(s.a.reads, readRelation{relation: rel.t.OID, source: src, changed: true})
+		}
 	}
 	return item
 }
@@ -87,6 +93,9 @@ func (c insertColumn) isPart() bool { return c.name != nil && len(c.name.Indirec
 func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (columns []insertColumn, err error) {
 	access := &s.a.changes[len(s.a.changes)-1]
 	access.columns = []int16{}
+	if stmt.Columns == nil && s.through != nil {
+		return make([]insertColumn, len(s.through.stack[0].columns)), nil // see viewTarget.fill
+	}
 	if stmt.Columns == nil {
 		for i, c := range rel.columns {
 			columns, access.columns = append(columns, insertColumn{at: i}), append(access.columns, c.Attnum)
@@ -115,6 +124,9 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 		return make([]expr, len(rel.columns)), nil
 	}
 	check := func(n int, at parser.Pos) error {
+		if n <= len(columns) && stmt.Columns == nil && s.through != nil {
+			return s.through.fill(columns[:n])
+		}
 		if n <= len(columns) && (n == len(columns) || stmt.Columns == nil) {
 			return nil
 		}
@@ -231,7 +243,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 				}
 				if overriding == "user" && rel.t.Columns[rel.columns[column].Attnum-1].Identity != 0 {
 					row[i] = &constExpr{info: typed(rel.columns[column].Type, 0)} // see given: one value is enough
-				} else if row[i], err = s.a.defaultOf(rel, column); err != nil {
+				} else if row[i], err = s.insertDefault(rel, column); err != nil {
 					return nil, err
 				}
 				continue
@@ -301,8 +313,11 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	var excluded *namespaceItem
 	if c.Update {
 		excluded = s.row(m, rel, &parser.RangeVar{Name: "excluded"})
-		excluded.system = nil
 		on.excluded = excluded.columns[0].slot
+		if err := s.asView(excluded); err != nil {
+			return err
+		}
+		excluded.system = nil
 		s.rels = append(s.rels, excluded)
 	}
 	s.names = []*namespaceItem{item}
@@ -310,6 +325,7 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	if on.keys, err = s.arbiters(m, rel, c); err != nil || !c.Update {
 		return err
 	}
+	s.viewPrivileges()
 	s.a.changes = append(s.a.changes, rowAccess{table: rel.t.OID, privilege: verbUpdate.privilege(), columns: []int16{}})
 	s.names = []*namespaceItem{item, excluded}
 	if on.set, err = s.setClauses(m, rel, c.Set); err != nil {
@@ -343,9 +359,12 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 	if c.Elements == nil {
 		return nil, nil
 	}
-	want, err := s.inference(rel, c)
+	want, err := s.inference(m, rel, c)
 	if err != nil {
 		return nil, err
+	}
+	if s.through != nil {
+		s.names = []*namespaceItem{s.through.table} // indexes know the names of the table
 	}
 	var found []*indexKey
 	for _, k := range m.guard.keys {
@@ -371,7 +390,7 @@ type inference struct {
 }
 
 // inference analyses what ON CONFLICT says (transformOnConflictArbiter).
-func (s *scope) inference(rel *heapRelation, c *parser.OnConflictClause) (want inference, err error) {
+func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConflictClause) (want inference, err error) {
 	for _, e := range c.Elements {
 		x := e.Expr
 		if e.Column != "" {
@@ -381,8 +400,8 @@ func (s *scope) inference(rel *heapRelation, c *parser.OnConflictClause) (want i
 		if err != nil {
 			return want, err
 		}
-		if column, ok := got.(*columnExpr); ok && column.attnum > 0 {
-			want.columns = append(want.columns, column.attnum)
+		if column, ok := got.(*columnExpr); ok && column.slot < m.table.slot+m.table.width {
+			want.columns = append(want.columns, rel.columns[column.slot-m.table.slot].Attnum)
 		} else {
 			want.exprs = append(want.exprs, got)
 		}
@@ -394,7 +413,7 @@ func (s *scope) inference(rel *heapRelation, c *parser.OnConflictClause) (want i
 		}
 		want.where = conjuncts(where)
 	}
-	return want, nil
+	return want, cmp.Or(s.computeColumns(&query{targets: want.exprs}), s.computeColumns(&query{targets: want.where}))
 }
 
 // infers tells whether an index has just the columns and expressions that ON CONFLICT names, and no

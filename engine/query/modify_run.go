@@ -398,6 +398,9 @@ func (c *changer) see(number uint32) {
 
 // done counts a row, and computes what RETURNING gives for it.
 func (c *changer) done(number uint32) error {
+	if err := c.checkViews(number); err != nil {
+		return err
+	}
 	c.out.count++
 	if !c.returns {
 		return nil

@@ -137,10 +137,10 @@ func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.
 		if len(t.Indirection) > 0 {
 			return nil, errPartDefault(t)
 		}
-		return s.a.defaultOf(rel, column)
+		return s.updateDefault(rel, column)
 	}
-	if c := &rel.t.Columns[rel.columns[column].Attnum-1]; c.Generated || c.Identity == 'a' {
-		return nil, aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT", c.Name), c, false)
+	if err := refuseUpdate(rel, column); err != nil {
+		return nil, err
 	}
 	e := from.e
 	if e == nil {

@@ -133,9 +133,16 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	// The user needs rights on the view alone. What the view reads is checked for nobody.
 	if view != nil {
 		if !s.a.lax {
-			s.a.reads = append(s.a.reads, readRelation{relation: engine.OID(view.OID)})
+			s.a.reads = append(s.a.reads, readRelation{relation: engine.OID(view.OID), as: s.a.viewing().reader()})
 		}
 		return s.view(n, view)
+	}
+	if heap, ok := v.(*heapRelation); ok && heap.t.View != nil {
+		if n == s.a.target {
+			v = s.through.rel
+		} else if in := s.a.viewing(); in == nil || in.items == nil {
+			return s.userView(n, heap.t)
+		}
 	}
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: v.Schema(), rowType: v.RowType()}
 	_, r.noRow = v.(*sequenceRelation)
@@ -154,7 +161,17 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 		r.table = heap.t.OID
 	}
 	r.system, src.system = s.systemColumns(v)
-	if !s.a.lax {
+	switch in := s.a.viewing(); {
+	case n == s.a.target && s.through != nil:
+		if err := s.asView(r); err != nil {
+			return nil, nil, err
+		}
+	case in != nil:
+		use := &columnUse{}
+		use.watch(r)
+		s.a.reads = append(s.a.reads, readRelation{relation: v.OID(), source: src, as: in.reader(), use: use})
+		s.asBound(n, r)
+	case !s.a.lax:
 		s.a.reads = append(s.a.reads, readRelation{relation: v.OID(), source: src})
 	}
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
@@ -167,6 +184,9 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 // systemColumns returns the columns that every table has beside its own.
 func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 	base := s.newSlots(len(syscat.SystemColumns))
+	if heap, ok := v.(*heapRelation); ok && heap.t.View != nil {
+		return nil, base
+	}
 	var out []relColumn
 	for i, c := range syscat.SystemColumns {
 		out = append(out, relColumn{name: c.Name, typ: c.Type, typmod: -1, slot: base + i, tableOID: uint32(v.OID()), attnum: c.Number, hidden: true})
@@ -181,7 +201,13 @@ var systemValues = [...]value{{}, pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.
 
 // lookupRelation finds a relation by name, or a system view: 42P01 if there is none.
 func (s *scope) lookupRelation(n *parser.RangeVar) (Relation, *builtin.Relation, error) {
-	se := s.a.s
+	if v := s.a.viewing(); v != nil {
+		return v.relation(n)
+	}
+	return relationOnPath(s.a.s, n)
+}
+
+func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation, error) {
 	if n.Catalog != "" && n.Catalog != se.Database().Name {
 		return nil, nil, namespace.ErrOtherDatabase(`"` + n.Catalog + "." + n.Schema + "." + n.Name + `"`).At(int(n.Pos))
 	}
@@ -288,6 +314,7 @@ func (s *scope) view(n *parser.RangeVar, v *builtin.Relation) (source, []*namesp
 	for i := range r.columns {
 		r.columns[i].tableOID, r.columns[i].attnum = v.OID, int16(i+1)
 	}
+	s.asBound(n, r)
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}

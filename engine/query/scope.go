@@ -190,6 +190,8 @@ type level struct {
 	reaches int
 	// near tells that an expression reads a row of the level right around.
 	near bool
+	// through is the view that the statement of this level changes, or nil.
+	through *viewTarget
 }
 
 // namespaceItem is a FROM item as the name space sees it (ParseNamespaceItem).
@@ -202,6 +204,8 @@ type namespaceItem struct {
 	rowType pgtypes.OID // the composite type of its rows, 0: none
 	columns []relColumn
 	system  []relColumn
+	// current are the columns that a relation has now, if columns are those that a view knows of it.
+	current []relColumn
 	// Visible as name.column, and as bare columns.
 	relVisible, colVisible bool
 	// lateralOnly tells that the relation is in sight for LATERAL items to its right alone.
@@ -229,6 +233,8 @@ type relColumn struct {
 	hidden bool
 	// shape are the fields of a row value, where they are known.
 	shape []rowField
+	// use, if not nil, notes that the column is read.
+	use *columnUse
 }
 
 func (l *level) newSlots(n int) int {
@@ -254,6 +260,7 @@ func (l *level) referCTE(n int) {
 }
 
 func columnNode(c *relColumn, r *namespaceItem, lvl int, at parser.Pos) *columnExpr {
+	c.use.note(c.attnum)
 	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape}
 }
 
@@ -335,6 +342,9 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 	var schemaOID engine.OID
 	if schema != "" {
 		oid, ok := namespace.Schema(s.a.s, schema)
+		if v := s.a.viewing(); v != nil {
+			oid, ok = v.schemaThen(schema)
+		}
 		if !ok {
 			return nil, 0, nil
 		}
@@ -391,7 +401,7 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 	case 3:
 		return s.qualified(fields[0], fields[1], fields[2], c.Pos)
 	case 4:
-		if fields[0] != s.a.s.Database().Name {
+		if v := s.a.viewing(); fields[0] != s.a.s.Database().Name && (v == nil || v.bound.Recording) {
 			return nil, namespace.ErrOtherDatabase(strings.Join(fields, ".")).At(int(c.Pos))
 		}
 		return s.qualified(fields[1], fields[2], fields[3], c.Pos)
@@ -437,53 +447,4 @@ func (s *scope) noRelation(schema, rel string, at parser.Pos) error {
 		}
 	}
 	return sqlstate.Errorf(sqlstate.UndefinedTable, `missing FROM-clause entry for table "%s"`, rel).At(int(at))
-}
-
-// wholeRow returns what a relation's name means as an expression: its row, or the value itself of
-// a function in FROM that gives scalars.
-func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error) {
-	s.refer(lvl)
-	if r.noRow {
-		return nil, noRowType(r)
-	}
-	if r.scalar {
-		return columnNode(&r.columns[0], r, lvl, at), nil
-	}
-	row := &rowExpr{info: typed(pgtypes.Record, at)}
-	if r.rowType != 0 {
-		row.t = r.rowType
-	}
-	for i := range r.columns {
-		row.args = append(row.args, columnNode(&r.columns[i], r, lvl, at))
-		row.names = append(row.names, r.columns[i].name)
-	}
-	if c := s.thereColumn(r, lvl); c != nil {
-		row.there = columnNode(c, r, lvl, at)
-	}
-	return row, nil
-}
-
-// thereColumn returns a column that is NULL only where an outer join has no row of a relation, or nil:
-// there always is one, or nobody knows.
-func (s *scope) thereColumn(r *namespaceItem, lvl int) *relColumn {
-	switch {
-	case !r.nullable:
-		return nil
-	case r.system != nil:
-		return &r.system[0] // tableoid
-	case r.there == nil:
-		return nil
-	}
-	if *r.there == 0 {
-		l := s.level
-		for range lvl {
-			l = l.parent
-		}
-		*r.there = presence(l.newSlots(1) + 1)
-	}
-	return &relColumn{name: r.name, typ: pgtypes.Bool, typmod: -1, slot: int(*r.there) - 1}
-}
-
-func noRowType(r *namespaceItem) error {
-	return sqlstate.Errorf(sqlstate.WrongObjectType, `relation "%s" does not have a composite type`, r.relName)
 }

@@ -306,7 +306,7 @@ type ExplainStmt struct {
 // (yet): its first key words tell. The session answers 0A000, or for statements
 // that would write rows, says where rows belong.
 type UnservedStmt struct {
-	Tag string // PostgreSQL's command tag: "CREATE VIEW", "INSERT", "DO" …
+	Tag string // PostgreSQL's command tag: "CREATE RULE", "CALL", "DO" …
 	// Relation is what INSERT, UPDATE, DELETE and MERGE are about.
 	Relation *RangeVar
 	Pos      Pos

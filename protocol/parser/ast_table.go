@@ -160,7 +160,8 @@ type AlterTableCmd struct {
 	Expr       Expr // SET DEFAULT, USING
 	Text       string
 	Options    []SeqOption
-	Generated  string // "always", "by default" of SET GENERATED; "" if not given
+	RelOptions []RelOption // of SET (…) and RESET (…)
+	Generated  string      // "always", "by default" of SET GENERATED; "" if not given
 	// GeneratedAgain is where a second SET GENERATED stands, which is refused when the
 	// statement runs; 0 if there is none.
 	GeneratedAgain Pos

@@ -91,6 +91,8 @@ func ParseTypeName(s string) (TypeName, error) {
 
 // parser is a recursive-descent parser with one token in hand.
 type parser struct {
+	skipViews bool // see ParseWithoutViews
+
 	filter
 	tok     token // the token in hand
 	prevEnd int   // where the one before it ended

@@ -51,8 +51,7 @@ func (p *parser) alterTableCmd() (c AlterTableCmd) {
 		return p.alterSet()
 	case kwReset:
 		p.advance()
-		p.relOptions()
-		return AlterTableCmd{Kind: AlterIgnored, Action: "RESET"}
+		return AlterTableCmd{Kind: AlterIgnored, Action: "RESET", RelOptions: p.relOptions()}
 	case kwCluster:
 		p.wants(kwCluster, kwOn)
 		p.colID()
@@ -294,7 +293,7 @@ func (p *parser) alterSet() AlterTableCmd {
 		p.colID()
 		c.Action = "SET ACCESS METHOD"
 	default:
-		p.relOptions()
+		c.RelOptions = p.relOptions()
 	}
 	return c
 }

@@ -90,6 +90,9 @@ func (p *parser) createStmt() Statement {
 	s := &CreateSequenceStmt{Persistence: Permanent}
 	u := p.startUnserved()
 	p.advance()
+	if p.startsView() {
+		return p.createView()
+	}
 	switch p.tok.kind {
 	case kwTemp, kwTemporary:
 		s.Persistence = Temporary

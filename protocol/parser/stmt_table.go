@@ -115,18 +115,25 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 }
 
 // relOptions is reloptions: storage parameters, which mean nothing here.
-func (p *parser) relOptions() {
+func (p *parser) relOptions() (list []RelOption) {
 	p.want('(')
 	p.list(func() {
-		p.colLabel()
+		o := RelOption{Name: p.colLabel()}
 		if p.got('.') {
-			p.colLabel()
+			o.Namespace = o.Name
+			o.Name = p.colLabel()
 		}
-		if p.got('=') {
+		if o.Given = p.got('='); o.Given {
+			first := p.tok
 			p.definitionArg()
+			if o.Value = p.src[first.start:p.prevEnd]; first.kind == tokString || first.kind.isColLabel() {
+				o.Value = first.text
+			}
 		}
+		list = append(list, o)
 	})
 	p.want(')')
+	return list
 }
 
 // definitionArg is def_arg.

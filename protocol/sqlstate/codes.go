@@ -87,6 +87,7 @@ const (
 	InvalidForeignKey              Code = "42830"
 	InvalidTableDefinition         Code = "42P16"
 	InvalidObjectDefinition        Code = "42P17"
+	WithCheckOptionViolation       Code = "44000"
 	WindowingError                 Code = "42P20"
 	ReservedName                   Code = "42939"
 	DiskFull                       Code = "53100"

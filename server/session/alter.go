@@ -32,7 +32,7 @@ func (s *view) altered(object parser.ObjectType, name parser.RangeVar, ifExists 
 	_, shown := found.Where()
 	switch {
 	case object == parser.ObjectSequence && found.Kind() != engine.KindSequence,
-		object == parser.ObjectView:
+		object == parser.ObjectView && found.Kind() != engine.KindView:
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a %s", shown, object)
 	}
 	return found, nil

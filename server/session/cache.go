@@ -59,9 +59,20 @@ func NewStatementCache() *StatementCache {
 	return &StatementCache{entries: entries, plans: plans, indexes: query.NewIndexes()}
 }
 
-// parseText returns the statements of a text, as the session reads strings. The shared cache has
-// those of sessions that read them by the standard.
+// parseText returns the statements of a text. A view in a dump is no reason to fail, whatever its syntax.
 func (s *Session) parseText(sql string) ([]parser.RawStmt, error) {
+	statements, err := s.parseWhole(sql)
+	if err != nil && s.loading() && (sqlstate.CodeOf(err) == sqlstate.SyntaxError || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported) {
+		if result, ok := parser.ParseWithoutViews(sql, s.inForce().strings); ok {
+			return result.Stmts, nil
+		}
+	}
+	return statements, err
+}
+
+// parseWhole returns the statements of a text, as the session reads strings. The shared cache has
+// those of sessions that read them by the standard.
+func (s *Session) parseWhole(sql string) ([]parser.RawStmt, error) {
 	literals := s.inForce().strings
 	if literals == (parser.Strings{}) {
 		return s.cache.parse(sql, s.admitText, s.notice)

@@ -94,7 +94,7 @@ func (s *view) copied(name parser.RangeVar) (*copySource, error) {
 	src := &copySource{name: plain}
 	switch r := found.(type) {
 	case *engine.Table:
-		src.kind, src.oid = 'r', r.OID
+		src.kind, src.oid = byte(r.Kind()), r.OID
 		for _, c := range r.Columns {
 			switch {
 			case c.Generated:

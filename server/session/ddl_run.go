@@ -33,6 +33,8 @@ func (s *view) runDDL(stmt parser.Statement) (string, error) {
 		return s.drop(stmt)
 	case *parser.CreateTableStmt:
 		return s.createTable(stmt)
+	case *parser.ViewStmt:
+		return s.createView(stmt)
 	case *parser.AlterTableStmt:
 		return s.alterTable(stmt)
 	case *parser.RenamePartStmt:

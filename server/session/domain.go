@@ -215,7 +215,7 @@ func (s *view) checkDomain(t *engine.Type, asks *engine.Domain) error {
 	for _, table := range tables {
 		for i := range table.Columns {
 			c := &table.Columns[i]
-			if c.Dropped || !s.isOver(c.Domain, t.OID) {
+			if c.Dropped || table.View != nil || !s.isOver(c.Domain, t.OID) {
 				continue
 			}
 			if engine.DefinedType(c.Domain) != c.Domain {

@@ -115,7 +115,7 @@ func (s *view) dropAll(roots []engine.Ref, behavior parser.DropBehavior) error {
 		return err
 	}
 	for _, x := range plan {
-		if t, ok := s.db().TableByOID(x.OID); ok && x.Class == engine.ClassRelation {
+		if t, ok := s.db().TableByOID(x.OID); ok && t.View == nil && x.Class == engine.ClassRelation {
 			if x.Sub == 0 {
 				if err := s.unused(t, "DROP TABLE"); err != nil {
 					return err

@@ -36,6 +36,7 @@ const (
 	omitTable              // what makes a table partitioned or inherited
 	omitPart               // a default, a constraint or the expression of a generated column
 	omitEncoding           // of a database
+	omitView               // whose query needs what is not there
 )
 
 // omissions are what a load says of the first omission of a kind. %s is the error that the statement
@@ -48,6 +49,7 @@ var omissions = map[omission]struct{ message, hint string }{
 	omitMissing: {"%s: statements on what is not there are left out of this load", ""},
 	omitRole: {"%s: owners and privileges of missing roles are left out of this load",
 		"To have them, load the roles first: pg_dumpall --roles-only writes them."},
+	omitView:     {"%s: views that need what is missing are left out of this load", ""},
 	omitEncoding: {"%s: it is made as UTF8", ""},
 	omitType:     {"%s: columns of missing types are declared as text", ""},
 	omitTable:    {"%s: such tables are declared as plain ones", ""},
@@ -156,7 +158,7 @@ func (s *Session) logOmissions() {
 		return
 	}
 	names := map[omission]string{omitRows: "rows", omitStatement: "statements", omitMissing: "on_missing_objects", omitRole: "on_missing_roles",
-		omitType: "column_types", omitTable: "table_kinds", omitPart: "defaults_and_constraints", omitEncoding: "encodings"}
+		omitType: "column_types", omitTable: "table_kinds", omitPart: "defaults_and_constraints", omitEncoding: "encodings", omitView: "views"}
 	attrs := []any{"pid", s.pid, "database", s.dbName}
 	for _, what := range slices.Sorted(maps.Keys(s.omitted)) {
 		attrs = append(attrs, names[what], s.omitted[what])

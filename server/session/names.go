@@ -222,6 +222,8 @@ func (s *view) shownName(r engine.Relation) string {
 // kindName returns the word for a kind of relation in messages.
 func kindName(k engine.RelationKind) string {
 	switch k {
+	case engine.KindView:
+		return "view"
 	case engine.KindTable:
 		return "table"
 	case engine.KindIndex:

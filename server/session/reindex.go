@@ -129,7 +129,7 @@ func (s *view) cluster(c *parser.ClusterStmt) (string, error) {
 	if err != nil || found == nil {
 		return tag, err
 	}
-	t, ok := found.(*engine.Table)
+	t, ok := tableWithRows(found)
 	if !ok {
 		return "", errNoTable(found)
 	}

@@ -47,7 +47,9 @@ func (s *view) belongings(role engine.OID) []belonging {
 			add(belonging{o, o.Owner, o.ACL, func(a acl.ACL) engine.Object { next := *o; next.ACL = a; return &next }, acl.Schema, 0})
 		case *engine.Table:
 			add(belonging{o, o.Owner, o.ACL, func(a acl.ACL) engine.Object { next := o.Clone(); next.ACL = a; return next }, acl.Relation, 0})
-			s.columnBelongings(o, add)
+			if o.Owner != role { // the privileges on its columns are part of what the owner has
+				s.columnBelongings(o, add)
+			}
 		case *engine.Sequence:
 			add(belonging{o, o.Owner, o.ACL, func(a acl.ACL) engine.Object { next := *o; next.ACL = a; return &next }, acl.Sequence, 0})
 		case *engine.Type:

@@ -114,6 +114,8 @@ func checkElementSchema(stmt parser.Statement, name string) error {
 		of = stmt.Name.Schema
 	case *parser.CreateTableStmt:
 		of = stmt.Name.Schema
+	case *parser.ViewStmt:
+		of = stmt.Name.Schema
 	case *parser.CreateIndexStmt:
 		of = stmt.Table.Schema
 	}

@@ -61,9 +61,8 @@ func (s *view) createTable(c *parser.CreateTableStmt) (string, error) {
 	case taken:
 		return "", engine.ErrRelationExists(c.Name.Name)
 	}
-	if _, taken := s.db().Type(schema, c.Name.Name); taken {
-		return "", engine.ErrExists(engine.ClassType, c.Name.Name).
-			WithHint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.")
+	if err := s.refuseTypeName(schema, c.Name.Name); err != nil {
+		return "", err
 	}
 	if err := s.claimName(schema, c.Name.Name); err != nil {
 		if c.IfNotExists && sqlstate.CodeOf(err) == sqlstate.UniqueViolation {
@@ -258,4 +257,13 @@ func (m *tableMaker) choose(name1, name2, label string) string {
 			return name
 		}
 	}
+}
+
+// refuseTypeName refuses a table or view whose row type would have the name of another type.
+func (s *view) refuseTypeName(schema engine.OID, name string) error {
+	if _, taken := s.db().Type(schema, name); taken {
+		return engine.ErrExists(engine.ClassType, name).
+			WithHint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.")
+	}
+	return nil
 }

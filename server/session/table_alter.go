@@ -37,6 +37,9 @@ func (s *view) alterCommand(found engine.Relation, c *parser.AlterTableCmd) erro
 	if _, ok := found.(*engine.Sequence); ok && c.Action != "" {
 		return errNotForKind(c, found)
 	}
+	if found.Kind() == engine.KindView && c.Kind != parser.AlterOwner {
+		return s.alterView(found.(*engine.Table), c)
+	}
 	switch c.Kind {
 	case parser.AlterOwner:
 		role, err := s.role(c.Owner)
@@ -253,6 +256,9 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 				WithDetail("Column \"%s\" is used by generated column \"%s\".", k.c.Name, g.Name)
 		}
 	}
+	if err := k.s.refuseViewed(k.table, n); err != nil {
+		return err
+	}
 	if err := k.setType(&c.Column.Type); err != nil {
 		return err
 	}
@@ -420,7 +426,7 @@ func (s *view) renamePart(r *parser.RenamePartStmt) (string, error) {
 			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot rename system column \"%s\"", r.Name)
 		case c == nil:
 			return "", sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" does not exist", r.Name)
-		case isSystemColumn(r.NewName):
+		case isSystemColumn(r.NewName) && t.View == nil:
 			return "", errSystemColumnName(r.NewName)
 		}
 		if other, _ := next.Column(r.NewName); other != nil {

@@ -264,7 +264,7 @@ func (m *tableMaker) foreign(c *parser.Constraint, made *engine.Constraint) erro
 		if found == nil {
 			return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", qualified(c.References))
 		}
-		t, ok := found.(*engine.Table)
+		t, ok := tableWithRows(found)
 		if !ok {
 			_, name := found.Where()
 			return sqlstate.Errorf(sqlstate.WrongObjectType, "referenced relation \"%s\" is not a table", name)

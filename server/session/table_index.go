@@ -179,12 +179,12 @@ func (s *view) renameIndex(i *engine.Index, name string) error {
 
 // setTablePersistence is SET LOGGED and SET UNLOGGED of a table. Its sequences follow it.
 func (s *view) setTablePersistence(found engine.Relation, p engine.Persistence) error {
-	t, ok := found.(*engine.Table)
+	t, ok := tableWithRows(found)
 	if !ok {
 		_, name := found.Where()
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "ALTER action SET %s cannot be performed on relation \"%s\"",
 			map[engine.Persistence]string{engine.Permanent: "LOGGED", engine.Unlogged: "UNLOGGED"}[p], name).
-			WithDetail("This operation is not supported for indexes.")
+			WithDetail("This operation is not supported for %s.", pluralOf(found))
 	}
 	if t.Persistence == p {
 		return nil
@@ -203,12 +203,11 @@ func (s *view) indexedTable(name parser.RangeVar) (*engine.Table, error) {
 	if found == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", qualified(name))
 	}
-	t, ok := found.(*engine.Table)
+	t, ok := tableWithRows(found)
 	if !ok {
 		_, shown := found.Where()
-		plural := map[engine.RelationKind]string{engine.KindSequence: "sequences", engine.KindIndex: "indexes"}
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "cannot create index on relation \"%s\"", shown).
-			WithDetail("This operation is not supported for %s.", plural[found.Kind()])
+			WithDetail("This operation is not supported for %s.", pluralOf(found))
 	}
 	if err := s.mustOwnRelation(t); err != nil {
 		return nil, err
@@ -236,7 +235,7 @@ func (s *view) truncate(c *parser.TruncateStmt) (string, error) {
 		if found == nil {
 			return "", sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", qualified(name))
 		}
-		t, ok := found.(*engine.Table)
+		t, ok := tableWithRows(found)
 		if !ok {
 			_, shown := found.Where()
 			return "", sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a table", shown)

@@ -43,7 +43,7 @@ func (s *view) newType(name parser.RangeVar, kind engine.OID) (*engine.Type, err
 // freeTypeName refuses a name that another type has, or a table, whose rows have a type of its name.
 func (s *view) freeTypeName(schema engine.OID, name string) error {
 	_, taken := s.db().Type(schema, name)
-	if r, ok := s.db().Relation(schema, name); ok && r.Kind() == engine.KindTable {
+	if r, ok := s.db().Relation(schema, name); ok && (r.Kind() == engine.KindTable || r.Kind() == engine.KindView) {
 		taken = true
 	}
 	if taken {

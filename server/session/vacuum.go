@@ -80,7 +80,7 @@ func (s *view) vacuumOne(r engine.Relation, columns []string, what string) error
 			return nil
 		}
 	}
-	t, ok := r.(*engine.Table)
+	t, ok := tableWithRows(r)
 	if !ok {
 		skip("skipping \"%s\" --- cannot %s non-tables or special system tables")
 		return nil

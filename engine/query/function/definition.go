@@ -50,8 +50,6 @@ func init() {
 		"pg_encoding_max_length_sql":          encodingLength,
 		"PG_encoding_to_char":                 encodingName,
 		"PG_char_to_encoding":                 encodingNumber,
-		"pg_relation_is_updatable":            func(Session, *Call, []Value) (Value, error) { return pgtypes.NewInt(0), nil },
-		"pg_column_is_updatable":              func(Session, *Call, []Value) (Value, error) { return pgtypes.NewBool(false), nil },
 		"pg_collation_for":                    collationFor,
 		"pg_relation_filenode":                func(_ Session, _ *Call, a []Value) (Value, error) { return a[0], nil },
 		"pg_partition_root":                   noText,
@@ -70,8 +68,8 @@ func noSet(Session, *Call, []Value) (Set, error) {
 	return func() (Value, bool, error) { return Value{}, false, nil }, nil
 }
 
-func viewByOID(_ Session, c *Call, a []Value) (Value, error) {
-	return viewText(a[0].OID(), pretty(c, a))
+func viewByOID(s Session, c *Call, a []Value) (Value, error) {
+	return viewText(s, c, a[0].OID(), a)
 }
 
 // pretty tells whether a definition is asked for without needless parentheses: by a
@@ -85,22 +83,39 @@ func viewByName(s Session, c *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	return viewText(uint32(oid), pretty(c, a))
+	return viewText(s, c, uint32(oid), a)
 }
 
-func viewText(oid uint32, pretty bool) (Value, error) {
+func viewText(s Session, c *Call, oid uint32, a []Value) (Value, error) {
+	if t, ok := userView(s, oid); ok {
+		width := 0
+		if len(a) > 1 && c.Fn.Args[1] == pgtypes.Int4 {
+			width = int(a[1].Int())
+		}
+		text, err := s.ViewText(t, pretty(c, a), width)
+		return pgtypes.NewText(text), err
+	}
 	r, ok := builtin.RelationByOID(oid)
 	if !ok || r.Definition == "" {
 		return Value{}, nil
 	}
-	if pretty {
+	if pretty(c, a) {
 		return pgtypes.NewText(r.Pretty), nil
 	}
 	return pgtypes.NewText(r.Definition), nil
 }
 
 // ruleDefinition is pg_get_ruledef for the rules that make views.
-func ruleDefinition(_ Session, _ *Call, a []Value) (Value, error) {
+func ruleDefinition(s Session, c *Call, a []Value) (Value, error) {
+	if t := viewOfRule(s, a[0].OID()); t != nil {
+		schema, _ := namespace.SchemaName(s, t.Schema)
+		name := parser.QuoteIdent(schema) + "." + parser.QuoteIdent(t.Name)
+		if pretty(c, a) {
+			name = namespace.RelationName(s, t.OID)
+		}
+		text, err := s.ViewText(t, pretty(c, a), 0)
+		return ruleText(name, text), err
+	}
 	rules, _ := builtin.FindRelation("", "pg_rewrite")
 	for _, row := range rules.Rows() {
 		if row[0].OID() != a[0].OID() {
@@ -110,9 +125,13 @@ func ruleDefinition(_ Session, _ *Call, a []Value) (Value, error) {
 		if !ok || r.Definition == "" || row[1].Text() != "_RETURN" {
 			return Value{}, nil
 		}
-		return pgtypes.NewText(`CREATE RULE "_RETURN" AS` + "\n    ON SELECT TO " + r.Schema + "." + parser.QuoteIdent(r.Name) + " DO INSTEAD " + r.Definition), nil
+		return ruleText(r.Schema+"."+parser.QuoteIdent(r.Name), r.Definition), nil
 	}
 	return Value{}, nil
+}
+
+func ruleText(view, query string) Value {
+	return pgtypes.NewText(`CREATE RULE "_RETURN" AS` + "\n    ON SELECT TO " + view + " DO INSTEAD " + query)
 }
 
 // functionText makes a function of one that describes a function.

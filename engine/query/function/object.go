@@ -74,6 +74,9 @@ func objectText(s Session, class, oid uint32, part int64) string {
 	case 2604:
 		return defaultOwner(s, engine.OID(oid))
 	case 2618:
+		if t := viewOfRule(s, oid); t != nil {
+			return "rule _RETURN on " + relationText(s, t.OID, 0)
+		}
 		if r, row := builtin.Row("pg_rewrite", "oid", oid); row != nil {
 			return "rule " + row[r.ColumnAt("rulename")].Text() + " on " + relationText(s, engine.OID(row[r.ColumnAt("ev_class")].OID()), 0)
 		}
@@ -96,6 +99,9 @@ func relationKind(s Session, oid engine.OID) string {
 		case *engine.Sequence:
 			return "sequence"
 		case *engine.Table:
+			if r.Kind() == engine.KindView {
+				return "view"
+			}
 			return "table"
 		case *engine.Index:
 			return "index"

@@ -212,6 +212,15 @@ func HasPrivilege(s Session, kind acl.Kind, oid engine.OID, p acl.Privileges) bo
 	return false
 }
 
+// AllowRelation refuses a relation of any kind on which a role lacks a privilege.
+func AllowRelation(s Session, role, relation engine.OID, p acl.Privileges) error {
+	if hasOne(s, role, acl.Relation, relationObject(s, relation), []wanted{{privilege: p}}) {
+		return nil
+	}
+	_, name, _ := namespace.RelationByOID(s, relation)
+	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for %s %s", relationKind(s, relation), name)
+}
+
 // relationObject returns a relation's owner and list; for a system catalog the recorded ones.
 func relationObject(s Session, oid engine.OID) object {
 	if r, ok := s.Database().RelationByOID(oid); ok {

@@ -21,6 +21,10 @@ type Session interface {
 	PrettyText(text string, t *engine.Table) string
 	// PrettyCheck is PrettyText for a check of a domain.
 	PrettyCheck(text string, d *engine.Domain) string
+	// ViewText returns the query of a view. Its lists go on in a new line beyond a width.
+	ViewText(view *engine.Table, pretty bool, width int) (string, error)
+	// Updatable tells whether rows can be deleted through a view, and which of its columns take values.
+	Updatable(view *engine.Table) (deletes bool, columns []int16)
 }
 
 // ServerSession is the part of Session that the server provides. The rest is the

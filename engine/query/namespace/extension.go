@@ -21,6 +21,9 @@ func ExtensionFunctions(s Session, names []string) (list []*builtin.Function) {
 // memberVisible tells whether a name, with or without a schema, leads to what an extension has under
 // its last part.
 func memberVisible(s Session, names []string, oid uint32) bool {
+	if b := bindingsOf(s); b != nil {
+		return b.memberVisible(s, names, oid)
+	}
 	m, _ := builtin.ExtensionMemberByOID(oid)
 	x, ok := s.Database().Extension(m.Extension)
 	if !ok || len(names) == 1 {

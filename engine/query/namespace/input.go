@@ -5,6 +5,9 @@ import "seqd/protocol/pgtypes"
 // InputText reads a text as the type's input function does. The catalog helps to read regclass
 // and its kin, and the settings to read dates.
 func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
+	if b := bindingsOf(s); b != nil && changeable(typ) {
+		return b.input(s, typ, text)
+	}
 	if pgtypes.IsReg(typ) {
 		return InputReg(s, typ, text)
 	}

@@ -79,6 +79,9 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 	if t.PercentType {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "%TYPE is not supported").At(int(t.Pos))
 	}
+	if b := bindingsOf(s); b != nil {
+		return b.lookupType(s, t)
+	}
 	names := t.Names
 	if len(names) == 3 {
 		if names[0] != s.Database().Name {

@@ -13,6 +13,9 @@ var lives = map[string]live{
 	"pg_attrdef": {rows: allTables(defaultRows), by: finder{
 		"adrelid": func(env Env, key value) Rows { return each(flat(tableOf(env, key), defaultRows), fillRow) },
 	}},
+	"pg_rewrite": {rows: allTables(ruleRows), by: finder{
+		"ev_class": func(env Env, key value) Rows { return each(flat(tableOf(env, key), ruleRows), fillRow) },
+	}},
 	"pg_index": {rows: indexRows, by: finder{
 		"indexrelid": func(env Env, key value) Rows {
 			return indexes(env, found(env.Database().IndexByOID(keyOID(key))))

@@ -44,7 +44,11 @@ func classes(env Env, list []engine.Relation) Rows {
 		case *engine.Sequence:
 			sequenceClass(env, row, r)
 		case *engine.Table:
-			tableClass(env, row, r)
+			if r.View != nil {
+				viewClass(env, row, r)
+			} else {
+				tableClass(env, row, r)
+			}
 		case *engine.Index:
 			indexClass(env, row, r)
 		}
@@ -65,16 +69,19 @@ type class struct {
 	columns, checks       int
 	identity              byte // relreplident
 	frozen, multi         int64
-	acl                   value
+	acl, options          value
 }
 
 func (c *class) fill(row []value) {
-	no := flag(false)
+	no, file := flag(false), c.oid
+	if c.kind == 'v' {
+		file = 0
+	}
 	copy(row, []value{
-		oid(c.oid), text(c.name), oid(c.schema), oid(c.rowType), num(0), oid(c.owner), num(c.am), oid(c.oid), num(0), // … reltablespace
+		oid(c.oid), text(c.name), oid(c.schema), oid(c.rowType), num(0), oid(c.owner), num(c.am), oid(file), num(0), // … reltablespace
 		num(c.pages), float(c.tuples), num(0), num(0), flag(c.hasIndex), no, char(byte(c.persistence)), char(c.kind), num(int64(c.columns)),
-		num(int64(c.checks)), no, flag(c.hasTriggers), no, no, no, flag(true), char(c.identity), no, // … relispartition
-		num(0), num(c.frozen), num(c.multi), c.acl, null, null,
+		num(int64(c.checks)), flag(c.kind == 'v'), flag(c.hasTriggers), no, no, no, flag(true), char(c.identity), no, // … relispartition
+		num(0), num(c.frozen), num(c.multi), c.acl, c.options, null,
 	})
 }
 
@@ -204,7 +211,10 @@ func columnsOf(env Env, r engine.Relation) []attribute {
 }
 
 func tableColumns(env Env, t *engine.Table) []attribute {
-	list := append([]attribute(nil), systemAttributes...)
+	var list []attribute
+	if t.View == nil {
+		list = append(list, systemAttributes...)
+	}
 	for i := range list {
 		list[i].typmod, list[i].notNull = -1, true
 	}

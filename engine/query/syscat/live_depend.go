@@ -35,7 +35,7 @@ func dependencies(env Env, r engine.Relation) []dependency {
 		}
 		return list
 	case *engine.Table:
-		return tableDependencies(r)
+		return append(tableDependencies(r), ruleDependencies(r)...)
 	case *engine.Index:
 		return indexDependencies(env, r)
 	}
@@ -156,6 +156,12 @@ func dependants(env Env, key value) Rows {
 			db.Indexes(func(i *engine.Index) bool { list = append(list, i); return true })
 		}
 	}
+	db.ViewsOn(ref, func(t *engine.Table) bool {
+		if !slices.Contains(list, engine.Relation(t)) {
+			list = append(list, t)
+		}
+		return true
+	})
 	to := func(d *dependency) bool { return d.ref == ref }
 	if _, ok := db.TypeByOID(ref); ok {
 		list = declared(env)

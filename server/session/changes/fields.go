@@ -154,6 +154,12 @@ func (n names) tableFields(t *engine.Table) []field {
 	fields := []field{quoted("name", t.Name), {name: "schema", value: n.schema(t.Schema)}, n.owner(t.Owner), n.acl(t.ACL),
 		quoted("columns", strings.Join(columns, ", ")), quoted("constraints", strings.Join(constraints, ", ")),
 		{name: "persistence", value: string(t.Persistence)}}
+	if t.View != nil {
+		fields = append(fields, quoted("query", t.View.Query))
+		for _, name := range []string{"check_option", "security_barrier", "security_invoker"} {
+			fields = append(fields, quoted(name, t.View.Option(name)))
+		}
+	}
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.ACL != nil && !c.Dropped {
 			fields = append(fields, n.columnACL("acl("+c.Name+")", c.ACL))

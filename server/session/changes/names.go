@@ -56,7 +56,7 @@ func (n names) relation(r engine.Relation) string {
 	return n.schema(schema) + "." + parser.QuoteIdent(name)
 }
 
-var relationKinds = map[engine.RelationKind]string{engine.KindSequence: "sequence", engine.KindTable: "table", engine.KindIndex: "index"}
+var relationKinds = map[engine.RelationKind]string{engine.KindSequence: "sequence", engine.KindTable: "table", engine.KindIndex: "index", engine.KindView: "view"}
 
 // describe returns the kind and the name of an object.
 func (n names) describe(o engine.Object) string {
