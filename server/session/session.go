@@ -335,11 +335,16 @@ func (s *Session) reportSettings() {
 	s.noteRole()
 	s.who() // updates is_superuser
 	s.inForce()
+	var status *pgproto3.ParameterStatus // one for all, and none if nothing has changed
 	s.settings.Report(func(name, value string) {
 		if name == "application_name" {
 			s.activity.named(value)
 		}
-		s.conn.Send(&pgproto3.ParameterStatus{Name: name, Value: s.encodable(value)})
+		if status == nil {
+			status = new(pgproto3.ParameterStatus)
+		}
+		status.Name, status.Value = name, s.encodable(value)
+		s.conn.Send(status)
 	})
 }
 

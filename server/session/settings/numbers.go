@@ -160,10 +160,10 @@ func (p *parameter) bare(f float64) string {
 
 // format writes a number in the largest unit in which it is a whole one.
 func (p *parameter) format(f float64) string {
-	list, _ := scales(p.unit)
-	if f <= 0 || len(list) == 0 {
+	if f <= 0 || p.unit == "" {
 		return p.bare(f)
 	}
+	list, _ := scales(p.unit)
 	for i, sc := range list {
 		v := f / sc.factor
 		whole := math.Abs(math.RoundToEven(v)/v-1) <= 1e-8

@@ -69,13 +69,15 @@ func (s *Set) readsAll() bool {
 
 // SetBase assigns a parameter as the start-up packet does: it becomes the
 // session's default.
-func (s *Set) SetBase(name, value string) error {
+func (s *Set) SetBase(name, value string) error { return s.setAtStart(name, value, "client") }
+
+func (s *Set) setAtStart(name, value, source string) error {
 	p, value, err := s.admit(name, value, atStart)
 	if err != nil {
 		return err
 	}
 	s.name(p)
-	s.setBase(entry{p.key, value, "client"})
+	s.setBase(entry{p.key, value, source})
 	return nil
 }
 
@@ -109,13 +111,7 @@ func (s *Set) name(p *parameter) {
 // SetServer assigns a parameter as the server's configuration does: the client may
 // choose another value.
 func (s *Set) SetServer(name, value string) error {
-	if err := s.SetBase(name, value); err != nil {
-		return err
-	}
-	key := strings.ToLower(name)
-	e, _ := s.base.get(key)
-	s.setBase(entry{key, e.value, "configuration file"})
-	return nil
+	return s.setAtStart(name, value, "configuration file")
 }
 
 // SetStored assigns a value that ALTER ROLE or ALTER DATABASE has stored. It checks no rights:

@@ -1,8 +1,8 @@
 package settings
 
 import (
+	"bytes"
 	"slices"
-	"strings"
 	"sync"
 )
 
@@ -15,6 +15,7 @@ type Shared struct {
 	mu      sync.Mutex
 	entries map[string]entries
 	told    map[string][]string
+	key     bytes.Buffer // is used again for each list
 }
 
 // Share replaces the lists of the set by equal ones that other sets have. It only saves memory.
@@ -24,13 +25,13 @@ func (s *Set) Share(with *Shared) {
 	if len(with.entries)+len(with.told) > sharedMax || with.entries == nil {
 		with.entries, with.told = map[string]entries{}, map[string][]string{}
 	}
-	s.base = shared(with.entries, s.base, func(b *strings.Builder, e entry) {
+	s.base = shared(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
 		for _, part := range [...]string{e.key, e.value, e.source} {
 			b.WriteString(part)
 			b.WriteByte(0)
 		}
 	})
-	s.reported = shared(with.told, s.reported, func(b *strings.Builder, v string) {
+	s.reported = shared(&with.key, with.told, s.reported, func(b *bytes.Buffer, v string) {
 		b.WriteString(v)
 		b.WriteByte(0)
 	})
@@ -39,15 +40,15 @@ func (s *Set) Share(with *Shared) {
 
 // shared returns the known list that is equal to list, or makes list known. add writes an element
 // as a part of the key by which lists are compared.
-func shared[L ~[]E, E any](known map[string]L, list L, add func(*strings.Builder, E)) L {
+func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
 	}
-	var key strings.Builder
+	key.Reset()
 	for _, e := range list {
-		add(&key, e)
+		add(key, e)
 	}
-	found, ok := known[key.String()]
+	found, ok := known[string(key.Bytes())]
 	if !ok {
 		found = list
 		known[key.String()] = found
