@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -25,6 +26,15 @@ type SequenceUse struct {
 	// Warned is one more than how many values were left when the log last warned that the sequence ends,
 	// 0: never.
 	Warned uint64 `json:",omitempty"`
+}
+
+// AddCounts adds two counts of values. A sequence may have twice as many values as a bigint can count, so the
+// sum stops at the greatest one.
+func AddCounts(a, b int64) int64 {
+	if b > 0 && a > math.MaxInt64-b {
+		return math.MaxInt64
+	}
+	return a + b
 }
 
 // SkipReason says why values were never given.
@@ -52,11 +62,32 @@ type Room struct {
 	Ends   bool    // false: the sequence begins anew at its limit
 }
 
-// OIDs of the integer types in PostgreSQL that are narrower than a bigint.
+// OIDs of the types in PostgreSQL that may be narrower than a bigint.
 const (
-	int2OID OID = 21
-	int4OID OID = 23
+	int2OID    OID = 21
+	int4OID    OID = 23
+	numericOID OID = 1700
 )
+
+// precision returns precision and scale of a numeric column that has them. The scale has 11 bits, with a sign.
+func (c *Column) precision() (precision, scale int32) {
+	packed := c.Typmod - 4
+	return packed >> 16, packed << 21 >> 21
+}
+
+// wholeNumbers returns which of them a column takes, if they are fewer than those of a bigint.
+func (c *Column) wholeNumbers() (least, most int64, narrow bool) {
+	switch precision, scale := c.precision(); {
+	case c.Type == int2OID:
+		return math.MinInt16, math.MaxInt16, true
+	case c.Type == int4OID:
+		return math.MinInt32, math.MaxInt32, true
+	case c.Type == numericOID && precision > 0 && precision-scale <= 18:
+		most = int64(math.Pow10(int(max(0, precision-scale)))) - 1
+		return -most, most, true
+	}
+	return 0, 0, false
+}
 
 // RoomOf returns how far a sequence can go from a position. Of MAXVALUE and the types of the columns that
 // the sequence feeds, by owning it or in their DEFAULT, the tightest counts.
@@ -67,13 +98,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		r.Limit = p.Min
 	}
 	d.fedBy(s, func(t *Table, number int) {
-		var least, most int64
-		switch t.Columns[number-1].Type {
-		case int2OID:
-			least, most = math.MinInt16, math.MaxInt16
-		case int4OID:
-			least, most = math.MinInt32, math.MaxInt32
-		default:
+		least, most, narrow := t.Columns[number-1].wholeNumbers()
+		if !narrow {
 			return
 		}
 		// A column that ends with the sequence is named as well: a wider sequence alone helps nobody.
@@ -101,8 +127,12 @@ func (r Room) By(d *Database, s *Sequence) string {
 	t, ok := d.TableByOID(r.Table)
 	switch {
 	case ok:
-		name := map[OID]string{int2OID: "smallint", int4OID: "integer"}[t.Columns[r.Column-1].Type]
-		return t.Name + "." + t.Columns[r.Column-1].Name + " " + name
+		c := &t.Columns[r.Column-1]
+		name := map[OID]string{int2OID: "smallint", int4OID: "integer"}[c.Type]
+		if precision, scale := c.precision(); c.Type == numericOID {
+			name = fmt.Sprintf("numeric(%d,%d)", precision, scale)
+		}
+		return t.Name + "." + c.Name + " " + name
 	case s.Params.Increment < 0:
 		return "MINVALUE"
 	}

@@ -53,10 +53,7 @@ func (s *Sequence) listUse() {
 // countSet notes that a command sets the position anew. That of a sequence which has given no value yet
 // is where it begins, and skips none. s.mu is held.
 func (s *Sequence) countSet(to sequence.State) {
-	if !s.state.IsCalled {
-		return
-	}
-	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 {
+	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled {
 		now := time.Now().UnixMilli()
 		s.use.set = append(s.use.set, engine.Run{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})

@@ -41,8 +41,9 @@ type Table struct {
 	unnamed map[uint64][]*row                   // by owner, those who have drawn and are not known yet
 	reports map[uint64]uint64                   // the last report of each gateway
 	file    file
-	skipped []Taken // see TakeSkipped
-	held    held
+	skipped []Taken                        // see TakeSkipped
+	stocked map[uint64][]engine.SequenceID // by gateway, the rows that have a stock of it
+	state   Source                         // see Begin
 
 	visits visits
 }
@@ -53,6 +54,7 @@ type row struct {
 	At     int64               // when Sums were right, in microseconds since 1970
 	Sums   [len(spans)]float64 // values, of which older ones count less and less
 	Serial uint64              // Table.serial when it changed last
+	Stocks []stock             `json:",omitempty"` // the one that changed last is the first
 	owner  uint64              // who drew last
 	stored bool                // it comes from the file, and nobody has used the sequence since
 }
@@ -63,7 +65,7 @@ var spans = [...]float64{60, 3600, 24 * 3600}
 // New returns an empty table.
 func New() *Table {
 	return &Table{date: time.Now, life: rand.Uint64(), rows: map[engine.SequenceID]*list.Element{},
-		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, held: newHeld()}
+		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, stocked: map[uint64][]engine.SequenceID{}}
 }
 
 // Source is the replicated state.
@@ -79,10 +81,10 @@ func (t *Table) Begin(cluster string, state Source) {
 	if t.cluster != "" && t.cluster != cluster {
 		t.forget() // the file was of another cluster
 	}
-	t.leads, t.cluster = true, cluster
+	t.leads, t.cluster, t.state = true, cluster, state
 	clear(t.unnamed)
 	clear(t.reports)
-	t.held = newHeld()
+	clear(t.stocked)
 	for id, e := range t.rows {
 		r := e.Value.(*row)
 		seq, pos, ok := state.Sequence(id)
@@ -96,13 +98,14 @@ func (t *Table) Begin(cluster string, state Source) {
 			if r.stored {
 				reason = engine.SkippedByCrash
 			}
-			r.Skipped[reason] += int64(min(n, math.MaxInt64))
+			r.addSkipped(reason, n)
 			now := t.date().UnixMilli()
 			t.skip(id, engine.Run{Block: sequence.SkippedBlock(seq.Params, r.Position.State, n), Fate: engine.Skipped(reason),
 				From: now, Until: now})
 			t.changed(e)
 		}
 		r.Position, r.owner, r.stored = pos, 0, false
+		t.inherit(r)
 	}
 }
 
@@ -138,13 +141,13 @@ func (t *Table) count(uses []allocator.Use) {
 		r.Position = u.Position
 		r.Skipped[engine.SkippedByNode] += u.Returned
 		for _, run := range u.Set {
-			r.Skipped[engine.SkippedBySetval] += int64(min(run.Block.Count(), math.MaxInt64))
+			r.addSkipped(engine.SkippedBySetval, run.Block.Count())
 			t.skip(u.ID, run)
 		}
 		if u.Drawn == 0 {
 			continue
 		}
-		r.Values += u.Drawn
+		r.Values = engine.AddCounts(r.Values, u.Drawn)
 		r.fade(now)
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Drawn))
@@ -154,6 +157,37 @@ func (t *Table) count(uses []allocator.Use) {
 			if u.By != 0 {
 				t.unnamed[u.By] = append(t.unnamed[u.By], r)
 			}
+		}
+	}
+}
+
+func (r *row) addSkipped(why engine.SkipReason, n uint64) {
+	r.Skipped[why] = engine.AddCounts(r.Skipped[why], int64(min(n, math.MaxInt64)))
+}
+
+// Watch gives a row to a sequence that nobody has drawn from, and tells whether it is a new one.
+func (t *Table) Watch(id engine.SequenceID, at engine.Position) bool {
+	now := t.date().UnixMicro()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.leads || t.rows[id] != nil {
+		return false
+	}
+	t.changed(t.add(&row{SequenceUse: engine.SequenceUse{ID: id, Position: at, Since: now}, At: now}))
+	return true
+}
+
+// catchUp takes over the positions that were set without a word from the allocator. It knows only the sequences
+// that were used under this leader, and `seqd cluster skip` moves the others, too. mu is held.
+func (t *Table) catchUp(database engine.OID) {
+	for id, e := range t.rows {
+		if database != 0 && id.Database != database {
+			continue
+		}
+		r := e.Value.(*row)
+		if _, pos, ok := t.state.Sequence(id); ok && pos.Epoch > r.Position.Epoch {
+			r.Position = pos
+			t.changed(e)
 		}
 	}
 }
@@ -216,7 +250,7 @@ func (t *Table) unused(id engine.SequenceID, n int64, why engine.SkipReason) {
 	}
 	r := e.Value.(*row)
 	r.Values -= n
-	r.Skipped[why] += n
+	r.Skipped[why] = engine.AddCounts(r.Skipped[why], n)
 	t.changed(e)
 }
 
@@ -264,11 +298,14 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.leads {
+		t.catchUp(database)
+	}
 	uses := make([]engine.SequenceUse, 0, len(t.rows))
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
 			shown := *r
-			shown.Values -= t.held.of(r.ID)
+			shown.Values = max(0, r.Values-r.held())
 			shown.rates(now)
 			uses = append(uses, shown.SequenceUse)
 		}

@@ -204,3 +204,35 @@ func TestHeld(t *testing.T) {
 	table.Told(100, &Report{Number: 3})
 	check("all is given", 40, 0)
 }
+
+// TestHeldOutlivesTheLeader: what nodes had taken ahead does not become given by a change of the leader.
+func TestHeldOutlivesTheLeader(t *testing.T) {
+	table := begin(0)
+	draw(table, 64, 64, 1<<32)
+	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
+	table.Told(200, &Report{Number: 1, Held: []Skip{{ID: id, Count: 27}}})
+	for i := range uint64(3) { // 200 has died with the first leader, and 100 gives a value under each
+		next := New()
+		copied(t, table, next)
+		table = next
+		table.Begin("c", state(at(64)))
+		table.Told(100, &Report{Number: 2 + i, Held: []Skip{{ID: id, Count: 29 - i}}})
+		if u := one(t, table); u.Values != int64(8+i) || u.Skipped[engine.SkippedByNode] != 27 {
+			t.Errorf("successor %d: %+v", i+1, u)
+		}
+	}
+}
+
+// TestSetBehindTheAllocator: a position is right, too, if the log has set it and the allocator says nothing.
+func TestSetBehindTheAllocator(t *testing.T) {
+	table, replicated := New(), state(at(33))
+	table.Begin("c", &replicated)
+	draw(table, 1, 1, 7)
+	if u := one(t, table); u.Position != at(1) {
+		t.Errorf("a reservation has moved it to %+v", u.Position)
+	}
+	replicated.State.LastValue, replicated.Epoch = 1000, 4
+	if u := one(t, table); u.Position != engine.Position(replicated) {
+		t.Errorf("it is still at %+v", u.Position)
+	}
+}

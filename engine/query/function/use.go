@@ -75,7 +75,7 @@ func useOf(s Session, u *engine.SequenceUse, row []Value) {
 	row[1], row[2] = pgtypes.NewFloat(short(u.Minute)), pgtypes.NewFloat(short(u.Hour*3600))
 	total := int64(0)
 	for why, n := range u.Skipped {
-		total += n
+		total = engine.AddCounts(total, n)
 		row[4+why] = pgtypes.NewInt(n)
 	}
 	row[3] = pgtypes.NewInt(total)

@@ -113,6 +113,8 @@ func unknownFate(seq *engine.Sequence, at sequence.State, value int64) string {
 		return "not a value of the sequence"
 	case ahead || value == at.LastValue && !at.IsCalled:
 		return "not reached yet"
+	case seq.Order == engine.OrderNode:
+		return "not known: a node may have taken it ahead without giving it, or what is kept lacks it"
 	}
 	return "not known: what is kept begins later, or lacks it"
 }
