@@ -184,6 +184,24 @@ func TestSequencesThatEnd(t *testing.T) {
 	}
 }
 
+// TestCrowdsOfSequences: those that are well hide none that is not, and the page stays short however many are
+// alike.
+func TestCrowdsOfSequences(t *testing.T) {
+	low := Sequence{Name: "low", Left: 15, Used: 0.85, Ending: true}
+	for name, other := range map[string]Sequence{
+		"cycles":    {Used: 1, Cycle: true},
+		"far ends":  {Left: 2e9, Used: 0.01, Ends: now.AddDate(60, 0, 0)},
+		"same rate": {Left: 2e9, PerSecond: 1},
+		"all low":   low,
+	} {
+		v := newView(&Data{Now: now, Leader: "a", Node: "a", Sequences: append(slices.Repeat([]Sequence{other}, 99), low)}, rates{})
+		if v.Headline != "The sequence low runs low" || len(v.Sequences) > 2*SequencesMax || len(v.Details) > 5 ||
+			strings.Contains(strings.Join(v.Details, " "), "100 sequences") != other.Ending {
+			t.Errorf("%s: %s, %q, and %d rows", name, v.Headline, v.Details, len(v.Sequences))
+		}
+	}
+}
+
 // TestHolderElsewhere: nobody is sent to a node that does not know the session in the way.
 func TestHolderElsewhere(t *testing.T) {
 	d := busy()

@@ -21,6 +21,9 @@ const (
 	rowsUsed = 0.8
 )
 
+// namedMax is how many sequences the summary names. More would fill the screen of a telephone.
+const namedMax = 3
+
 // certificateLeft is how long before its end a certificate is worth a warning.
 const certificateLeft = 14 * day
 
@@ -87,7 +90,7 @@ func problems(d *Data, v *view) (all []problem) {
 			add(n.State, n.ID+" "+n.Says, "")
 		}
 	}
-	for _, s := range v.Sequences {
+	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
 		if s.Ended {
 			add(bad, "The sequence "+s.Name+" has ended", strings.TrimSuffix("No value is left for "+s.Column, " for ")+".")
 			continue
@@ -96,6 +99,15 @@ func problems(d *Data, v *view) (all []problem) {
 		if says != "" {
 			add(s.State, "The sequence "+s.Name+says, strings.TrimSuffix("Values left: "+s.Left+", "+s.End, ", ")+".")
 		}
+	}
+	low := 0
+	for i := range d.Sequences {
+		if d.Sequences[i].state(d.Now) != good {
+			low++
+		}
+	}
+	if low > namedMax {
+		add(warn, "In all, "+count(float64(low))+" sequences run low or have ended", "seqd.stat_sequences() lists them.")
 	}
 	return append(all, shortages(d)...)
 }

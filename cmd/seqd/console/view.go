@@ -135,25 +135,47 @@ func viewNode(d *Data, n Node) nodeView {
 	return v
 }
 
-// worthALook returns the sequences that end first, or else are the fullest, and the busiest ones.
-func worthALook(all []Sequence, now time.Time) (list []Sequence) {
-	slices.SortStableFunc(all, func(a, b Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
-	busy := all[:min(len(all), SequencesMax)]
-	least := 0.0
-	if len(busy) > 0 {
-		least = busy[len(busy)-1].PerSecond
+// worthALook returns the most urgent sequences and the busiest ones, in the order of their urgency.
+func worthALook(all []Sequence, now time.Time) []Sequence {
+	order := make([]*Sequence, len(all))
+	for i := range all {
+		order[i] = &all[i]
 	}
-	slices.SortStableFunc(all, func(a, b Sequence) int {
+	urgent := func(a, b *Sequence) int {
 		first, _ := a.lasts(now)
 		second, _ := b.lasts(now)
-		return cmp.Or(cmp.Compare(first, second), cmp.Compare(b.Used, a.Used))
-	})
-	for i, s := range all {
-		if i < SequencesMax || s.PerSecond > 0 && s.PerSecond >= least {
-			list = append(list, s)
+		return cmp.Or(b.concern(now)-a.concern(now), cmp.Compare(first, second), cmp.Compare(b.Used, a.Used),
+			cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
+	}
+	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
+	busy := slices.Clone(order[:min(len(order), SequencesMax)])
+	slices.SortFunc(order, urgent)
+	var list []Sequence
+	for i, s := range order {
+		if i < SequencesMax || s.PerSecond > 0 && slices.Contains(busy, s) {
+			list = append(list, *s)
 		}
 	}
 	return list
+}
+
+// state returns how a sequence is: good, warn or bad.
+func (s *Sequence) state(now time.Time) string {
+	switch seconds, _ := s.lasts(now); {
+	case s.ended(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
+		return bad
+	case s.Ending:
+		return warn
+	}
+	return good
+}
+
+// concern is the greater the worse a sequence is, and the least for one that never ends.
+func (s *Sequence) concern(now time.Time) int {
+	if s.Cycle {
+		return -1
+	}
+	return severity(s.state(now))
 }
 
 // ended tells whether a sequence has no value left, and will have none.
@@ -174,7 +196,7 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 }
 
 func viewSequence(s Sequence, now time.Time) sequenceView {
-	v := sequenceView{Name: visible(s.Name), Database: visible(s.Database), Last: grouped(s.Last), Left: count(s.Left), State: good,
+	v := sequenceView{Name: visible(s.Name), Database: visible(s.Database), Last: grouped(s.Last), Left: count(s.Left), State: s.state(now),
 		Rate: rate(s.PerSecond), Used: fmt.Sprintf("%.1f", 100*s.Used)}
 	seconds, at := s.lasts(now)
 	if !math.IsInf(seconds, 1) {
@@ -184,12 +206,7 @@ func viewSequence(s Sequence, now time.Time) sequenceView {
 	case s.Cycle:
 		v.End = "then it begins again"
 	case s.ended():
-		v.State, v.Left, v.End = bad, "none", "it has ended"
-		v.Ended = true
-	case s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
-		v.State = bad
-	case s.Ending:
-		v.State = warn
+		v.Ended, v.Left, v.End = true, "none", "it has ended"
 	}
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {
 		v.Column = visible(s.LimitedBy)
