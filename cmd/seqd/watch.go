@@ -114,7 +114,7 @@ func (w *watch) state() (s admin.State) {
 	s.Refills, s.Reserved = x.node.Refilled()
 	s.TableBytes, s.TableLimit, s.MemoryLimit = x.node.Contents().Bytes(), x.tableMemory, x.memory
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
-	s.Sequences, s.Ending = x.fullness.metrics()
+	s.Sequences = x.fullness.metrics
 	for _, f := range x.node.Followers() {
 		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Answers: f.Answers, Behind: f.Behind})
 	}

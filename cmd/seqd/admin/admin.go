@@ -44,9 +44,10 @@ type State struct {
 	// TableBytes is what the rows of all tables take, and TableLimit what they may take; 0: there is no
 	// limit.
 	TableBytes, TableLimit int64
-	// Sequences are those that end soon, the fullest and the busiest, and Ending is how many end soon. Only a leader has them.
-	Sequences   []Sequence
-	Ending      int
+	// Sequences returns those that end soon, the fullest and the busiest, and how many end soon. Only a leader has
+	// them. It takes long if many are in use, so /readyz does not ask. It is nil while the server starts.
+	Sequences   func() (list []Sequence, ending int)
+	ending      int   // what Sequences has told a scrape
 	MemoryLimit int64 // what the machine has for the process
 	// DiskFree and DiskSize are those of the data folder's file system; DiskSize 0: there is none.
 	DiskFree, DiskSize uint64

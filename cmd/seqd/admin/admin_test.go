@@ -158,3 +158,17 @@ func TestMetricsAreWellNamed(t *testing.T) {
 		t.Error(problems, err)
 	}
 }
+
+// TestReadinessLeavesSequencesAlone: a probe has little time, and there may be many of them.
+func TestReadinessLeavesSequencesAlone(t *testing.T) {
+	asked := 0
+	state := State{Leads: true, Sequences: func() ([]Sequence, int) { asked++; return nil, 0 }}
+	s := New(Config{State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
+	for want, path := range []string{"/readyz", "/metrics"} {
+		w := httptest.NewRecorder()
+		s.http.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		if w.Code != http.StatusOK || asked != want {
+			t.Errorf("%s: status %d, and sequences were asked for %d times", path, w.Code, asked)
+		}
+	}
+}

@@ -63,7 +63,7 @@ var metrics = []metric{
 		return float64(s.TableLimit)
 	}),
 	gauge("memory_limit_bytes", "Bytes of memory that the machine or its cgroup has.", func(s *State) float64 { return float64(s.MemoryLimit) }),
-	gauge("sequences_ending", "How many sequences are past --warn-used, or end within --warn-ending; 0 on nodes that don't lead.", func(s *State) float64 { return float64(s.Ending) }),
+	gauge("sequences_ending", "How many sequences are past --warn-used, or end within --warn-ending; 0 on nodes that don't lead.", func(s *State) float64 { return float64(s.ending) }),
 	counter("reserved_values", "Values in these reservations.", func(s *State) float64 { return float64(s.Reserved) }),
 }
 
@@ -102,6 +102,10 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	s := c.State()
+	var sequences []Sequence
+	if s.Sequences != nil {
+		sequences, s.ending = s.Sequences()
+	}
 	for _, m := range metrics {
 		kind := prometheus.GaugeValue
 		if m.counter {
@@ -126,7 +130,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, x := range s.Certificates {
 		tell(endsDesc, float64(x.Ends.Unix()), x.For)
 	}
-	for _, x := range s.Sequences {
+	for _, x := range sequences {
 		tell(usedDesc, x.Used, x.Database, x.Schema, x.Name)
 		tell(leftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		tell(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
