@@ -25,6 +25,7 @@ type fullness struct {
 	used    float64                                 // the share from which on a sequence is nearly full; 0: never
 	within  time.Duration                           // a sequence that ends sooner ends soon; 0: never
 	log     *slog.Logger
+	swept   int // how many sequences of the catalog lie before the next sweep
 
 	mu   sync.Mutex
 	at   time.Time // when list was made
@@ -54,6 +55,8 @@ const (
 	// of those that end soon.
 	shownSequences = 10
 	shownEnding    = 1000
+	// warnedMost is how many sequences get a line of their own in the log at one look.
+	warnedMost = 20
 )
 
 // watchFullness watches the sequences of a node until it is closed.
@@ -62,19 +65,22 @@ func watchFullness(cfg *config.Serve, m *member, logger *slog.Logger) *fullness 
 		uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
 		used: float64(cfg.WarnUsed) / 100, within: cfg.WarnEnding, log: logger,
 	}
-	go f.watch(m.closing.Done())
+	go f.watch(m)
 	return f
 }
 
-// watch looks now and then until stop is closed.
-func (f *fullness) watch(stop <-chan struct{}) {
+// watch looks now and then until the node is closed.
+func (f *fullness) watch(m *member) {
 	tick := time.NewTicker(fullnessEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			f.warn()
-		case <-stop:
+			if f.leads() {
+				f.sweep(m, sweptMost)
+				f.warn()
+			}
+		case <-m.closing.Done():
 			return
 		}
 	}
@@ -114,22 +120,40 @@ func (f *fullness) known() []fillLevel {
 		}
 		soon := l.lasts > 0 && l.lasts < f.within && now-u.Since > rateKnown.Microseconds()
 		l.ended = l.Ends && l.Left == 0
-		l.ending = l.Ends && (f.used > 0 && l.Used >= f.used || soon) || l.ended && (f.used > 0 || f.within > 0)
+		l.ending = soon || f.full(l.Room)
 		f.list = append(f.list, l)
 	}
 	slices.SortStableFunc(f.list, func(a, b fillLevel) int {
-		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.Left, b.Left))
+		return cmp.Or(cmp.Compare(b.gone(), a.gone()), cmp.Compare(a.Left, b.Left))
 	})
 	f.at = time.Now()
 	return f.list
 }
 
+// full tells whether a sequence is worth a warning, whatever its rate is.
+func (f *fullness) full(r engine.Room) bool {
+	return r.Ends && (f.used > 0 && r.Used >= f.used || r.Left == 0 && f.within > 0)
+}
+
+// gone is the share that is used for good, which is none of a sequence that begins again.
+func (l *fillLevel) gone() float64 {
+	if !l.Ends {
+		return 0
+	}
+	return l.Used
+}
+
 // warn writes a line to the log for each sequence that has passed a threshold, and then again only when
 // half of what was left is gone, and when it has ended. SequenceUse.Warned is one more than what was left.
 func (f *fullness) warn() {
+	due := 0
 	for _, l := range f.levels() {
 		switch {
 		case l.ending && (l.Warned == 0 || l.Left < (l.Warned-1)/2 || l.ended && l.Warned != 1):
+			f.warned(l.ID, l.Left+1)
+			if due++; due > warnedMost {
+				continue
+			}
 			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f %%", 100*l.Used), "left", l.Left, "limit", l.by}
 			if l.lasts > 0 {
 				args = append(args, "ends", time.Now().Add(l.lasts).Format(time.DateOnly))
@@ -140,13 +164,15 @@ func (f *fullness) warn() {
 			} else {
 				f.log.Warn("a sequence ends soon", args...)
 			}
-			f.warned(l.ID, l.Left+1)
 		case l.Warned == 0 || l.Left <= 2*l.Warned:
 		case l.ending:
 			f.warned(l.ID, l.Left+1) // somebody has made some room
 		default:
 			f.warned(l.ID, 0)
 		}
+	}
+	if due > warnedMost {
+		f.log.Warn("more sequences end soon, or have ended", "count", due-warnedMost, "remedy", "seqd.stat_sequences() lists them")
 	}
 }
 
@@ -159,7 +185,7 @@ func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
 		return "give the column the type bigint, in every database that has it, and the sequence, too"
-	case widest < math.MaxInt64:
+	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1): // any other limit would stay
 		return "ALTER SEQUENCE " + l.title() + " AS bigint, if its columns have room"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:
 		return "ALTER SEQUENCE " + l.title() + " NO MAXVALUE, if its columns have room"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -84,5 +85,58 @@ func TestManyThatEnd(t *testing.T) {
 	list, ending := f.metrics()
 	if len(list) != 40 || ending != 40 || !list[0].Ended || !list[39].Ending {
 		t.Errorf("%d: %+v", ending, list)
+	}
+}
+
+// fullnessOf returns what watches a server's sequences, and its log. It looks only when it is told to.
+func fullnessOf(m *member) (*fullness, *bytes.Buffer) {
+	log := &bytes.Buffer{}
+	return &fullness{uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
+		used: 0.8, log: slog.New(slog.NewTextHandler(log, nil))}, log
+}
+
+// TestQuietSequencesThatEnd: sequences that nobody has drawn from are found, a part at each look, and a crowd of
+// them does not flood the log.
+func TestQuietSequencesThatEnd(t *testing.T) {
+	s := startSQL(t)
+	sql := "CREATE SEQUENCE well;"
+	for i := range 50 {
+		sql += fmt.Sprintf("CREATE SEQUENCE s%d MAXVALUE 100; SELECT setval('s%[1]d', 90);", i)
+	}
+	answers(t, s.connect("postgres"), []answer{{sql, "90"}})
+	f, log := fullnessOf(s.member)
+	for _, want := range []int{29, 50, 50} {
+		f.sweep(s.member, 30)
+		if _, ending := f.metrics(); ending != want || len(f.list) != want {
+			t.Errorf("%d of %d end soon, want %d", ending, len(f.list), want)
+		}
+	}
+	for range 2 {
+		f.at = time.Time{}
+		f.warn()
+	}
+	if strings.Count(log.String(), "\n") != warnedMost+1 || !strings.Contains(log.String(), "count=30") {
+		t.Errorf("the log has:\n%s", log)
+	}
+}
+
+// TestRemedies: what a warning says to type makes room. A sequence that begins again is not among the fullest.
+func TestRemedies(t *testing.T) {
+	s := startSQL(t)
+	conn := s.connect("postgres")
+	answers(t, conn, []answer{
+		{`CREATE SEQUENCE laps MAXVALUE 2 START 2 CYCLE; CREATE SEQUENCE half MAXVALUE 2;
+			CREATE SEQUENCE a AS integer MAXVALUE 9 START 9; CREATE SEQUENCE b AS smallint START 32767;
+			CREATE SEQUENCE c AS integer INCREMENT -1 MINVALUE -9 START -9; CREATE SEQUENCE d AS smallint INCREMENT -1 START -32768; SELECT 1`, "1"},
+		{"SELECT nextval(oid) FROM pg_class WHERE relkind = 'S'; SELECT count(*) FROM seqd.stat_sequences()", "6"},
+	})
+	f, _ := fullnessOf(s.member)
+	levels := f.levels()
+	if last := levels[len(levels)-1].name; last != "laps" {
+		t.Errorf("%s is the least full", last)
+	}
+	for _, l := range levels[:4] {
+		sql, _, _ := strings.Cut(l.remedy(), ",")
+		answers(t, conn, []answer{{sql + "; SELECT nextval('" + l.name + "') IS NOT NULL", "t"}})
 	}
 }
