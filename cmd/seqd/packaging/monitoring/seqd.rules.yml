@@ -4,7 +4,10 @@ groups:
   - name: seqd
     rules:
       - alert: SeqdNoLeader
-        expr: max by (job) (seqd_raft_leader) == 0
+        # When all nodes are down, none is left to say that it does not lead.
+        expr: |
+          max by (job) (seqd_raft_leader) == 0
+          or max by (job) (up) == 0 and on (job) last_over_time(seqd_info[1d])
         for: 30s
         labels: {severity: critical}
         annotations:
