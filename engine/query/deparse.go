@@ -132,6 +132,9 @@ func usesSQLSyntax(v reflect.Value) bool {
 	return false
 }
 
+// longestText bounds what is written. BETWEEN and IN repeat their operand, which doubles the text at each level.
+const longestText = 8 << 20
+
 // deparser writes an expression's text.
 type deparser struct {
 	s       Session
@@ -189,6 +192,10 @@ func (d *deparser) operand(e expr, implicit bool, parent expr) {
 
 // expr is get_rule_expr; implicit: casts that nobody wrote are shown.
 func (d *deparser) expr(e expr, implicit bool) {
+	if d.b.Len() > longestText {
+		d.unknown = true
+		return
+	}
 	if d.view != nil && d.view.node(e, implicit) {
 		return
 	}

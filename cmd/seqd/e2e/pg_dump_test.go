@@ -180,8 +180,8 @@ func TestForeignDump(t *testing.T) {
 
 // unheld are entries of foreign.sql that have no place in seqd, or come in as something simpler.
 var unheld = []string{
-	"TYPE public.pair", "FUNCTION", "AGGREGATE", "COLLATION", "VIEW", "MATERIALIZED VIEW", "COMMENT public.VIEW",
+	"TYPE public.pair", "FUNCTION", "AGGREGATE", "COLLATION", "MATERIALIZED VIEW",
 	"COMMENT public.FUNCTION", "TABLE public.moody", "TABLE public.part", "TABLE public.child", "TABLE ATTACH",
-	"STATISTICS", "RULE", "TRIGGER", "POLICY", "ROW SECURITY", "PUBLICATION", "ACL public.FUNCTION", "ACL public.TABLE v",
+	"STATISTICS", "RULE", "TRIGGER", "POLICY", "ROW SECURITY", "PUBLICATION", "ACL public.FUNCTION",
 	"ACL public.COLUMN", "CONSTRAINT public.excl",
 }

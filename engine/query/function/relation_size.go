@@ -71,7 +71,7 @@ func tableSize(s Session, oid uint32, indexes bool) (Value, error) {
 	size, err := sizeOf(s, oid, "")
 	if t, ok := s.Database().TableByOID(engine.OID(oid)); ok && err == nil {
 		n := size.Int()
-		if needsToast(t) {
+		if t.View == nil && needsToast(t) {
 			n += pageSize + initialSize(t.Persistence, pageSize)
 		}
 		if indexes {
