@@ -82,6 +82,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	a := &analyzer{s: s}
 	rel := newHeapRelation(s.Database(), t)
 	l := rowLevel(rel)
+	l.names[0].system, _ = (&scope{level: l}).systemColumns(rel)
 	e, err := (&scope{level: l, a: a, kind: kindGenerated}).expr(x)
 	if err != nil {
 		return "", nil, err
@@ -112,12 +113,17 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 	anyExpr(e, func(e expr) bool {
 		switch n := e.(type) {
-		case *columnExpr:
-			c := t.ColumnAt(n.attnum)
-			switch {
-			case c == nil:
+		case *rowExpr:
+			if n.names != nil {
 				err = sqlstate.New(sqlstate.InvalidObjectDefinition, "cannot use whole-row variable in column generation expression").
-					WithDetail("This would cause the generated column to depend on its own value.")
+					WithDetail("This would cause the generated column to depend on its own value.").At(int(n.at))
+			}
+		case *columnExpr:
+			switch c := t.ColumnAt(n.attnum); {
+			case c == nil && n.name == "tableoid":
+				err = unsupported("tableoid in a column generation expression", n.at)
+			case c == nil:
+				err = sqlstate.Errorf(sqlstate.InvalidColumnReference, "cannot use system column \"%s\" in column generation expression", n.name).At(int(n.at))
 			case c.Generated:
 				err = sqlstate.Errorf(sqlstate.InvalidObjectDefinition, "cannot use generated column \"%s\" in column generation expression", c.Name).
 					WithDetail("A generated column cannot reference another generated column.").At(int(n.at))

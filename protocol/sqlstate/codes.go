@@ -86,6 +86,7 @@ const (
 	InvalidSchemaDefinition        Code = "42P15"
 	InvalidForeignKey              Code = "42830"
 	InvalidTableDefinition         Code = "42P16"
+	InvalidColumnDefinition        Code = "42611"
 	InvalidObjectDefinition        Code = "42P17"
 	WithCheckOptionViolation       Code = "44000"
 	WindowingError                 Code = "42P20"

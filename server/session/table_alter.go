@@ -124,11 +124,11 @@ func (m *tableMaker) alterAddColumn(c *parser.AlterTableCmd) error {
 		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", c.Column.Name, m.table.Name)
 	}
 	constraints, err := m.addColumn(c.Column)
-	if err == nil {
-		err = m.generate()
-	}
 	if err != nil {
 		return err
+	}
+	if err := m.generate(); err != nil {
+		return sqlstate.CopyAt(err, 0) // PostgreSQL has lost the statement's text by then
 	}
 	if len(m.table.Columns) > maxColumns {
 		return sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
@@ -255,6 +255,10 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a generated column").
 				WithDetail("Column \"%s\" is used by generated column \"%s\".", k.c.Name, g.Name)
 		}
+	}
+	if k.c.Generated && c.Expr != nil {
+		return sqlstate.New(sqlstate.InvalidColumnDefinition, "cannot specify USING when altering type of generated column").
+			WithDetail("Column \"%s\" is a generated column.", k.c.Name)
 	}
 	if err := k.s.refuseViewed(k.table, n); err != nil {
 		return err

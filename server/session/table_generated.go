@@ -112,3 +112,19 @@ func (s *view) rewriteIndexes(t *engine.Table, rewrite func(text string, key boo
 	}
 	return nil
 }
+
+// refuseGeneratedKey refuses a foreign key whose action would assign to a generated column.
+func refuseGeneratedKey(t *engine.Table, key *engine.Constraint) error {
+	const message = "invalid %s action for foreign key constraint containing generated column"
+	sets := func(action byte) bool {
+		return action == byte(parser.ActionSetNull) || action == byte(parser.ActionSetDefault)
+	}
+	switch {
+	case !slices.ContainsFunc(key.Columns, func(n int16) bool { return t.Columns[n-1].Generated }):
+	case sets(key.OnUpdate) || key.OnUpdate == byte(parser.ActionCascade):
+		return sqlstate.Errorf(sqlstate.SyntaxError, message, "ON UPDATE")
+	case sets(key.OnDelete):
+		return sqlstate.Errorf(sqlstate.SyntaxError, message, "ON DELETE")
+	}
+	return nil
+}

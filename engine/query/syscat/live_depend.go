@@ -56,7 +56,15 @@ func tableDependencies(t *engine.Table) []dependency {
 		if d == nil {
 			continue
 		}
-		list = append(list, dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: t.OID, refColumn: int16(i + 1), kind: 'a'})
+		on := dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: t.OID, refColumn: int16(i + 1), kind: 'a'}
+		if t.Columns[i].Generated {
+			on.kind = 'i'
+		}
+		list = append(list, on)
+		for _, n := range t.Columns[i].From {
+			on.refColumn, on.kind = n, 'n'
+			list = append(list, on)
+		}
 		for i, seq := range d.Sequences {
 			if slices.Contains(d.Sequences[:i], seq) {
 				continue
