@@ -1,6 +1,7 @@
 package query
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/protocol/parser"
@@ -14,10 +15,17 @@ func (a *analyzer) query(stmt *parser.SelectStmt, parent *level) (*query, error)
 }
 
 func (a *analyzer) queryIn(stmt *parser.SelectStmt, l *level) (*query, error) {
-	s := &scope{level: l, a: a}
-	q := &query{}
+	return (&scope{level: l, a: a}).analyse(stmt, &query{})
+}
+
+// analyse fills q with a statement that has the scope's level for itself.
+func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
+	l := s.level
 	if stmt.Into != nil {
-		return nil, unsupported("SELECT INTO", stmt.Into.Pos)
+		if q.side {
+			return nil, sqlstate.New(sqlstate.SyntaxError, "INTO is only allowed on first SELECT of UNION/INTERSECT/EXCEPT").At(int(stmt.Into.Pos))
+		}
+		return nil, sqlstate.New(sqlstate.SyntaxError, "SELECT ... INTO is not allowed here").At(int(stmt.Into.Pos))
 	}
 	if stmt.With != nil {
 		if err := s.withClause(stmt.With); err != nil {
@@ -72,6 +80,11 @@ func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 	}
+	return s.result(stmt, q, targets, having)
+}
+
+// result analyses the clauses that group, order and limit the rows, and completes the targets.
+func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, having expr) error {
 	if err := s.orderBy(stmt.OrderBy, targets, q); err != nil {
 		return err
 	}
@@ -85,7 +98,11 @@ func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 	if err := s.limits(stmt, q); err != nil {
 		return err
 	}
-	if stmt != s.a.inserted {
+	named, err := s.windowClause()
+	if err != nil {
+		return err
+	}
+	if stmt != s.a.inserted && !q.side {
 		if err := s.a.resolveTargets(targets); err != nil {
 			return err
 		}
@@ -95,14 +112,22 @@ func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 	if len(q.targets) > maxTargets {
 		return sqlstate.Errorf(sqlstate.TooManyColumns, "target lists can have at most %d entries", maxTargets)
 	}
-	q.srfs, q.windows = s.srfs, s.wins
+	q.windows = s.wins
+	if err := s.a.orderWindows(q, groups.keys, named); err != nil {
+		return err
+	}
 	if len(stmt.GroupBy) > 0 || len(s.aggs) > 0 || len(s.groupings) > 0 || having != nil {
-		if err := s.grouping(q, groups, having); err != nil {
+		if err := s.grouping(q, groups, having, named); err != nil {
 			return err
 		}
 	}
+	if q.srfs = s.srfs; q.srfs != nil {
+		q.stageSets()
+	}
 	q.setSortTypes()
-	q.postpone()
+	if stmt.OrderBy != nil {
+		q.postpone()
+	}
 	return nil
 }
 
@@ -118,43 +143,46 @@ func (s *scope) condition(x parser.Expr, kind exprKind, name string) (expr, erro
 // nothing else has given a type (resolveTargetListUnknowns).
 func (a *analyzer) resolveTargets(t *targetList) error {
 	for i := range t.items {
-		e := t.items[i].e
-		if e.typ() != pgtypes.Unknown {
-			continue
-		}
-		r, err := a.coerce(e, pgtypes.Text, -1, coerceImplicit, 0)
-		if err != nil {
+		if err := a.resolveTarget(&t.items[i]); err != nil {
 			return err
 		}
-		if c, ok := r.(*constExpr); ok {
-			c.literal = true
-		}
-		t.items[i].e = r
 	}
 	return nil
 }
 
-// postpone marks the volatile targets that are computed after sorting, so that
+func (a *analyzer) resolveTarget(t *target) (err error) {
+	if t.e.typ() == pgtypes.Unknown {
+		t.e, err = a.coerce(t.e, pgtypes.Text, -1, coerceImplicit, 0)
+	}
+	return err
+}
+
+// postpone marks the volatile and set-returning targets that are computed after sorting, so that
 // rows beyond LIMIT don't compute them and values follow the order (PostgreSQL's
-// make_sort_input_target).
+// make_sort_input_target). Sets run side by side, so all of them wait or none.
 func (q *query) postpone() {
-	if len(q.sort) == 0 || q.distinct || len(q.srfs) > 0 {
-		return
+	early := func(i int) bool { return q.compares(i) || hasWindow(q.targets[i]) }
+	setsWait := true
+	for i, e := range q.targets {
+		setsWait = setsWait && !(returnsSet(e) && early(i))
 	}
 	late := make([]bool, len(q.targets))
-	found := false
 	for i, e := range q.targets {
-		late[i] = isVolatile(e) && !hasWindow(e)
-		for _, k := range q.sort {
-			if k.target == i {
-				late[i] = false
-			}
-		}
-		found = found || late[i]
+		late[i] = !early(i) && (isVolatile(e) || setsWait && returnsSet(e))
 	}
-	if found {
+	if slices.Contains(late, true) {
 		q.late = late
 	}
+	for _, set := range q.sets {
+		if setsWait && set.stage == beforeSort {
+			set.stage = afterSort
+		}
+	}
+}
+
+// compares tells whether ORDER BY or DISTINCT need a target.
+func (q *query) compares(target int) bool {
+	return q.distinct && len(q.on) == 0 || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
 }
 
 func (q *query) setSortTypes() {
@@ -200,9 +228,6 @@ func (q *query) exprs(visit func(*expr)) {
 		for _, agg := range q.group.aggs {
 			agg.children(visit)
 		}
-	}
-	for _, f := range q.srfs {
-		visitAll(f.args, visit)
 	}
 }
 
@@ -260,7 +285,7 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 		return err
 	}
 	base := s.newSlots(len(types))
-	r := &namespaceItem{name: "*VALUES*", colVisible: true}
+	r := &namespaceItem{name: "*VALUES*", relVisible: true, colVisible: true}
 	t := &targetList{}
 	for i := range types {
 		r.columns = append(r.columns, relColumn{name: "column" + itoa(i+1), typ: types[i], typmod: mods[i], slot: base + i})
@@ -268,15 +293,7 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 	}
 	s.names = []*namespaceItem{r}
 	q.from = &valuesSource{rows: rows, slot: base}
-	if err := s.orderBy(stmt.OrderBy, t, q); err != nil {
-		return err
-	}
-	if err := s.limits(stmt, q); err != nil {
-		return err
-	}
-	t.finish(q)
-	q.setSortTypes()
-	return nil
+	return s.result(stmt, q, t, nil)
 }
 
 // valuesLists analyses the rows of VALUES and gives each column its common type.
@@ -322,10 +339,7 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 		if e, err = s.a.toType(e, pgtypes.Int8, name); err != nil {
 			return nil, err
 		}
-		if anyExpr(e, func(e expr) bool { c, ok := e.(*columnExpr); return ok && c.level == 0 }) {
-			return nil, sqlstate.Errorf(sqlstate.InvalidColumnReference, "argument of %s must not contain variables", name).At(int(e.pos()))
-		}
-		return e, nil
+		return e, noVariables(e, name)
 	}
 	var err error
 	if q.offset, err = one(stmt.Offset, kindOffset, "OFFSET"); err != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine/query/budget"
+	"seqd/engine/query/namespace"
 	"seqd/protocol/parser"
 	"seqd/protocol/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -19,10 +20,9 @@ type cte struct {
 	refs    int
 	// shared tells that the rows are kept, for several readers or for one that reads twice.
 	shared bool
-	// union tells that the item is recursive, and its query a UNION. Once the first part is
-	// analysed (started), the second one may refer to the item (self).
-	union, started, self bool
-	pos                  parser.Pos
+	// trail is what SEARCH and CYCLE add, nil without them.
+	trail *trail
+	pos   parser.Pos
 	// change is set for an item that changes rows, whose query gives what RETURNING does.
 	change *modification
 }
@@ -30,47 +30,66 @@ type cte struct {
 // queries visits the item's queries.
 func (c *cte) queries(visit func(*query)) { visit(c.q) }
 
-// withClause analyses WITH. An item sees those before it, and with RECURSIVE itself.
+// withClause analyses WITH. An item sees those before it, and with RECURSIVE all.
 func (s *scope) withClause(w *parser.WithClause) error {
-	for _, c := range w.CTEs {
-		for _, have := range s.ctes {
-			if have.name == c.Name {
-				return sqlstate.Errorf(sqlstate.DuplicateAlias, `WITH query name "%s" specified more than once`, c.Name).At(int(c.Pos))
-			}
+	items, names := make([]withItem, len(w.CTEs)), map[string]bool{}
+	for i, c := range w.CTEs {
+		if names[c.Name] {
+			return sqlstate.Errorf(sqlstate.DuplicateAlias, `WITH query name "%s" specified more than once`, c.Name).At(int(c.Pos))
 		}
-		stmt, ok := c.Query.(*parser.SelectStmt)
-		if !ok {
-			if err := s.changingItem(&c); err != nil {
-				return err
-			}
-			continue
-		}
-		if c.Search || c.Cycle {
-			return unsupported("SEARCH and CYCLE", c.Pos)
-		}
-		item := &cte{name: c.Name, columns: c.Columns, index: len(s.ctes), pos: c.Pos}
-		if w.Recursive {
-			if item.union = stmt.Op == parser.SetOpUnion; item.union {
-				if s.a.recursing == nil {
-					s.a.recursing = map[*parser.SelectStmt]*cte{}
-				}
-				s.a.recursing[stmt] = item
-			}
-			s.ctes = append(s.ctes, item)
-		}
-		q, err := s.a.query(stmt, s.level)
-		if err != nil {
+		items[i].CommonTableExpr, names[c.Name] = &w.CTEs[i], true
+	}
+	if w.Recursive {
+		if err := s.a.orderItems(items, names); err != nil {
 			return err
 		}
-		if !w.Recursive {
-			s.ctes = append(s.ctes, item)
+	}
+	for i := range items {
+		if err := s.withItem(&items[i]); err != nil {
+			return hintAtLater(err, items[i:])
 		}
-		if item.q = q; item.self {
-			q.recursive = item
+	}
+	return nil
+}
+
+// hintAtLater explains why a relation is missing that has the name of an item which is not in sight yet.
+func hintAtLater(err error, later []withItem) error {
+	e := sqlstate.From(err)
+	for _, c := range later {
+		if e.Message == namespace.NoRelation("", c.Name).Message {
+			return e.WithDetail(`There is a WITH item named "%s", but it cannot be referenced from this part of the query.`, c.Name).
+				WithHint("Use WITH RECURSIVE, or re-order the WITH items to remove forward references.")
 		}
-		if err := item.setColumns(columnsOf(q, 0)); err != nil {
+	}
+	return err
+}
+
+func (s *scope) withItem(c *withItem) (err error) {
+	item := &cte{name: c.Name, columns: c.Columns, index: len(s.ctes), pos: c.Pos}
+	if item.trail, err = s.newTrail(c); err != nil {
+		return err
+	}
+	stmt, ok := c.Query.(*parser.SelectStmt)
+	if !ok {
+		return s.changingItem(c.CommonTableExpr)
+	}
+	if c.self == nil {
+		if item.q, err = s.a.query(stmt, s.level); err != nil {
 			return err
 		}
+		s.ctes = append(s.ctes, item)
+		return item.setColumns(columnsOf(item.q, 0))
+	}
+	if s.a.recursing == nil {
+		s.a.recursing = map[*parser.SelectStmt]*cte{}
+	}
+	s.a.recursing[stmt], s.ctes = item, append(s.ctes, item)
+	if item.q, err = s.a.query(stmt, s.level); err != nil {
+		return err
+	}
+	item.q.recursive = item
+	if item.trail != nil {
+		return item.trail.attach(item)
 	}
 	return nil
 }
@@ -106,40 +125,28 @@ func (c *cte) setColumns(cols []relColumn) error {
 	return nil
 }
 
-// refer notes a reference; one from within is allowed only in the second part of a
-// UNION.
-func (c *cte) refer() error {
-	c.refs++
-	switch {
-	case c.q != nil:
-		return nil
-	case !c.union:
-		return sqlstate.Errorf(sqlstate.InvalidRecursion,
-			`recursive query "%s" does not have the form non-recursive-term UNION [ALL] recursive-term`, c.name).At(int(c.pos))
-	case !c.started:
-		return sqlstate.Errorf(sqlstate.InvalidRecursion,
-			`recursive reference to query "%s" must not appear within its non-recursive term`, c.name)
-	case c.self:
-		return sqlstate.Errorf(sqlstate.InvalidRecursion, `recursive reference to query "%s" must not appear more than once`, c.name)
-	}
-	c.self = true
-	c.refs-- // reading its own rows is not reading the item
-	return nil
-}
-
 // startRecursion gives the item the columns of its first part, for the second.
 func (c *cte) startRecursion(left *query) error {
-	c.started = true
-	return c.setColumns(columnsOf(left, 0))
+	cols := columnsOf(left, 0)
+	for i := range cols {
+		if cols[i].typ == pgtypes.Unknown {
+			cols[i].typ = pgtypes.Text
+		}
+	}
+	err := c.setColumns(cols)
+	if c.trail != nil {
+		c.cols = append(c.cols, c.trail.cols...)
+	}
+	return err
 }
 
 // checkRecursion refuses a second part that would change the type of a column.
-func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID) error {
-	if !c.self || c.cols[i].typ == typ {
+func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) error {
+	if c.cols[i].typ == typ && c.cols[i].typmod == typmod {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.DatatypeMismatch, `recursive query "%s" column %d has type %s in non-recursive term but type %s overall`,
-		c.name, i+1, pgtypes.Format(c.cols[i].typ), pgtypes.Format(typ)).
+		c.name, i+1, pgtypes.FormatTypmod(c.cols[i].typ, c.cols[i].typmod), pgtypes.FormatTypmod(typ, typmod)).
 		WithHint("Cast the output of the non-recursive term to the correct type.").At(int(left.pos()))
 }
 
@@ -155,11 +162,8 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			if c.change != nil && !c.change.returns {
 				return nil, nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", c.name).At(int(n.Pos))
 			}
-			if err := c.refer(); err != nil {
-				if e := sqlstate.From(err); e.Position == 0 {
-					err = e.At(int(n.Pos))
-				}
-				return nil, nil, err
+			if c.q != nil { // reading its own rows is not reading the item
+				c.refs++
 			}
 			c.shared = c.shared || c.refs > 1 || lvl > 0
 			s.referCTE(lvl)
@@ -170,6 +174,10 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			}
 			if err := s.alias(r, n.Alias, n.Pos); err != nil {
 				return nil, nil, err
+			}
+			if c.trail != nil && lvl > 0 { // as system columns, they have names there, and are no part of *
+				n := len(c.cols) - len(c.trail.cols)
+				r.columns, r.system = r.columns[:n], r.columns[n:]
 			}
 			src.alias = r.name
 			return src, r, nil

@@ -13,9 +13,9 @@ func (e *paramExpr) eval(f *frame) (value, error) { return f.args[e.n], nil }
 func (e *cellExpr) eval(f *frame) (value, error)  { return f.cell(e.slot), nil }
 func (e *aggExpr) eval(f *frame) (value, error)   { return f.aggs[e.slot], nil }
 func (e *groupExpr) eval(f *frame) (value, error) { return f.groups[e.slot], nil }
-func (e *srfExpr) eval(f *frame) (value, error)   { return f.srfs[e.slot], nil }
+func (e *srfExpr) eval(f *frame) (value, error)   { return f.row[e.place], nil }
 func (e *windowExpr) eval(f *frame) (value, error) {
-	return f.windows[e.slot], nil
+	return f.windows[e.call.slot], nil
 }
 
 func (e *columnExpr) eval(f *frame) (value, error) {

@@ -1,7 +1,8 @@
 package query
 
 import (
-	"seqd/engine/query/function"
+	"slices"
+
 	"seqd/protocol/parser"
 	"seqd/protocol/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -24,9 +25,6 @@ func (q *query) open(r *run, outer *frame, buf []value) (rowIterator, error) {
 		buf = make([]value, len(q.targets)) // not nil even for SELECT FROM s: nil is the end
 	}
 	buf = buf[:len(q.targets)]
-	if len(q.srfs) > 0 {
-		f.srfs = make([]value, len(q.srfs))
-	}
 	skip, count, err := q.bounds(f)
 	if err != nil {
 		return nil, err
@@ -48,7 +46,7 @@ func (q *query) open(r *run, outer *frame, buf []value) (rowIterator, error) {
 		it = &distinctOnRows{in: it, q: q}
 	}
 	if q.late != nil {
-		it = &lateRows{in: it, q: q, f: f, buf: buf}
+		it = newLateRows(it, q, f)
 	}
 	if skip > 0 || count >= 0 {
 		it = &limitRows{in: it, q: q, skip: skip, left: count, all: count < 0}
@@ -93,6 +91,9 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 
 // topN returns how many rows of the sorted result can be asked for, or 0 if all can.
 func topN(skip, count int64, q *query) int {
+	if slices.ContainsFunc(q.sets, func(set *srfExpr) bool { return set.stage == afterSort }) {
+		return 0 // the first rows may have empty sets
+	}
 	if count < 0 || q.withTies || len(q.on) > 0 || skip+count < 0 || skip+count > 1<<16 {
 		return 0
 	}
@@ -111,32 +112,41 @@ func (q *query) produce(f *frame, buf []value) (rowIterator, error) {
 	if q.from == nil && q.where == nil && q.group == nil && q.srfs == nil && q.windows == nil {
 		return &oneRow{q: q, f: f, buf: buf}, nil
 	}
-	var in tableIterator = &singleRow{}
-	if q.from != nil {
-		var err error
-		if in, err = q.from.open(f); err != nil {
-			return nil, err
-		}
+	in, err := q.openFrom(f)
+	if err != nil {
+		return nil, err
 	}
 	if q.where != nil {
 		in = &filterRows{in: in, f: f, cond: q.where}
 	}
 	if q.group != nil {
-		in = newGroupRows(in, q, f)
+		in = newGroupRows(q.withSets(in, f, beforeGroups), q, f)
 	}
 	if len(q.windows) > 0 {
-		in = &windowRows{in: in, q: q, f: f, share: f.memory.Share()}
+		in = &windowRows{in: q.withSets(in, f, beforeWindows), q: q, f: f, share: f.memory.Share()}
 	}
-	if len(q.srfs) > 0 {
-		in = &projectSet{in: in, q: q, f: f}
-	}
+	in = q.withSets(in, f, beforeSort)
 	return &projectRows{q: q, f: f, in: in, buf: buf}, nil
+}
+
+// openFrom starts the rows of FROM, or none where they can't matter.
+func (q *query) openFrom(f *frame) (tableIterator, error) {
+	if q.from == nil {
+		return &singleRow{}, nil
+	}
+	if g := q.group; g != nil && len(g.keys) == 0 && len(g.aggs) == 0 {
+		return &singleRow{done: true}, nil
+	}
+	if ok, err := passes(f, q.gate); !ok || err != nil {
+		return &singleRow{done: true}, err
+	}
+	return q.from.open(f)
 }
 
 // project computes the targets of the current row.
 func (q *query) project(f *frame, buf []value, late bool) error {
 	for i, e := range q.targets {
-		if q.late != nil && q.late[i] != late {
+		if q.late != nil && q.late[i] != late || q.unread != nil && q.unread[i] {
 			continue
 		}
 		v, err := e.eval(f)
@@ -234,59 +244,6 @@ func (it *projectRows) close() {
 	it.f.release()
 }
 
-// projectSet runs the set-returning functions of the target list side by side for
-// each row (ExecProjectSRF).
-type projectSet struct {
-	in   tableIterator
-	q    *query
-	f    *frame
-	sets []function.Set
-	on   bool
-}
-
-func (it *projectSet) next() (bool, error) {
-	for {
-		if !it.on {
-			ok, err := it.in.next()
-			if !ok || err != nil {
-				return false, err
-			}
-			it.sets = it.sets[:0]
-			for _, c := range it.q.srfs {
-				set, err := openSet(it.f, c)
-				if err != nil {
-					return false, err
-				}
-				it.sets = append(it.sets, set)
-			}
-			it.on = true
-		}
-		any := false
-		for i, set := range it.sets {
-			it.f.srfs[i] = value{}
-			if set == nil {
-				continue
-			}
-			v, ok, err := set()
-			if err != nil {
-				return false, err
-			}
-			if ok {
-				any = true
-				it.f.srfs[i] = v
-			} else {
-				it.sets[i] = nil
-			}
-		}
-		if any {
-			return true, it.f.tick()
-		}
-		it.on = false
-	}
-}
-
-func (it *projectSet) close() { it.in.close() }
-
 // limitRows applies OFFSET and LIMIT, or FETCH WITH TIES.
 type limitRows struct {
 	in         rowIterator
@@ -338,20 +295,38 @@ func (it *limitRows) ties(row []value) bool {
 
 func (it *limitRows) close() { it.in.close() }
 
-// lateRows computes the volatile targets once the rows are in order.
+// lateRows computes volatile and set-returning targets once the rows are in order.
 type lateRows struct {
-	in  rowIterator
-	q   *query
-	f   *frame
-	buf []value
+	sorted currentRow
+	in     tableIterator
+	q      *query
+	f      *frame
+	buf    []value
+}
+
+func newLateRows(sorted rowIterator, q *query, f *frame) *lateRows {
+	it := &lateRows{sorted: currentRow{rowIterator: sorted}, q: q, f: f}
+	it.in = q.withSets(&it.sorted, f, afterSort)
+	return it
+}
+
+// currentRow makes a tableIterator of a rowIterator.
+type currentRow struct {
+	rowIterator
+	row []value
+}
+
+func (it *currentRow) next() (ok bool, err error) {
+	it.row, err = it.rowIterator.next()
+	return it.row != nil, err
 }
 
 func (it *lateRows) next() ([]value, error) {
-	row, err := it.in.next() // sortRows has put the frame's row back
-	if row == nil || err != nil {
+	if ok, err := it.in.next(); !ok || err != nil { // sortRows has put the frame's row back
 		return nil, err
 	}
-	return row, it.q.project(it.f, row, true)
+	it.buf = append(it.buf[:0], it.sorted.row...)
+	return it.buf, it.q.project(it.f, it.buf, true)
 }
 
 func (it *lateRows) close() { it.in.close() }

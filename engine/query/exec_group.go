@@ -139,6 +139,16 @@ func (it *groupRows) newGroup(set int, keys []value) (*group, error) {
 	if g.slots, err = keep(&it.share, it.f.row); err != nil {
 		return nil, err
 	}
+	// Subqueries and direct arguments read grouped columns from the row. They, too, must see NULL for
+	// what the set leaves out.
+	row := it.f.row
+	defer func() { it.f.row = row }()
+	it.f.row = g.slots
+	for i, k := range slices.Backward(it.q.group.keys) {
+		if c, ok := k.(*columnExpr); ok && c.level == 0 {
+			g.slots[c.slot] = keys[i]
+		}
+	}
 	for _, a := range it.q.group.aggs {
 		g.accs = append(g.accs, a.newAccumulator(it.f, &it.share))
 	}

@@ -32,7 +32,8 @@ type joinKey struct {
 // usingColumn is a column that USING merged.
 type usingColumn struct {
 	slot        int
-	left, right expr
+	left, right expr // in their common type
+	e           expr // one of them, or the first that is not NULL
 }
 
 func (src *joinSource) walk(visit func(*expr), sub func(*query)) {
@@ -46,8 +47,7 @@ func (src *joinSource) walk(visit func(*expr), sub func(*query)) {
 		visit(&src.keys[i].right)
 	}
 	for i := range src.merged {
-		visit(&src.merged[i].left)
-		visit(&src.merged[i].right)
+		visit(&src.merged[i].e)
 	}
 }
 
@@ -355,14 +355,10 @@ func (it *joinIterator) unmatched() (bool, error) {
 	return false, nil
 }
 
-// merge computes the columns that USING merged: the left one, or the right one
-// where there is no left row.
+// merge computes the columns that USING merged.
 func (it *joinIterator) merge() error {
 	for _, m := range it.src.merged {
-		v, err := m.left.eval(it.f)
-		if err == nil && v.IsNull() {
-			v, err = m.right.eval(it.f)
-		}
+		v, err := m.e.eval(it.f)
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ type setOpRows struct {
 	q           *query
 	f           *frame
 	left, right rowIterator
+	cols        []Column
 	onRight     bool
 	counts      map[string]int // rows of the right side; of both for UNION
 	key         []byte
@@ -23,18 +24,18 @@ func (q *query) openSetOp(f *frame) (tableIterator, error) {
 		return nil, err
 	}
 	if q.recursive != nil {
-		return &recursiveRows{setOpRows: setOpRows{q: q, f: f, left: left, right: emptyRows{}, counts: map[string]int{}, share: f.memory.Share()}, rounds: f.memory.Share()}, nil
+		return &recursiveRows{setOpRows: setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: emptyRows{}, counts: map[string]int{}, share: f.memory.Share()}, rounds: f.memory.Share()}, nil
 	}
 	right, err := q.right.open(f.run, f, nil)
 	if err != nil {
 		left.close()
 		return nil, err
 	}
-	return &setOpRows{q: q, f: f, left: left, right: right, share: f.memory.Share()}, nil
+	return &setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: right, share: f.memory.Share()}, nil
 }
 
 func (it *setOpRows) keyOf(row []value) string {
-	it.key = rowKey(it.key[:0], it.q.left.cols, row)
+	it.key = rowKey(it.key[:0], it.cols, row)
 	return string(it.key)
 }
 
@@ -48,7 +49,7 @@ func (it *setOpRows) count(key string, n int) error {
 }
 
 func (it *setOpRows) emit(row []value) (bool, error) {
-	copy(it.f.row, row[:len(it.q.left.cols)])
+	copy(it.f.row, row[:len(it.cols)])
 	return true, it.f.tick()
 }
 
@@ -177,6 +178,11 @@ func (it *recursiveRows) next() (bool, error) {
 			}
 			continue
 		}
+		if t := it.q.recursive.trail; t != nil {
+			if row, err = t.extend(it.f, row, len(it.q.left.cols), it.onRight); err != nil {
+				return false, err
+			}
+		}
 		if !it.q.all {
 			if again, err := it.seen(row); err != nil {
 				return false, err
@@ -184,7 +190,7 @@ func (it *recursiveRows) next() (bool, error) {
 				continue
 			}
 		}
-		kept, err := keep(&it.rounds, row[:len(it.q.left.cols)])
+		kept, err := keep(&it.rounds, row[:len(it.cols)])
 		if err != nil {
 			return false, err
 		}

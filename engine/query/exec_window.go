@@ -5,6 +5,7 @@ import (
 
 	"seqd/engine/query/budget"
 	"seqd/engine/query/function"
+	"seqd/protocol/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -89,7 +90,7 @@ func (it *windowRows) fill() error {
 		for k := i; k < len(it.q.windows); k++ {
 			if o := it.q.windows[k]; !done[k] && o.spec.sameOrder(w.spec) {
 				done[k] = true
-				if err := it.compute(o, k); err != nil {
+				if err := it.compute(o); err != nil {
 					return err
 				}
 			}
@@ -159,7 +160,7 @@ func (w *windowSpec) compareOrder(a, b *windowRow) int {
 }
 
 // compute runs one function over every partition.
-func (it *windowRows) compute(call *windowCall, slot int) error {
+func (it *windowRows) compute(call *windowCall) error {
 	for from := 0; from < len(it.rows); {
 		to := from + 1
 		for to < len(it.rows) && call.spec.comparePartition(it.rows[from], it.rows[to]) == 0 {
@@ -170,11 +171,14 @@ func (it *windowRows) compute(call *windowCall, slot int) error {
 			return err
 		}
 		for i := range p.rows {
-			var err error
+			err := p.findFrame(i)
+			if err != nil {
+				return err
+			}
 			if call.agg != nil {
-				p.rows[i].out[slot], err = p.aggregate(i)
+				p.rows[i].out[call.slot], err = p.aggregate(i)
 			} else {
-				p.rows[i].out[slot], err = windowFunctions[call.fn.Source](p, i)
+				p.rows[i].out[call.slot], err = windowFunctions[call.fn.Source](p, i)
 			}
 			if err == nil {
 				err = it.f.tick()
@@ -198,10 +202,14 @@ type windowPartition struct {
 	// Rows that the order does not tell apart are peers: first and past the last.
 	peerFrom, peerTo []int
 	group            []int // number of the row's peer group
-	startBy, endBy   int64
+	startBy, endBy   value
+	// from and to are the frame of the current row: its first row, and the one past its last.
+	from, to int
 
-	acc  function.Accumulator // an aggregate over a frame that starts with the partition
-	upTo int
+	// acc has the rows from accFrom up to accTo, and result is what it makes of them.
+	acc            function.Accumulator
+	accFrom, accTo int
+	result         value
 }
 
 // prepare evaluates the arguments and finds the peers.
@@ -214,19 +222,22 @@ func (p *windowPartition) prepare() error {
 			return err
 		}
 		p.it.show(r)
-		p.args[i] = make([]value, len(p.call.args))
-		var err error
-		for k, a := range p.call.args {
-			if p.args[i][k], err = a.eval(p.it.f); err != nil {
-				return err
-			}
-		}
 		if p.call.filter != nil {
 			v, err := p.call.filter.eval(p.it.f)
 			if err != nil {
 				return err
 			}
 			p.skip[i] = !v.Bool()
+		}
+		p.args[i] = make([]value, len(p.call.args))
+		var err error
+		for k, a := range p.call.args {
+			if p.skip[i] { // FILTER may be there to keep an argument from failing
+				break
+			}
+			if p.args[i][k], err = a.eval(p.it.f); err != nil {
+				return err
+			}
 		}
 		if i > 0 && w.compareOrder(p.rows[i-1], r) == 0 {
 			p.peerFrom[i], p.group[i] = p.peerFrom[i-1], p.group[i-1]
@@ -247,7 +258,7 @@ func (p *windowPartition) offsets() error {
 	w := p.call.spec
 	for _, b := range []struct {
 		bound *windowBound
-		to    *int64
+		to    *value
 		name  string
 	}{{&w.start, &p.startBy, "starting"}, {&w.end, &p.endBy, "ending"}} {
 		if b.bound.offset == nil {
@@ -260,153 +271,126 @@ func (p *windowPartition) offsets() error {
 		if v.IsNull() {
 			return sqlstate.Errorf(sqlstate.NullValueNotAllowed, "frame %s offset must not be null", b.name)
 		}
-		if v.Int() < 0 {
-			if w.mode == "RANGE" {
-				return sqlstate.New(sqlstate.InvalidPrecedingOrFollowing, "invalid preceding or following size in window function")
-			}
+		if w.mode != "RANGE" && v.Int() < 0 {
 			return sqlstate.Errorf(sqlstate.InvalidPrecedingOrFollowing, "frame %s offset must not be negative", b.name)
 		}
-		*b.to = v.Int()
+		*b.to = v
 	}
 	return nil
 }
 
-// frame returns the range of rows that the function sees from a row: [from, to).
-func (p *windowPartition) frame(i int) (from, to int) {
+// findFrame finds the rows that the function sees from a row.
+func (p *windowPartition) findFrame(i int) error {
 	w, n := p.call.spec, len(p.rows)
-	from = p.edge(i, &w.start, p.startBy, false)
-	to = p.edge(i, &w.end, p.endBy, true)
-	return min(max(from, 0), n), max(min(to, n), 0)
+	from, err := p.edge(i, &w.start, p.startBy, false)
+	if err != nil {
+		return err
+	}
+	to, err := p.edge(i, &w.end, p.endBy, true)
+	p.from = min(max(from, 0), n)
+	p.to = max(min(to, n), p.from)
+	return err
 }
 
 // edge returns the row at which a frame begins. With past it returns the row behind the frame's
 // end.
-func (p *windowPartition) edge(i int, b *windowBound, offset int64, past bool) int {
-	n := len(p.rows)
+func (p *windowPartition) edge(i int, b *windowBound, offset value, past bool) (int, error) {
+	n, by := len(p.rows), 0
 	switch {
 	case b.unbounded && b.following:
-		return n
+		return n, nil
 	case b.unbounded:
-		return 0
+		return 0, nil
+	case b.inRange == nil:
+		by = int(min(offset.Int(), int64(n)+1))
+	case !p.rows[i].order[0].IsNull(): // only its peers are in range of a NULL
+		return p.rangeEdge(i, b, offset, past)
 	}
-	by := int(min(offset, int64(n)+1))
 	if !b.following {
 		by = -by
 	}
-	if p.call.spec.mode == "ROWS" {
-		if past {
-			by++
-		}
-		return i + by
-	}
-	inside := func(k int) bool { return p.group[k] >= p.group[i]+by }
-	beyond := func(k int) bool { return p.group[k] > p.group[i]+by }
-	if p.call.spec.mode == "RANGE" && b.offset != nil {
-		if p.rows[i].order[0].IsNull() {
-			if past {
-				return p.peerTo[i]
-			}
-			return p.peerFrom[i]
-		}
-		key := &p.call.spec.order[0]
-		at := p.rows[i].order[0].Int()
-		if key.desc != b.following {
-			at = saturating(at, offset)
-		} else {
-			at = saturating(at, -offset)
-		}
-		inside = func(k int) bool { return key.compareInt(p.rows[k].order[0], at) >= 0 }
-		beyond = func(k int) bool { return key.compareInt(p.rows[k].order[0], at) > 0 }
-	}
 	if past {
-		inside = beyond
+		by++
 	}
-	return sort.Search(n, inside)
+	if p.call.spec.mode == "ROWS" {
+		return i + by, nil
+	}
+	return sort.SearchInts(p.group, p.group[i]+by), nil
 }
 
-func saturating(a, b int64) int64 {
-	switch sum := a + b; {
-	case b > 0 && sum < a:
-		return 1<<63 - 1
-	case b < 0 && sum > a:
-		return -1 << 63
-	default:
-		return sum
-	}
+// rangeEdge is edge for an offset that is a distance between values.
+func (p *windowPartition) rangeEdge(i int, b *windowBound, offset value, past bool) (at int, err error) {
+	key := &p.call.spec.order[0]
+	args := []value{{}, p.rows[i].order[0], offset, pgtypes.NewBool(key.desc == b.following), pgtypes.NewBool(key.desc != past)}
+	at = sort.Search(len(p.rows), func(k int) bool {
+		if args[0] = p.rows[k].order[0]; args[0].IsNull() || err != nil {
+			return !key.nullsFirst
+		}
+		var inside value
+		inside, err = b.inRange.apply(p.it.f, args)
+		return inside.Bool() != past
+	})
+	return at, err
 }
 
 // nth returns the number of one row of the frame, or -1. which chooses the row, and is told how
 // many rows the frame has.
 func (p *windowPartition) nth(i int, which func(n int) int) int {
-	if p.call.spec.exclude == "" {
-		from, to := p.frame(i)
-		if k := which(to - from); k >= 0 && from+k < to {
-			return from + k
-		}
-		return -1
+	seen, n := p.seen(i), 0
+	for _, r := range seen {
+		n += r.to - r.from
 	}
-	seen := p.seen(i)
-	if k := which(len(seen)); k >= 0 && k < len(seen) {
-		return seen[k]
+	k := which(n)
+	for _, r := range seen {
+		if k >= 0 && r.from+k < r.to {
+			return r.from + k
+		}
+		k -= r.to - r.from
 	}
 	return -1
 }
 
-// seen returns the rows of a frame, without those that EXCLUDE takes out.
-func (p *windowPartition) seen(i int) []int {
-	from, to := p.frame(i)
-	var out []int
-	for k := from; k < to; k++ {
-		peer := p.peerFrom[k] == p.peerFrom[i]
-		switch p.call.spec.exclude {
-		case "CURRENT ROW":
-			if k == i {
-				continue
-			}
-		case "GROUP":
-			if peer {
-				continue
-			}
-		case "TIES":
-			if peer && k != i {
-				continue
-			}
-		}
-		out = append(out, k)
+// rowRange is some rows of a partition: the first one, and the one past the last.
+type rowRange struct{ from, to int }
+
+// seen returns what EXCLUDE leaves of the frame of a row.
+func (p *windowPartition) seen(i int) [3]rowRange {
+	within := func(from, to int) rowRange {
+		from = max(from, p.from)
+		return rowRange{from, max(from, min(to, p.to))}
 	}
-	return out
+	switch p.call.spec.exclude {
+	case "CURRENT ROW":
+		return [3]rowRange{within(0, i), within(i+1, p.to)}
+	case "GROUP":
+		return [3]rowRange{within(0, p.peerFrom[i]), within(p.peerTo[i], p.to)}
+	case "TIES":
+		return [3]rowRange{within(0, p.peerFrom[i]), within(i, i+1), within(p.peerTo[i], p.to)}
+	}
+	return [3]rowRange{{p.from, p.to}}
 }
 
-// aggregate computes an aggregate over the frame of a row.
-func (p *windowPartition) aggregate(i int) (value, error) {
-	w := p.call.spec
-	if w.start.unbounded && w.exclude == "" {
-		if p.acc == nil {
-			p.acc = p.call.agg.newAccumulator(p.it.f, &p.it.share)
-		}
-		_, to := p.frame(i)
-		for ; p.upTo < to; p.upTo++ {
-			if err := p.feed(p.acc, p.upTo); err != nil {
+// aggregate computes an aggregate over the frame of a row. While frames only grow at their end, it
+// goes on from the row before.
+func (p *windowPartition) aggregate(i int) (_ value, err error) {
+	more := [3]rowRange{{p.accTo, p.to}}
+	switch {
+	case p.acc == nil || p.call.spec.exclude != "" || p.from != p.accFrom || p.to < p.accTo:
+		p.acc, more = p.call.agg.newAccumulator(p.it.f, &p.it.share), p.seen(i)
+	case p.to == p.accTo:
+		return p.result, nil
+	}
+	p.accFrom, p.accTo = p.from, p.to
+	for _, r := range more {
+		for k := r.from; k < r.to; k++ {
+			if err = p.it.f.tick(); err == nil && !p.skip[k] {
+				err = p.acc.Add(p.args[k])
+			}
+			if err != nil {
 				return value{}, err
 			}
 		}
-		return p.acc.Result()
 	}
-	acc := p.call.agg.newAccumulator(p.it.f, &p.it.share)
-	for _, k := range p.seen(i) {
-		if err := p.it.f.tick(); err != nil {
-			return value{}, err
-		}
-		if err := p.feed(acc, k); err != nil {
-			return value{}, err
-		}
-	}
-	return acc.Result()
-}
-
-func (p *windowPartition) feed(acc function.Accumulator, k int) error {
-	if p.skip[k] {
-		return nil
-	}
-	return acc.Add(p.args[k])
+	p.result, err = p.acc.Result()
+	return p.result, err
 }

@@ -217,6 +217,8 @@ func scanNode(typ, key, name, alias string) *PlanNode {
 func explainSource(src source, q *query) *PlanNode {
 	var c *PlanNode
 	switch n := src.(type) {
+	case *hashedSource:
+		return explainSource(n.relationSource, q)
 	case *relationSource:
 		c = scanNode("Seq Scan", "Relation Name", n.name, n.alias)
 		c.Total, c.Rows = 1.01, 1

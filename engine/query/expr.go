@@ -37,9 +37,6 @@ func typed(t pgtypes.OID, at parser.Pos) info { return info{t: t, mod: -1, at: a
 type constExpr struct {
 	info
 	v pgtypes.Value
-	// literal tells that the constant was a quoted literal or NULL, and became text because
-	// nothing else decided. A set operation may decide otherwise.
-	literal bool
 }
 
 // paramExpr is $n.
@@ -234,7 +231,7 @@ type sublinkExpr struct {
 	kind   parser.SubLinkKind
 	syntax *parser.SubLink
 	q      *query
-	// For ANY and ALL: compare reads the left side and the subquery's columns,
+	// For ANY, ALL and (a, b) = (SELECT …): compare reads the left side and the subquery's columns,
 	// which eval puts into cells.
 	compare expr
 	cells   []*cellExpr
@@ -267,17 +264,20 @@ type groupExpr struct {
 	orig expr
 }
 
-// srfExpr reads the current value of a set-returning function in the target list.
+// srfExpr reads the current value of a set-returning function outside of FROM.
 type srfExpr struct {
 	info
-	slot  int
-	shape []rowField
+	slot  int // in query.srfs
+	place int // of its value in the row
+	call  *callExpr
+	stage setStage
+	// depth is how deep other such functions are nested in its arguments.
+	depth int
 }
 
 // windowExpr reads a window function's result.
 type windowExpr struct {
 	info
-	slot int
 	call *windowCall
 }
 
@@ -287,7 +287,7 @@ func (e *columnExpr) children(func(*expr))        {}
 func (e *cellExpr) children(func(*expr))          {}
 func (e *valueFuncExpr) children(func(*expr))     {}
 func (e *groupExpr) children(func(*expr))         {}
-func (e *srfExpr) children(func(*expr))           {}
+func (e *srfExpr) children(v func(*expr))         { e.call.children(v) }
 func (e *callExpr) children(v func(*expr))        { visitAll(e.args, v) }
 func (e *relabelExpr) children(v func(*expr))     { v(&e.arg) }
 func (e *ioCastExpr) children(v func(*expr))      { v(&e.arg) }

@@ -31,7 +31,14 @@ func (f *folder) query(q *query) {
 		f.query(q.left)
 		f.query(q.right)
 	}
-	q.exprs(f.expr)
+	q.exprs(func(e *expr) {
+		for i, unread := range q.unread {
+			if unread && e == &q.targets[i] {
+				return
+			}
+		}
+		f.expr(e)
+	})
 	for i := range q.convert {
 		if q.convert[i] != nil {
 			f.expr(&q.convert[i])

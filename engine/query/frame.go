@@ -19,6 +19,8 @@ type run struct {
 	cells []pgtypes.Value
 	// kept are the results of subqueries that depend on nothing.
 	kept map[int]*keptResult
+	// hashed are the tables that subqueries search again and again.
+	hashed map[*hashedSource]*hashedRows
 	// memory counts what all operators of the execution keep. turn is its use of the processors.
 	memory *budget.Account
 	turn   *budget.Turn
@@ -26,9 +28,9 @@ type run struct {
 	changes *changes
 }
 
-// frame is one query level in execution: the row that its FROM has reached, and what grouping,
-// window functions and set-returning functions have computed for it. The frame of a window
-// function is another thing: see windowSpec.
+// frame is one query level in execution: the row that its FROM has reached, and what grouping
+// and window functions have computed for it. The frame of a window function
+// is another thing: see windowSpec.
 type frame struct {
 	*run
 	outer   *frame
@@ -36,7 +38,6 @@ type frame struct {
 	aggs    []pgtypes.Value
 	groups  []pgtypes.Value
 	windows []pgtypes.Value
-	srfs    []pgtypes.Value
 	ctes    []*cteState
 	working map[int][][]pgtypes.Value // of recursive WITH items: the rows of the last round
 	kept    map[int]*keptResult

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/protocol/parser"
@@ -14,14 +15,15 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 	for _, ref := range list {
 		item, names, err := s.fromItem(ref)
 		if err != nil {
-			return nil, err
+			return nil, s.hintAtTarget(err)
 		}
 		if err := s.checkNames(names); err != nil {
 			return nil, err
 		}
-		// Until FROM ends, only LATERAL items see those to their left.
+		// Until FROM ends, only LATERAL items see those to their left, and none sees the table that
+		// the statement changes.
 		for _, r := range names {
-			r.lateralOnly, r.lateralOK = true, true
+			r.lateralOnly, r.lateralOK = true, ref != parser.TableRef(s.a.target)
 		}
 		s.names = append(s.names, names...)
 		if src == nil {
@@ -34,6 +36,18 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 		r.lateralOnly = false
 	}
 	return src, nil
+}
+
+// hintAtTarget explains a LATERAL reference to the table that a statement changes: no join is to blame.
+func (s *scope) hintAtTarget(err error) error {
+	if len(s.names) == 0 || s.names[0].lateralOK {
+		return err
+	}
+	e, target := sqlstate.From(err), s.names[0]
+	if refusal := checkLateral(target, 0); refusal == nil || sqlstate.From(refusal).Message != e.Message {
+		return err
+	}
+	return e.WithDetail("").WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, target.name)
 }
 
 // checkNames refuses two relations of one name in FROM (checkNameSpaceConflicts).
@@ -75,8 +89,12 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 	}
 	r.name, r.schema = a.Name, 0
 	if len(a.Columns) > len(r.columns) {
-		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `table "%s" has %d columns available but %d columns specified`,
-			r.name, len(r.columns), len(a.Columns))
+		what := "table"
+		if r.join {
+			what = "join expression"
+		}
+		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `%s "%s" has %d columns available but %d columns specified`,
+			what, r.name, len(r.columns), len(a.Columns))
 	}
 	for i, name := range a.Columns {
 		r.columns[i].name = name
@@ -87,7 +105,7 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 // rangeFunction analyses a function in FROM, maybe WITH ORDINALITY.
 func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem, error) {
 	src := &functionSource{ordinality: n.Ordinality}
-	r := &namespaceItem{}
+	r := &namespaceItem{there: &src.there}
 	in := s.inClause(kindFromFunction)
 	functions, itemOf := unnested(n)
 	lists, err := definitionLists(n, functions)
@@ -357,7 +375,10 @@ func countVisible(list []*namespaceItem, name string) int {
 func (s *scope) using(j *joinSource, names []string, left, right []*namespaceItem) (*namespaceItem, error) {
 	merged := &namespaceItem{join: true, colVisible: true}
 	on := &boolExpr{info: typed(pgtypes.Bool, 0)}
-	for _, name := range names {
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" appears more than once in USING clause`, name)
+		}
 		l, r := visibleColumn(left, name), visibleColumn(right, name)
 		if countVisible(left, name) > 1 || l != nil && countVisible(right, name) > 1 {
 			side := "left"
@@ -384,18 +405,48 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			return nil, err
 		}
 		col := relColumn{name: name, typ: t, typmod: mod}
+		e := pair[0]
 		switch {
-		case t == l.typ && j.kind != parser.JoinRight && j.kind != parser.JoinFull: // it is the left column itself
-			col.slot, col.tableOID, col.attnum = l.slot, l.tableOID, l.attnum
-		case t == r.typ && j.kind == parser.JoinRight:
-			col.slot, col.tableOID, col.attnum = r.slot, r.tableOID, r.attnum
-		default:
+		case j.kind == parser.JoinFull:
+			e = &coalesceExpr{info: info{t: t, mod: mod}, args: pair}
+		case j.kind == parser.JoinRight, j.kind == parser.JoinInner && t != l.typ && t == r.typ:
+			e = pair[1]
+		}
+		if c, ok := e.(*columnExpr); ok && (e == pair[0] || j.kind == parser.JoinRight) {
+			col.slot, col.tableOID, col.attnum = c.slot, c.tableOID, c.attnum
+		} else {
 			col.slot = s.newSlots(1)
-			j.merged = append(j.merged, usingColumn{slot: col.slot, left: pair[0], right: pair[1]})
+			j.merged = append(j.merged, usingColumn{slot: col.slot, left: pair[0], right: pair[1], e: e})
 		}
 		merged.columns = append(merged.columns, col)
 		l.hidden, r.hidden = true, true
 	}
 	j.on = on
 	return merged, nil
+}
+
+// mergedColumn returns what a join in a FROM tree computes for a slot, or nil.
+func mergedColumn(src source, slot int) expr {
+	j, ok := src.(*joinSource)
+	if !ok {
+		return nil
+	}
+	for _, m := range j.merged {
+		if m.slot == slot {
+			return m.e
+		}
+	}
+	return cmp.Or(mergedColumn(j.left, slot), mergedColumn(j.right, slot))
+}
+
+// origin returns a column of a join as that of the FROM item which it comes from.
+func (l *level) origin(c *columnExpr) *columnExpr {
+	for _, r := range l.rels {
+		for i := range r.columns {
+			if !r.join && r.columns[i].slot == c.slot {
+				return columnNode(&r.columns[i], r, c.level, c.at)
+			}
+		}
+	}
+	return c
 }

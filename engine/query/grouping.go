@@ -13,8 +13,9 @@ import (
 
 // grouping is GROUP BY, HAVING and the aggregates of one level.
 type grouping struct {
-	s    Session
 	keys []expr
+	// targets are those that GROUP BY names, by key. Two that are equal are two keys.
+	targets []int
 	// sets are the grouping sets as places of keys; one with all keys if GROUP BY
 	// is a plain list.
 	sets   [][]int
@@ -25,24 +26,6 @@ type grouping struct {
 // aggregateCall makes an aggregate of this level, or of the level that its
 // arguments' columns come from.
 func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []expr, filter expr, result pgtypes.OID) (expr, error) {
-	kind := s.kind
-	if kind == kindWindowArgs {
-		kind = s.outerKind
-	}
-	switch kind {
-	case kindTarget, kindHaving, kindOrderBy, kindDistinctOn, kindWindow:
-	case kindAggregate:
-		return nil, sqlstate.New(sqlstate.GroupingError, "aggregate function calls cannot be nested").At(int(c.Pos))
-	case kindJoinOn:
-		return nil, sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in JOIN conditions").At(int(c.Pos))
-	default:
-		return nil, sqlstate.Errorf(sqlstate.GroupingError, "aggregate functions are not allowed in %s", kind.clause()).At(int(c.Pos))
-	}
-	for i := range args {
-		if innermost(args[i:i+1]) > 0 {
-			return nil, unsupported("an aggregate over an outer query's columns", c.Pos)
-		}
-	}
 	impl := function.FindAggregate(fn)
 	if impl == nil && !c.WithinGroup {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(int(c.Pos))
@@ -54,101 +37,101 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 	}
 	agg := &aggExpr{info: typed(result, c.Pos), fn: fn, slot: len(s.aggs), args: args, star: c.Star, distinct: c.Distinct, filter: filter, impl: impl}
 	agg.call = function.Call{Fn: fn, Result: result, Args: typesOf(args)}
+	order := s.aggregateOrder
 	if c.WithinGroup {
-		s.aggs = append(s.aggs, agg)
-		return agg, s.orderedSetCall(c, agg)
+		order = s.orderedSetCall
 	}
-	in := s.inClause(kindAggregate)
+	if err := order(c, agg); err != nil {
+		return nil, err
+	}
+	var parts []expr
+	agg.children(func(e *expr) { parts = append(parts, *e) })
+	if level := innermost(parts[len(agg.direct):]); level > 0 {
+		return s.outerAggregate(c, level, agg)
+	}
+	s.aggs = append(s.aggs, agg)
+	return agg, s.mayAggregate(aggregateFunctions, c.Pos)
+}
+
+// aggregateOrder analyses ORDER BY and DISTINCT in the arguments of an aggregate.
+func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 	for _, sb := range c.OrderBy {
-		e, err := in.expr(sb.Expr)
+		e, err := s.inClause(kindAggregate).key(sb.Expr)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		list := []expr{e}
-		if err := s.resolveUnknowns(list); err != nil {
-			return nil, err
+		if i := slices.IndexFunc(agg.args, func(arg expr) bool { return writtenAs(arg, e) }); i >= 0 {
+			e = agg.args[i]
+		} else if c.Distinct {
+			return sqlstate.New(sqlstate.InvalidColumnReference,
+				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(int(e.pos()))
 		}
-		k, err := s.sortKey(sb, list[0])
+		k, err := s.sortKey(sb, e)
 		if err != nil {
-			return nil, err
-		}
-		if c.Distinct && !containsExpr(args, list[0]) {
-			return nil, sqlstate.New(sqlstate.InvalidColumnReference,
-				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(int(list[0].pos()))
+			return err
 		}
 		agg.orderBy = append(agg.orderBy, k)
 	}
-	if c.Distinct && len(args) > 0 && !ordered(args[0].typ()) {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s",
-			pgtypes.Format(args[0].typ())).At(int(args[0].pos()))
-	}
-	s.aggs = append(s.aggs, agg)
-	return agg, nil
-}
-
-func containsExpr(list []expr, e expr) bool {
-	for _, x := range list {
-		if sameExpr(x, e) {
-			return true
-		}
-	}
-	return false
-}
-
-func firstAggregate(e expr) *aggExpr {
-	var found *aggExpr
-	anyExpr(e, func(e expr) bool {
-		a, ok := e.(*aggExpr)
-		if ok {
-			found = a
-		}
-		return ok
-	})
-	return found
-}
-
-// grouping rewrites targets and HAVING to read the groups (parseCheckAggregates):
-// a column that is neither grouped nor aggregated is 42803.
-func (s *scope) grouping(q *query, g *grouping, having expr) error {
-	g.s, g.having, g.aggs = s.a.s, having, s.aggs
-	keys := g.keys
-	q.group = g
-	for i, k := range keys {
-		if k.typ() == pgtypes.Unknown {
-			r, err := s.a.coerce(k, pgtypes.Text, -1, coerceImplicit, 0)
-			if err != nil {
-				return err
-			}
-			keys[i] = r
-		}
-	}
-	for i := range q.targets {
-		if err := g.rewrite(&q.targets[i]); err != nil {
-			return err
-		}
-	}
-	if g.having != nil {
-		if err := g.rewrite(&g.having); err != nil {
-			return err
-		}
-	}
-	for _, f := range q.srfs {
-		for i := range f.args {
-			if err := g.rewrite(&f.args[i]); err != nil {
-				return err
-			}
-		}
-	}
-	for _, e := range s.groupings {
-		if err := g.bindGrouping(e); err != nil {
+	for _, arg := range agg.args {
+		if err := needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// writtenAs tells whether an argument is e, but for a cast that nobody wrote.
+func writtenAs(arg, e expr) bool {
+	inner, implicit := castOf(arg)
+	return sameExpr(arg, e) || implicit && sameExpr(inner, e)
+}
+
+// grouper is a grouping while its query is analysed.
+type grouper struct {
+	*grouping
+	s    *scope
+	from source
+}
+
+// grouping rewrites targets and HAVING to read the groups (parseCheckAggregates):
+// a column that is neither grouped nor aggregated is 42803.
+func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windowSpec) (err error) {
+	g := &grouper{grouping: groups, s: s, from: q.from}
+	q.group, g.having, g.aggs = groups, having, s.aggs
+	for key, i := range g.targets {
+		q.targets[i] = g.read(key, q.targets[i].pos())
+	}
+	rewrite := func(e *expr) {
+		if err == nil && *e != nil {
+			err = g.rewrite(e)
+		}
+	}
+	visitAll(q.targets, rewrite)
+	for _, w := range named {
+		w.exprs(rewrite)
+	}
+	if rewrite(&g.having); err != nil {
+		return err
+	}
+	for _, e := range s.groupings {
+		if err := g.bindGrouping(e); err != nil {
+			return err
+		}
+	}
+	if len(g.aggs) > 0 && lastRound(q.from) != nil {
+		return sqlstate.New(sqlstate.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(int(g.aggs[0].at))
+	}
+	return nil
+}
+
+// read returns what reads a key of the current group.
+func (g *grouping) read(key int, at parser.Pos) expr {
+	k := g.keys[key]
+	return &groupExpr{info: info{t: k.typ(), mod: k.typmod(), at: at}, slot: key, orig: k}
+}
+
 // rewrite replaces what equals a grouping expression.
-func (g *grouping) rewrite(e *expr) error {
+func (g *grouper) rewrite(e *expr) error {
 	switch n := (*e).(type) {
 	case *aggExpr:
 		return g.checkDirect(n)
@@ -162,15 +145,21 @@ func (g *grouping) rewrite(e *expr) error {
 	}
 	for i, k := range g.keys {
 		if sameExpr(k, *e) {
-			*e = &groupExpr{info: info{t: k.typ(), mod: k.typmod(), at: (*e).pos()}, slot: i, orig: k}
+			*e = g.read(i, (*e).pos())
 			return nil
 		}
 	}
 	if c, ok := (*e).(*columnExpr); ok && c.level == 0 {
-		if g.determines(c) {
+		if merged := mergedColumn(g.from, c.slot); merged != nil {
+			*e = copyExpr(merged, func(expr) expr { return nil })
+			return g.rewrite(e)
+		}
+		if c = g.s.origin(c); g.determines(c) {
 			// A column with one value in every group can be a key itself.
 			g.keys = append(g.keys, c)
-			g.sets[0] = append(g.sets[0], len(g.keys)-1)
+			for i := range g.sets {
+				g.sets[i] = append(g.sets[i], len(g.keys)-1)
+			}
 			return g.rewrite(e)
 		}
 		return sqlstate.Errorf(sqlstate.GroupingError,
@@ -188,18 +177,19 @@ func (g *grouping) rewrite(e *expr) error {
 	return err
 }
 
-// determines tells whether the keys hold the primary key of a column's table
-// (check_functional_grouping).
-func (g *grouping) determines(c *columnExpr) bool {
-	if len(g.sets) != 1 || c.tableOID == 0 || c.attnum <= 0 {
+// determines tells whether every grouping set holds the primary key of a column's table
+// (check_functional_grouping). Of a subquery's rows that key says nothing.
+func (g *grouper) determines(c *columnExpr) bool {
+	if c.rel == nil || c.rel.there != nil || c.tableOID == 0 || c.attnum <= 0 {
 		return false
 	}
-	key := primaryKey(g.s, c.tableOID)
+	key := primaryKey(g.s.a.s, c.tableOID)
 	for _, n := range key {
-		if !slices.ContainsFunc(g.keys, func(k expr) bool {
+		at := slices.IndexFunc(g.keys, func(k expr) bool {
 			other, ok := k.(*columnExpr)
-			return ok && other.level == 0 && other.rel == c.rel && other.attnum == n
-		}) {
+			return ok && other.level == 0 && g.s.origin(other).rel == c.rel && other.attnum == n
+		})
+		if slices.ContainsFunc(g.sets, func(set []int) bool { return !slices.Contains(set, at) }) {
 			return false
 		}
 	}
@@ -216,74 +206,19 @@ func (c *columnExpr) fullName() string {
 // rewriteSubquery lets a correlated subquery read grouped columns: the group's
 // first row is in place when it runs, and a grouped column has one value. Any
 // other column is refused.
-func (g *grouping) rewriteSubquery(n *sublinkExpr) error {
-	var err error
-	check := func(depth int) func(*expr) { return nil }
-	check = func(depth int) func(*expr) {
-		return func(e *expr) {
-			anyExpr(*e, func(x expr) bool {
-				switch c := x.(type) {
-				case *columnExpr:
-					if c.level == depth && err == nil {
-						here := *c
-						here.level = 0
-						if !containsExpr(g.keys, &here) {
-							err = sqlstate.Errorf(sqlstate.GroupingError,
-								`subquery uses ungrouped column "%s" from outer query`, c.fullName()).At(int(c.at))
-						}
-					}
-				case *sublinkExpr:
-					c.q.walkAll(depth+1, check)
-				}
-				return false
-			})
+func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
+	n.q.references(1, func(e expr, level int) {
+		c, ok := e.(*columnExpr)
+		if !ok || level != 0 || err != nil {
+			return
 		}
-	}
-	n.q.walkAll(1, check)
+		here := *g.s.origin(c)
+		here.level = 0
+		if read := expr(&here); g.rewrite(&read) != nil {
+			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`, here.fullName()).At(int(c.at))
+		}
+	})
 	return err
-}
-
-// walkAll visits every expression of a query and of the queries in it; depth is
-// how far out the level of interest is.
-func (q *query) walkAll(depth int, visit func(depth int) func(*expr)) {
-	q.exprs(visit(depth))
-	if q.from != nil {
-		q.from.walk(visit(depth), func(sub *query) { sub.walkAll(depth+1, visit) })
-	}
-	for _, side := range []*query{q.left, q.right} {
-		if side != nil {
-			side.walkAll(depth+1, visit)
-		}
-	}
-	for _, c := range q.ctes {
-		c.q.walkAll(depth+1, visit)
-	}
-}
-
-// setReturning takes a set-returning function out of the target list: its current
-// value is read from the frame.
-func (s *scope) setReturning(c *callExpr) (expr, error) {
-	if s.kind == kindFromFunction {
-		return c, nil
-	}
-	switch s.kind {
-	case kindTarget:
-	case kindAggregate:
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "aggregate function calls cannot contain set-returning function calls").
-			WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(c.at))
-	case kindOrderBy, kindGroupBy, kindDistinctOn:
-		return nil, unsupported("a set-returning function in "+s.kind.clause(), c.at)
-	default:
-		s.a.refusedSet = s.a.refusedSet || s.kind == kindValues
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", s.kind.clause()).At(int(c.at))
-	}
-	for _, a := range c.args {
-		if returnsSet(a) {
-			return nil, unsupported("a set-returning function in another's arguments", c.at)
-		}
-	}
-	s.srfs = append(s.srfs, c)
-	return &srfExpr{info: typed(c.t, c.at), slot: len(s.srfs) - 1, shape: outShape(c.Out)}, nil
 }
 
 // primaryKey returns the numbers of the columns of a table's primary key.

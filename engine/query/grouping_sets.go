@@ -145,22 +145,19 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 		return nil, err
 	}
 	e := t.items[i].e
-	if agg := firstAggregate(e); agg != nil {
-		return nil, sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in GROUP BY").At(int(agg.at))
+	if err := noAggregates(e, "GROUP BY"); err != nil {
+		return nil, err
 	}
 	if hasWindow(e) {
 		return nil, sqlstate.New(sqlstate.WindowingError, "window functions are not allowed in GROUP BY").At(int(e.pos()))
 	}
-	if !ordered(e.typ()) && e.typ() != pgtypes.Unknown {
-		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(e.typ())).
-			At(int(x.Location()))
+	if err := needEquality(e.typ(), x.Location()); err != nil {
+		return nil, err
 	}
-	for k, have := range g.keys {
-		if sameExpr(have, e) {
-			return []int{k}, nil
-		}
+	if k := slices.Index(g.targets, i); k >= 0 {
+		return []int{k}, nil
 	}
-	g.keys = append(g.keys, e)
+	g.keys, g.targets = append(g.keys, e), append(g.targets, i)
 	return []int{len(g.keys) - 1}, nil
 }
 
@@ -202,40 +199,13 @@ func (s *scope) groupingCall(n *parser.FuncCall) (expr, error) {
 		return nil, err
 	}
 	e := &groupingExpr{info: typed(pgtypes.Int4, n.Pos), args: args, level: innermost(args)}
-	of, kind := s.level, s.kind
-	if kind == kindWindowArgs {
-		kind = s.outerKind
-	}
-	for range e.level {
-		of = of.parent
-		kind = of.clause
-	}
-	switch kind {
-	case kindTarget, kindHaving, kindOrderBy, kindDistinctOn, kindWindow:
-	case kindAggregate:
-		return nil, sqlstate.New(sqlstate.GroupingError, "aggregate function calls cannot be nested").At(int(n.Pos))
-	case kindFromSubselect:
-		return nil, sqlstate.New(sqlstate.GroupingError, "grouping operations are not allowed in FROM clause of their own query level").At(int(n.Pos))
-	default:
-		return nil, sqlstate.Errorf(sqlstate.GroupingError, "grouping operations are not allowed in %s", kind.clause()).At(int(n.Pos))
+	of := s.out(e.level)
+	if err := of.mayAggregate(groupingOperations, n.Pos); err != nil {
+		return nil, err
 	}
 	of.groupings = append(of.groupings, e)
 	s.refer(e.level)
 	return e, nil
-}
-
-// innermost returns the level of the nearest query whose columns the expressions read.
-func innermost(list []expr) int {
-	low := -1
-	for _, e := range list {
-		anyExpr(e, func(e expr) bool {
-			if c, ok := e.(*columnExpr); ok && (low < 0 || c.level < low) {
-				low = c.level
-			}
-			return false
-		})
-	}
-	return max(low, 0)
 }
 
 // bindGrouping finds the arguments among the grouping expressions, which GROUPING may

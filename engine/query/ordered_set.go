@@ -98,7 +98,7 @@ func (s *scope) orderedSetCall(c *parser.FuncCall, agg *aggExpr) error {
 }
 
 // checkDirect makes sure that direct arguments have one value in each group.
-func (g *grouping) checkDirect(agg *aggExpr) error {
+func (g *grouper) checkDirect(agg *aggExpr) error {
 	for _, d := range agg.direct {
 		copied := copyExpr(d, func(expr) expr { return nil })
 		if err := g.rewrite(&copied); err != nil {

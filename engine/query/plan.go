@@ -19,15 +19,21 @@ type query struct {
 	targets []expr
 	from    source // nil: one empty row
 	where   expr
+	// gate repeats the conditions that are the same for all rows. If one fails, FROM is not read.
+	gate    []expr
 	group   *grouping
 	windows []*windowCall
-	srfs    []*callExpr // set-returning functions of the target list
+	srfs    []*callExpr // set-returning functions outside of FROM, as they were written
+	sets    []*srfExpr  // those of them that run, by stage and depth
+	// besideSets tells that no target waits for the value of an outermost set-returning function.
+	besideSets bool
 	// distinct compares the first distinctKeys columns … of visible ones; on holds
 	// target indexes for DISTINCT ON.
 	distinct bool
 	on       []int
 	sort     []sortKey
 	late     []bool // targets computed after sorting
+	unread   []bool // targets that nobody reads, and that are not computed
 	limit    expr
 	offset   expr
 	withTies bool
@@ -38,6 +44,8 @@ type query struct {
 	all         bool
 	left, right *query
 
+	// side tells that the query is a side of a set operation, which gives its literals their types.
+	side bool
 	// convert changes the types of result columns for a set operation above.
 	convert     []expr
 	convertFrom []convertColumn

@@ -2,6 +2,7 @@ package query
 
 import (
 	"regexp"
+	"slices"
 
 	"seqd/protocol/parser"
 	"seqd/protocol/pgtypes"
@@ -16,6 +17,7 @@ type planner struct{ s Session }
 // query plans a query and all that is in it, from the top down.
 func (p *planner) query(q *query) {
 	if q.from != nil && q.op == parser.SetOpNone {
+		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
 		var rest []expr
 		q.from, rest = p.place(q.from, conjuncts(q.where), nil)
 		q.where = conjunction(rest)
@@ -91,7 +93,16 @@ func (p *planner) place(src source, conds []expr, avail slotSet) (source, []expr
 	pool := &joinPool{p: p, avail: avail}
 	pool.flatten(src)
 	pool.conds = append(pool.conds, moving...)
+	slices.SortStableFunc(pool.conds, func(a, b expr) int { return effort(a) - effort(b) })
 	return pool.arrange(), staying
+}
+
+// effort orders conditions, so that subqueries are asked only about the rows that pass the others.
+func effort(c expr) int {
+	if anyExpr(c, func(e expr) bool { n, ok := e.(*sublinkExpr); return ok && (n.correlated || n.compare != nil) }) {
+		return 1
+	}
+	return 0
 }
 
 // leaf gives a FROM item that is no inner or left join its conditions.
@@ -274,23 +285,34 @@ func (j *joinSource) keysToOn() {
 	j.keys, j.origin = nil, nil
 }
 
-// prune notes which columns of each relation anybody reads.
+// prune notes which columns of each relation and subquery anybody reads.
 func (p *planner) prune(q *query) {
 	var used slotSet
 	querySlots(q, 0, used.add)
-	var visit func(source)
-	visit = func(src source) {
-		switch n := src.(type) {
+	var visit func(*source)
+	visit = func(src *source) {
+		switch n := (*src).(type) {
 		case *filterSource:
-			visit(n.in)
+			visit(&n.in)
 		case *joinSource:
-			visit(n.left)
-			visit(n.right)
+			visit(&n.left)
+			visit(&n.right)
 		case *relationSource:
 			n.mark(&used)
+			*src = hashed(n)
+		case *subquerySource:
+			n.q.skipTargets(func(i int) bool { return !used.has(n.slot+i) && !isVolatile(n.q.targets[i]) })
 		}
 	}
-	visit(q.from)
+	visit(&q.from)
+}
+
+// skipTargets keeps a subquery from computing columns that nobody reads: they may cost much, or fail.
+func (q *query) skipTargets(unread func(column int) bool) {
+	q.unread = make([]bool, len(q.targets))
+	for i := range q.cols {
+		q.unread[i] = unread(i) && !q.compares(i)
+	}
 }
 
 // mark notes which columns of the changed table the statement's own expressions read.

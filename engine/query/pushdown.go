@@ -54,7 +54,7 @@ func translate(c expr, q *query, column func(*columnExpr) (int, bool)) expr {
 				return e
 			}
 			return target
-		case *sublinkExpr, *aggExpr, *groupExpr, *groupingExpr, *srfExpr, *windowExpr:
+		case *sublinkExpr, *aggExpr, *outerAggExpr, *groupExpr, *groupingExpr, *srfExpr, *windowExpr:
 			ok = false
 		}
 		return nil

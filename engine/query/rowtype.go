@@ -32,7 +32,7 @@ func (s *scope) rowFields(e expr) []rowField {
 			return n.shape
 		}
 	case *srfExpr:
-		return n.shape
+		return s.rowFields(n.call)
 	case *callExpr:
 		if len(n.Out) > 1 {
 			return outShape(n.Out)

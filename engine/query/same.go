@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"seqd/protocol/parser"
+	"seqd/protocol/pgtypes"
 )
 
 // sameExpr is equal(): whether two expressions are the same, wherever they stand.
@@ -51,6 +52,10 @@ func (s *sameness) same(a, b expr) bool {
 	if x, ok := a.(*groupingExpr); ok {
 		y := b.(*groupingExpr)
 		return x.level+s.deeper == y.level && slices.EqualFunc(x.args, y.args, s.same)
+	}
+	if x, ok := a.(*outerAggExpr); ok {
+		y := b.(*outerAggExpr)
+		return x.level+s.deeper == y.level && sameExpr(x.agg, y.agg)
 	}
 	if properties(a) != properties(b) {
 		return false
@@ -112,10 +117,8 @@ func properties(e expr) string {
 			w.WriteString(" null")
 		} else {
 			fmt.Fprintf(w, " %q %d", n.v.Text(), n.v.Int())
-			if d := n.v.Numeric(); d != nil {
-				w.WriteString(d.String())
-			} else if n.v.Array() != nil || n.v.Record() != nil {
-				fmt.Fprintf(w, " %p", n)
+			if n.v.Refers() {
+				w.Write(pgtypes.AppendText(nil, n.t, n.v))
 			}
 		}
 	case *paramExpr:
@@ -130,9 +133,9 @@ func properties(e expr) string {
 	case *groupExpr:
 		fmt.Fprintf(w, " g%d", n.slot)
 	case *srfExpr:
-		fmt.Fprintf(w, " s%d", n.slot)
+		fmt.Fprintf(w, " s%d", n.call.Fn.OID)
 	case *windowExpr:
-		fmt.Fprintf(w, " w%d", n.slot)
+		w.WriteString(n.call.properties())
 	case *valueFuncExpr:
 		w.WriteString(n.name)
 	case *boolExpr:
@@ -162,4 +165,17 @@ func properties(e expr) string {
 		fmt.Fprintf(w, " %d", n.index)
 	}
 	return w.String()
+}
+
+// properties writes what a window function has beside its expressions.
+func (c *windowCall) properties() string {
+	w := c.spec
+	text := fmt.Sprintln(c.fn.OID, c.filter != nil, len(w.partition), w.mode, w.exclude)
+	for _, k := range w.order {
+		text += fmt.Sprintln(k.desc, k.nullsFirst)
+	}
+	for _, b := range []windowBound{w.start, w.end} {
+		text += fmt.Sprintln(b.unbounded, b.following, b.offset != nil)
+	}
+	return text
 }

@@ -139,6 +139,7 @@ type functionSource struct {
 	ordinality  bool
 	ordSlot     int
 	name, alias string
+	there       presence
 }
 
 type functionIterator struct {
@@ -229,6 +230,7 @@ func (it *functionIterator) next() (bool, error) {
 		return false, nil
 	}
 	it.row++
+	it.src.there.note(it.f.row)
 	if it.src.ordinality {
 		it.f.row[it.src.ordSlot] = pgtypes.NewInt(it.row)
 	}
@@ -250,6 +252,7 @@ func (src *functionSource) span(add func(slot, n int)) {
 	for i := range src.funcs {
 		add(src.funcs[i].slot, src.funcs[i].width())
 	}
+	src.there.span(add)
 	if src.ordinality {
 		add(src.ordSlot, 1)
 	}
@@ -260,16 +263,20 @@ func returnsSet(e expr) bool { return lastSet(e) != nil }
 // lastSet returns the last set-returning function in an expression: a call in FROM, elsewhere
 // what reads its rows.
 func lastSet(e expr) (last expr) {
-	anyExpr(e, func(e expr) bool {
-		switch n := e.(type) {
-		case *srfExpr:
-			last = n
-		case *callExpr:
-			if n.Fn.Set {
-				last = n
-			}
+	switch n := e.(type) {
+	case *srfExpr:
+		return n
+	case *windowExpr: // a set in its window makes the rows that it is computed over
+		return nil
+	case *callExpr:
+		if n.Fn.Set {
+			return n
 		}
-		return false
+	}
+	e.children(func(c *expr) {
+		if set := lastSet(*c); set != nil {
+			last = set
+		}
 	})
 	return last
 }

@@ -20,7 +20,7 @@ func setOpName(op parser.SetOp) string {
 func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	q.op, q.all = stmt.Op, stmt.All
 	var err error
-	if q.left, err = s.a.query(stmt.Left, s.level); err != nil {
+	if q.left, err = s.side(stmt.Left); err != nil {
 		return err
 	}
 	item := s.a.recursing[stmt]
@@ -29,7 +29,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 	}
-	if q.right, err = s.a.query(stmt.Right, s.level); err != nil {
+	if q.right, err = s.side(stmt.Right); err != nil {
 		return err
 	}
 	name := setOpName(stmt.Op)
@@ -45,25 +45,20 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			return err
 		}
 		if item != nil {
-			if err := item.checkRecursion(i, q.left.targets[i], typ); err != nil {
+			if err := item.checkRecursion(i, q.left.targets[i], typ, mod); err != nil {
 				return err
 			}
 		}
-		if !ordered(typ) && !(stmt.Op == parser.SetOpUnion && stmt.All) {
-			return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(typ)).
-				At(int(q.left.targets[i].pos()))
+		if err := needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
+			return err
 		}
 		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, slot: base + i})
 		q.left.cols[i].Type, q.right.cols[i].Type = typ, typ
 		q.left.cols[i].Typmod, q.right.cols[i].Typmod = mod, mod
 	}
 	for i := range r.columns {
-		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})
+		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, q.left.targets[i].pos())})
 	}
-	if item != nil && item.self && (stmt.OrderBy != nil || stmt.Limit != nil || stmt.Offset != nil) {
-		return unsupported("ORDER BY, OFFSET or LIMIT in a recursive query", stmt.Pos)
-	}
-	s.rels = append(s.rels, setOpSide(q.left, 1), setOpSide(q.right, 2))
 	n := len(t.items)
 	s.names = []*namespaceItem{r}
 	if err := s.orderBy(stmt.OrderBy, t, q); err != nil {
@@ -74,12 +69,22 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			WithDetail("Only result column names can be used, not expressions or functions.").
 			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").At(int(t.items[n].e.pos()))
 	}
+	s.names = nil
 	if err := s.limits(stmt, q); err != nil {
 		return err
 	}
 	t.finish(q)
 	q.setSortTypes()
 	return nil
+}
+
+// side analyses a side of a set operation.
+func (s *scope) side(stmt *parser.SelectStmt) (*query, error) {
+	q, err := (&scope{level: &level{parent: s.level}, a: s.a}).analyse(stmt, &query{side: true})
+	if err == nil {
+		s.rels = append(s.rels, setOpSide(q, len(s.rels)+1))
+	}
+	return q, err
 }
 
 // setOpSide returns a side as PostgreSQL names it, for hints.
@@ -104,10 +109,9 @@ func firstTarget(stmt *parser.SelectStmt) parser.Pos {
 	return stmt.Pos
 }
 
-// setColumn brings column i of both sides to their common type. Literals that
-// were made text for want of a better type are read anew.
+// setColumn brings column i of both sides to their common type.
 func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, error) {
-	pair := []expr{unknownAgain(q.left, i), unknownAgain(q.right, i)}
+	pair := []expr{q.left.targets[i], q.right.targets[i]}
 	t, err := commonType(pair, name)
 	if err != nil {
 		return 0, -1, err
@@ -131,21 +135,10 @@ func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, err
 	return t, mods[0], nil
 }
 
-// unknownAgain returns a target as it was before an unknown literal became text.
-func unknownAgain(q *query, i int) expr {
-	e := q.targets[i]
-	if c, ok := e.(*constExpr); ok && c.literal && q.op == parser.SetOpNone {
-		u := *c
-		u.t = pgtypes.Unknown
-		return &u
-	}
-	return e
-}
-
 // setTarget gives a column of one side another type. In a plain SELECT the target is converted.
 // In a query that sorts or compares by it, the result is.
 func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
-	if len(q.sort) == 0 && !q.distinct && q.op == parser.SetOpNone && q.srfs == nil {
+	if !q.compares(i) && q.op == parser.SetOpNone {
 		q.targets[i] = e
 		return nil
 	}

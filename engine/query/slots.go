@@ -64,17 +64,17 @@ func slotsOf(e expr) slotSet {
 
 // exprSlots adds the slots of the level that is depth levels out.
 func exprSlots(e expr, depth int, add func(int)) {
-	anyExpr(e, func(e expr) bool {
-		switch n := e.(type) {
-		case *columnExpr:
-			if n.level == depth {
-				add(n.slot)
-			}
-		case *sublinkExpr:
-			querySlots(n.q, depth+1, add)
+	switch n := e.(type) {
+	case *columnExpr:
+		if n.level == depth {
+			add(n.slot)
 		}
-		return false
-	})
+	case *sublinkExpr:
+		querySlots(n.q, depth+1, add)
+	case *aggExpr: // its query visits its parts; twice at each level would take exponential time
+		return
+	}
+	e.children(func(c *expr) { exprSlots(*c, depth, add) })
 }
 
 func querySlots(q *query, depth int, add func(int)) {

@@ -29,6 +29,9 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 	}
 	e := &sublinkExpr{info: typed(pgtypes.Bool, n.Location()), kind: n.Kind, syntax: n, q: q, correlated: q.near, id: s.a.kept}
 	s.a.kept++
+	if n.Test != nil {
+		return s.quantified(e, n, test)
+	}
 	switch n.Kind {
 	case parser.SubLinkExpr, parser.SubLinkArray:
 		if len(q.cols) != 1 {
@@ -48,8 +51,10 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 				}
 			}
 		}
-	case parser.SubLinkAny, parser.SubLinkAll:
-		return s.quantified(e, n, test)
+	case parser.SubLinkExists:
+		if q.offset == nil && q.srfs == nil { // else PostgreSQL computes them, too
+			q.skipTargets(func(int) bool { return true })
+		}
 	}
 	return e, nil
 }
@@ -191,6 +196,9 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 		}
 		if len(k.rows) == 0 {
 			return value{}, nil
+		}
+		if e.compare != nil {
+			return e.quantify(f, k)
 		}
 		return k.rows[0][0], nil
 	case parser.SubLinkArray:

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/engine"
@@ -147,7 +148,7 @@ func (s *scope) figureName(x parser.Expr) string {
 func (s *scope) figure(x parser.Expr) (string, int) {
 	switch n := x.(type) {
 	case *parser.ColumnRef:
-		if len(n.Fields) > 0 && !n.Star {
+		if len(n.Fields) > 0 {
 			return n.Fields[len(n.Fields)-1], 2
 		}
 	case *parser.Indirection:
@@ -258,6 +259,14 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 // a bare number its place; anything else is an expression over FROM. GROUP BY
 // takes names from FROM first.
 func (s *scope) findTarget(x parser.Expr, t *targetList, kind exprKind, outputFirst bool) (int, error) {
+	i, err := s.matchTarget(x, t, kind, outputFirst)
+	if err != nil {
+		return 0, err
+	}
+	return i, s.a.resolveTarget(&t.items[i])
+}
+
+func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputFirst bool) (int, error) {
 	clause := kind.clause()
 	if c, ok := x.(*parser.ColumnRef); ok && len(c.Fields) == 1 && !c.Star {
 		useName := true
@@ -294,15 +303,33 @@ func (s *scope) findTarget(x parser.Expr, t *targetList, kind exprKind, outputFi
 		}
 		return int(v.Int()) - 1, nil
 	}
-	e, err := s.inClause(kind).expr(x)
+	targets, aggs, wins := len(t.items), len(s.aggs), len(s.wins)
+	e, err := s.inClause(kind).key(x)
 	if err != nil {
 		return 0, err
 	}
-	list := []expr{e}
-	if err := s.resolveUnknowns(list); err != nil {
-		return 0, err
+	i := t.add(e)
+	if i < targets { // what it calls is computed once, for the target
+		s.aggs, s.wins = s.aggs[:aggs], s.wins[:wins]
 	}
-	return t.add(list[0]), nil
+	return i, nil
+}
+
+// key analyses an expression that rows are compared by. A literal is text there.
+func (s *scope) key(x parser.Expr) (expr, error) {
+	e, err := s.expr(x)
+	if err != nil || e.typ() != pgtypes.Unknown {
+		return e, err
+	}
+	return s.a.coerce(e, pgtypes.Text, -1, coerceImplicit, 0)
+}
+
+// needEquality refuses a type whose values can't be told equal.
+func needEquality(t pgtypes.OID, at parser.Pos) error {
+	if ordered(t) || t == pgtypes.XID || t == pgtypes.CID || t == pgtypes.AclItem || t == pgtypes.AclItemArray {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(t)).At(int(at))
 }
 
 // byName finds an output column; -1 if there is none of that name.
@@ -335,45 +362,45 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 					At(int(t.items[k.target].e.pos()))
 			}
 		}
-		for i := range t.items {
-			if ty := t.items[i].e.typ(); !ordered(ty) && ty != pgtypes.Unknown {
-				return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(ty)).
-					At(int(t.items[i].e.pos()))
+		if err := s.a.resolveTargets(t); err != nil {
+			return err
+		}
+		for _, item := range t.items {
+			if err := needEquality(item.e.typ(), item.e.pos()); err != nil {
+				return err
 			}
 		}
 		return nil
 	}
-	first := stmt.DistinctOn[0].Location()
-	for _, x := range stmt.DistinctOn {
+	return s.distinctOn(stmt.DistinctOn, t, q)
+}
+
+// distinctOn analyses DISTINCT ON. Rows are sorted by its expressions before all others.
+func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
+	for _, x := range list {
 		i, err := s.findTarget(x, t, kindDistinctOn, true)
+		if err == nil {
+			err = needEquality(t.items[i].e.typ(), x.Location())
+		}
 		if err != nil {
 			return err
 		}
-		q.on = append(q.on, i)
+		if q.on = append(q.on, i); !q.compares(i) {
+			q.sort = append(q.sort, sortKey{target: i})
+		}
 	}
-	// The expressions must be the first of ORDER BY.
-	wanted := map[int]bool{}
-	for _, i := range q.on {
-		wanted[i] = true
-	}
-	left := len(wanted)
+	other, seen := false, map[int]bool{}
 	for _, k := range q.sort {
-		if left == 0 {
-			break
+		if seen[k.target] {
+			continue
 		}
-		if !wanted[k.target] {
+		seen[k.target] = true
+		at := slices.Index(q.on, k.target)
+		if at >= 0 && other {
 			return sqlstate.New(sqlstate.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
-				At(int(first))
+				At(int(list[at].Location()))
 		}
-		wanted[k.target] = false
-		left--
-	}
-	// Without ORDER BY PostgreSQL sorts by the expressions itself.
-	for _, i := range q.on {
-		if wanted[i] {
-			wanted[i] = false
-			q.sort = append(q.sort, sortKey{target: i, typ: t.items[i].e.typ()})
-		}
+		other = at < 0
 	}
 	return nil
 }

@@ -290,9 +290,9 @@ func (s *scope) coalesce(n *parser.CoalesceExpr) (expr, error) {
 
 func noSets(args []expr, construct string) error {
 	for _, e := range args {
-		if returnsSet(e) {
+		if set := lastSet(e); set != nil {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", construct).
-				WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(e.pos()))
+				WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(set.pos()))
 		}
 	}
 	return nil

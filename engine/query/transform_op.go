@@ -25,7 +25,13 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 		}
 		// (a, b) = (SELECT …) compares with the subquery's row.
 		if sub, ok := n.Right.(*parser.SubLink); ok && ok1 && sub.Kind == parser.SubLinkExpr {
-			return nil, unsupported("comparison of a row with a subquery", n.Pos)
+			return s.sublink(&parser.SubLink{Kind: parser.SubLinkExpr, Test: lr, Op: n.Op, Query: sub.Query, Pos: n.Pos})
+		}
+	case parser.AExprDistinct, parser.AExprNotDistinct:
+		lr, ok1 := n.Left.(*parser.RowExpr)
+		rr, ok2 := n.Right.(*parser.RowExpr)
+		if ok1 && ok2 {
+			return s.rowDistinct(n, lr, rr)
 		}
 	}
 	var left expr
@@ -110,17 +116,25 @@ func (s *scope) in(n *parser.AExpr) (expr, error) {
 
 func (s *scope) rowIn(n *parser.AExpr, row *parser.RowExpr, list *parser.ExprList, out *boolExpr) error {
 	for _, x := range list.Items {
-		item, ok := x.(*parser.RowExpr)
-		if !ok {
-			return unsupported("IN of a row with a list that holds no rows", x.Location())
-		}
-		c, err := s.rowCompare(n.Op, row, item, n.Pos)
+		c, err := s.rowAgainst(n.Op, row, x, n.Pos)
 		if err != nil {
 			return err
 		}
 		out.args = append(out.args, c)
 	}
 	return nil
+}
+
+// rowAgainst compares a written row with another one field by field, and with anything else as a whole.
+func (s *scope) rowAgainst(op []string, row *parser.RowExpr, x parser.Expr, at parser.Pos) (expr, error) {
+	if other, ok := x.(*parser.RowExpr); ok {
+		return s.rowCompare(op, row, other, at)
+	}
+	both, err := s.exprs([]parser.Expr{row, x})
+	if err != nil {
+		return nil, err
+	}
+	return s.operator(op, both[0], both[1], at)
 }
 
 func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) error {
@@ -199,6 +213,9 @@ func (s *scope) between(n *parser.AExpr) (expr, error) {
 	}
 	defer once.done()
 	cmp := func(op string, x parser.Expr) (expr, error) {
+		if row, ok := n.Left.(*parser.RowExpr); ok {
+			return s.rowAgainst([]string{op}, row, x, n.Pos)
+		}
 		left, err := once.get()
 		if err != nil {
 			return nil, err
@@ -260,7 +277,7 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 	case *constExpr, *paramExpr, *columnExpr:
 		return o, nil
 	}
-	if !isVolatile(e) && e.typ() != pgtypes.Unknown {
+	if _, row := x.(*parser.RowExpr); !row && !isVolatile(e) && e.typ() != pgtypes.Unknown {
 		o.cell = &cellExpr{info: info{t: e.typ(), mod: e.typmod(), at: e.pos()}, slot: s.a.newCell()}
 		return o, nil
 	}
@@ -296,18 +313,39 @@ func (o *operand) wrap(body expr) expr {
 	return &letExpr{info: typed(body.typ(), body.pos()), cell: o.cell, arg: o.first, body: body}
 }
 
+// rowPair analyses the fields of two written rows that are compared.
+func (s *scope) rowPair(l, r *parser.RowExpr, at parser.Pos) (left, right []expr, err error) {
+	if left, err = s.expressionList(l.Args); err == nil {
+		right, err = s.expressionList(r.Args)
+	}
+	if err == nil && len(left) != len(right) {
+		err = sqlstate.New(sqlstate.SyntaxError, "unequal number of entries in row expressions").At(int(at))
+	}
+	return left, right, err
+}
+
+// rowDistinct is IS [NOT] DISTINCT FROM over two written rows. Each pair of fields has its own operator.
+func (s *scope) rowDistinct(n *parser.AExpr, l, r *parser.RowExpr) (expr, error) {
+	left, right, err := s.rowPair(l, r, n.Pos)
+	if err != nil {
+		return nil, err
+	}
+	if len(left) == 0 {
+		return &constExpr{info: typed(pgtypes.Bool, l.Pos), v: pgtypes.NewBool(n.Kind == parser.AExprNotDistinct)}, nil
+	}
+	for i := range left {
+		if left[i], err = s.distinctFrom(n, left[i], right[i]); err != nil {
+			return nil, err
+		}
+	}
+	return &boolExpr{info: typed(pgtypes.Bool, l.Pos), or: n.Kind == parser.AExprDistinct, args: left}, nil
+}
+
 // rowCompare is make_row_comparison_op over two written rows.
 func (s *scope) rowCompare(op []string, l, r *parser.RowExpr, at parser.Pos) (expr, error) {
-	left, err := s.expressionList(l.Args)
+	left, right, err := s.rowPair(l, r, at)
 	if err != nil {
 		return nil, err
-	}
-	right, err := s.expressionList(r.Args)
-	if err != nil {
-		return nil, err
-	}
-	if len(left) != len(right) {
-		return nil, sqlstate.New(sqlstate.SyntaxError, "unequal number of entries in row expressions").At(int(at))
 	}
 	if len(left) == 0 {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot compare rows of zero length").At(int(at))

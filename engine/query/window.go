@@ -1,6 +1,8 @@
 package query
 
 import (
+	"slices"
+
 	"seqd/engine/query/builtin"
 	"seqd/engine/query/function"
 	"seqd/protocol/parser"
@@ -15,6 +17,7 @@ type windowCall struct {
 	args   []expr
 	filter expr
 	spec   *windowSpec
+	slot   int // of its result
 }
 
 // windowSpec is a window: how rows are divided and ordered, and which of them a
@@ -32,6 +35,8 @@ type windowSpec struct {
 type windowBound struct {
 	unbounded, following bool
 	offset               expr
+	// inRange compares with the bound, in a frame of RANGE with an offset.
+	inRange *callExpr
 }
 
 // exprs visits a window's expressions.
@@ -81,7 +86,7 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 	default:
 		return nil, sqlstate.Errorf(sqlstate.WindowingError, "window functions are not allowed in %s", s.kind.clause()).At(at)
 	}
-	call := &windowCall{fn: fn, args: args, filter: filter}
+	call := &windowCall{fn: fn, args: args, filter: filter, slot: len(s.wins)}
 	switch {
 	case c.Distinct:
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "DISTINCT is not implemented for window functions").At(at)
@@ -104,111 +109,220 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 		return nil, err
 	}
 	s.wins = append(s.wins, call)
-	return &windowExpr{info: typed(result, c.Pos), slot: len(s.wins) - 1, call: call}, nil
+	return &windowExpr{info: typed(result, c.Pos), call: call}, nil
 }
 
 // windowSpec analyses OVER: a name, or a definition that may build on a named one.
 func (s *scope) windowSpec(d *parser.WindowDef) (*windowSpec, error) {
-	if d.Name != "" && d.RefName == "" && d.PartitionBy == nil && d.OrderBy == nil && d.Frame == nil {
-		named, err := s.namedWindow(d.Name, d.Pos)
+	if d.Name == "" {
+		return s.defineWindow(d, s.windowDefs)
+	}
+	i, err := namedWindow(s.windowDefs, d.Name, d.Pos)
+	if err != nil {
+		return nil, err
+	}
+	return s.defineWindow(&s.windowDefs[i], s.windowDefs[:i])
+}
+
+func namedWindow(list []parser.WindowDef, name string, at parser.Pos) (int, error) {
+	if i := slices.IndexFunc(list, func(d parser.WindowDef) bool { return d.Name == name }); i >= 0 {
+		return i, nil
+	}
+	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `window "%s" does not exist`, name).At(int(at))
+}
+
+// windowClause analyses the windows of WINDOW. Their mistakes count even if no function uses them.
+func (s *scope) windowClause() (named []*windowSpec, err error) {
+	for i, d := range s.windowDefs {
+		if first, _ := namedWindow(s.windowDefs, d.Name, d.Pos); first < i {
+			return nil, sqlstate.Errorf(sqlstate.WindowingError, `window "%s" is already defined`, d.Name).At(int(d.Pos))
+		}
+		w, err := s.defineWindow(&d, s.windowDefs[:i])
 		if err != nil {
 			return nil, err
 		}
-		return s.defineWindow(named)
+		named = append(named, w)
 	}
-	return s.defineWindow(d)
+	return named, nil
 }
 
-func (s *scope) namedWindow(name string, at parser.Pos) (*parser.WindowDef, error) {
-	for i := range s.windowDefs {
-		if s.windowDefs[i].Name == name {
-			return &s.windowDefs[i], nil
-		}
+// baseWindow returns the window that a definition begins with: the one that it names, or all rows.
+func (s *scope) baseWindow(d *parser.WindowDef, before []parser.WindowDef) (*windowSpec, error) {
+	if err := s.a.grow(nodeSize); err != nil {
+		return nil, err
 	}
-	return nil, sqlstate.Errorf(sqlstate.UndefinedObject, `window "%s" does not exist`, name).At(int(at))
+	if d.RefName == "" {
+		return &windowSpec{mode: "RANGE", start: windowBound{unbounded: true}}, nil
+	}
+	i, err := namedWindow(before, d.RefName, d.Pos)
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.defineWindow(&before[i], before[:i])
+	refuse := func(format string) *sqlstate.Error {
+		return sqlstate.Errorf(sqlstate.WindowingError, format, d.RefName).At(int(d.Pos))
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case d.PartitionBy != nil:
+		return nil, refuse(`cannot override PARTITION BY clause of window "%s"`)
+	case d.OrderBy != nil && w.order != nil:
+		return nil, refuse(`cannot override ORDER BY clause of window "%s"`)
+	case before[i].Frame != nil:
+		e := refuse(`cannot copy window "%s" because it has a frame clause`)
+		if d.Name == "" && d.OrderBy == nil && d.Frame == nil {
+			e = e.WithHint("Omit the parentheses in this OVER clause.")
+		}
+		return nil, e
+	}
+	return w, nil
 }
 
-// defineWindow is transformWindowDefinitions for one window.
-func (s *scope) defineWindow(d *parser.WindowDef) (*windowSpec, error) {
-	w := &windowSpec{mode: "RANGE", start: windowBound{unbounded: true}}
-	partition, order := d.PartitionBy, d.OrderBy
-	if d.RefName != "" {
-		base, err := s.namedWindow(d.RefName, d.Pos)
-		if err != nil {
-			return nil, err
-		}
-		refuse := func(format string) error {
-			return sqlstate.Errorf(sqlstate.WindowingError, format, d.RefName).At(int(d.Pos))
-		}
-		switch {
-		case partition != nil:
-			return nil, refuse(`cannot override PARTITION BY clause of window "%s"`)
-		case order != nil && base.OrderBy != nil:
-			return nil, refuse(`cannot override ORDER BY clause of window "%s"`)
-		case base.Frame != nil:
-			return nil, refuse(`cannot copy window "%s" because it has a frame clause`)
-		}
-		partition = base.PartitionBy
-		if order == nil {
-			order = base.OrderBy
-		}
+// defineWindow is transformWindowDefinitions for one window, which may build on those before it.
+func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*windowSpec, error) {
+	w, err := s.baseWindow(d, before)
+	if err != nil {
+		return nil, err
 	}
 	in := s.inClause(kindWindow)
-	var err error
-	if w.partition, err = in.exprs(partition); err != nil {
-		return nil, err
-	}
-	if err := in.resolveUnknowns(w.partition); err != nil {
-		return nil, err
-	}
-	for _, sb := range order {
-		e, err := in.exprs([]parser.Expr{sb.Expr})
+	for _, sb := range d.OrderBy {
+		e, err := in.key(sb.Expr)
 		if err != nil {
 			return nil, err
 		}
-		if err := in.resolveUnknowns(e); err != nil {
-			return nil, err
-		}
-		k, err := in.sortKey(sb, e[0])
+		k, err := in.sortKey(sb, e)
 		if err != nil {
 			return nil, err
 		}
 		w.order = append(w.order, k)
 	}
-	return w, s.windowFrame(w, d.Frame)
+	for _, x := range d.PartitionBy {
+		e, err := in.key(x)
+		if err == nil {
+			err = needEquality(e.typ(), e.pos())
+		}
+		if err != nil {
+			return nil, err
+		}
+		w.partition = append(w.partition, e)
+	}
+	return w, in.windowFrame(w, d)
 }
 
 // windowFrame analyses a frame clause.
-func (s *scope) windowFrame(w *windowSpec, f *parser.WindowFrame) error {
-	if f == nil {
+func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
+	f := d.Frame
+	switch {
+	case f == nil:
 		return nil
+	case f.Mode == "GROUPS" && len(w.order) == 0:
+		return sqlstate.New(sqlstate.WindowingError, "GROUPS mode requires an ORDER BY clause").At(int(d.Pos))
+	case f.Mode == "RANGE" && len(w.order) != 1 && (f.Start.Offset != nil || f.End.Offset != nil):
+		return sqlstate.New(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Pos))
 	}
 	w.mode, w.exclude = f.Mode, f.Exclude
-	if f.Mode == "GROUPS" && len(w.order) == 0 {
-		return sqlstate.New(sqlstate.WindowingError, "GROUPS mode requires an ORDER BY clause")
-	}
-	bound := func(b parser.FrameBound) (windowBound, error) {
-		out := windowBound{unbounded: b.Unbounded, following: b.Following}
-		if b.Offset == nil {
-			return out, nil
-		}
-		if f.Mode == "RANGE" && (len(w.order) != 1 || !isInteger(w.order[0].typ)) {
-			if len(w.order) != 1 {
-				return out, sqlstate.New(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column")
-			}
-			return out, unsupported("RANGE with an offset over "+pgtypes.Format(w.order[0].typ), b.Offset.Location())
-		}
-		e, err := s.inClause(kindWindow).expr(b.Offset)
-		if err == nil {
-			out.offset, err = s.a.toType(e, pgtypes.Int8, f.Mode)
-		}
-		return out, err
-	}
-	var err error
-	if w.start, err = bound(f.Start); err == nil {
-		w.end, err = bound(f.End)
+	if w.start, err = s.frameBound(w, f.Start); err == nil {
+		w.end, err = s.frameBound(w, f.End)
 	}
 	return err
+}
+
+// frameBound analyses an end of a frame. Its offset is the same for all rows.
+func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, error) {
+	out := windowBound{unbounded: b.Unbounded, following: b.Following}
+	if b.Offset == nil {
+		return out, nil
+	}
+	e, err := s.expr(b.Offset)
+	if err == nil {
+		err = noAggregates(e, "window "+w.mode)
+	}
+	if err != nil {
+		return out, err
+	}
+	if set := lastSet(e); set != nil {
+		return out, sqlstate.New(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in window definitions").At(int(set.pos()))
+	}
+	typ := pgtypes.Int8
+	if w.mode == "RANGE" {
+		if out.inRange, err = inRangeFor(w.order[0].typ, e); err != nil {
+			return out, err
+		}
+		typ = out.inRange.Fn.Args[2]
+	}
+	if out.offset, err = s.a.toType(e, typ, w.mode); err != nil {
+		return out, err
+	}
+	return out, noVariables(e, w.mode)
+}
+
+// inRangeFor chooses the in_range function for the type that a window is ordered by, and an offset.
+func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
+	preferred := offset.typ()
+	if preferred == pgtypes.Unknown {
+		preferred = column
+	}
+	var found *builtin.Function
+	known := false
+	for _, fn := range builtin.Functions("in_range") {
+		if fn.Args[0] != column {
+			continue
+		}
+		known = true
+		if canCoerceOne(offset.typ(), fn.Args[2]) && (found == nil || fn.Args[2] == preferred) {
+			found = fn
+		}
+	}
+	const refusal = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
+	switch {
+	case found != nil:
+		return &callExpr{info: typed(pgtypes.Bool, offset.pos()), Call: function.Call{Fn: found, Result: pgtypes.Bool, Args: found.Args}, impl: function.FindInRange(found)}, nil
+	case known:
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal+" and offset type %s", pgtypes.Format(column), pgtypes.Format(offset.typ())).
+			WithHint("Cast the offset value to an appropriate type.").At(int(offset.pos()))
+	case column == pgtypes.Varchar: // it is ordered as text
+		column = pgtypes.Text
+	}
+	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal, pgtypes.Format(column)).At(int(offset.pos()))
+}
+
+// orderWindows puts the window functions in the order in which PostgreSQL computes them, since one
+// without an order of its own sees the rows as the one before has left them. Keys that the query
+// names late are sorted by first, and more keys before fewer.
+func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec) error {
+	if len(q.windows) < 2 {
+		return nil
+	}
+	var seen targetList
+	for _, k := range q.sort {
+		seen.add(q.targets[k.target])
+	}
+	for _, e := range groupKeys {
+		seen.add(e)
+	}
+	for _, c := range q.windows {
+		named = append(named, c.spec)
+	}
+	ranks := map[*windowSpec][]int{}
+	for _, w := range named {
+		keys := slices.Clone(w.order)
+		for _, e := range w.partition {
+			keys = append(keys, sortKey{e: e})
+		}
+		rank := make([]int, len(keys))
+		for i, k := range keys {
+			if rank[i] = 2 * seen.add(k.e); k.desc {
+				rank[i]++
+			}
+			if err := a.grow(0); err != nil {
+				return err
+			}
+		}
+		ranks[w] = slices.Concat(rank[len(w.order):], rank[:len(w.order)])
+	}
+	slices.SortStableFunc(q.windows, func(a, b *windowCall) int { return slices.Compare(ranks[b.spec], ranks[a.spec]) })
+	return nil
 }
 
 func isInteger(t pgtypes.OID) bool {

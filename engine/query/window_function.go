@@ -1,8 +1,6 @@
 package query
 
 import (
-	"cmp"
-
 	"seqd/protocol/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -90,19 +88,4 @@ func ntile(p *windowPartition, i int) (value, error) {
 		return pgtypes.NewInt(larger + (at-larger*(size+1))/size + 1), nil
 	}
 	return pgtypes.NewInt(int64(i) + 1), nil
-}
-
-// compareInt orders a value against an integer as the key orders values.
-func (k *sortKey) compareInt(v value, n int64) int {
-	if v.IsNull() {
-		if k.nullsFirst {
-			return -1
-		}
-		return 1
-	}
-	c := cmp.Compare(v.Int(), n)
-	if k.desc {
-		return -c
-	}
-	return c
 }

@@ -94,9 +94,25 @@ type CommonTableExpr struct {
 	Columns      []string
 	Materialized *bool
 	Query        Statement
-	Search       bool // has a SEARCH clause
-	Cycle        bool // has a CYCLE clause
+	Search       *SearchClause
+	Cycle        *CycleClause
 	Pos          Pos
+}
+
+// SearchClause is SEARCH DEPTH or BREADTH FIRST BY columns SET sequence.
+type SearchClause struct {
+	BreadthFirst bool
+	Columns      []string
+	Sequence     string
+	Pos          Pos
+}
+
+// CycleClause is CYCLE columns SET mark [TO value DEFAULT default] USING path.
+type CycleClause struct {
+	Columns        []string
+	Mark, Path     string
+	Value, Default Expr // true and false if they are not written
+	Pos            Pos
 }
 
 // WindowDef is OVER (…) or WINDOW name AS (…).

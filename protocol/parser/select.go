@@ -350,28 +350,27 @@ func (p *parser) commonTableExpr() CommonTableExpr {
 
 // searchAndCycle reads SEARCH and CYCLE.
 func (p *parser) searchAndCycle(c *CommonTableExpr) {
-	if p.got(kwSearch) {
-		if !p.got(kwDepth) {
+	if at := p.tok.pos; p.got(kwSearch) {
+		c.Search = &SearchClause{BreadthFirst: !p.got(kwDepth), Pos: at}
+		if c.Search.BreadthFirst {
 			p.want(kwBreadth)
 		}
 		p.wants(kwFirst, kwBy)
-		p.nameList()
+		c.Search.Columns = p.nameList()
 		p.want(kwSet)
-		p.colID()
-		c.Search = true
+		c.Search.Sequence = p.colID()
 	}
-	if p.got(kwCycle) {
-		p.nameList()
+	if at := p.tok.pos; p.got(kwCycle) {
+		c.Cycle = &CycleClause{Columns: p.nameList(), Value: &Const{Kind: ConstBool, Text: "t"}, Default: &Const{Kind: ConstBool, Text: "f"}, Pos: at}
 		p.want(kwSet)
-		p.colID()
+		c.Cycle.Mark = p.colID()
 		if p.got(kwTo) {
-			p.constant()
+			c.Cycle.Value = p.constant()
 			p.want(kwDefault)
-			p.constant()
+			c.Cycle.Default = p.constant()
 		}
 		p.want(kwUsing)
-		p.colID()
-		c.Cycle = true
+		c.Cycle.Path = p.colID()
 	}
 }
 

@@ -2,6 +2,7 @@ package scalar
 
 import (
 	"seqd/protocol/pgtypes"
+	"seqd/protocol/sqlstate"
 )
 
 // Tests turn an order into a comparison's answer.
@@ -29,7 +30,7 @@ var compared = []struct {
 	{"bytea", pgtypes.Bytea}, {"char", pgtypes.Char}, {"bpchar", pgtypes.BPChar}, {"uuid_", pgtypes.UUID},
 	{"date_", pgtypes.Date}, {"time_", pgtypes.Time}, {"timetz_", pgtypes.Timetz},
 	{"timestamp_", pgtypes.Timestamp}, {"interval_", pgtypes.Interval},
-	{"record_", pgtypes.Record}, {"array_", pgtypes.AnyArray}, {"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN},
+	{"array_", pgtypes.AnyArray}, {"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN},
 	{"oidvector", pgtypes.OidVector}, {"cid", pgtypes.Oid}, {"network_", pgtypes.Inet}, {"bit", pgtypes.Varbit},
 	{"enum_", pgtypes.AnyEnum},
 }
@@ -44,6 +45,7 @@ func init() {
 		add(map[string]Func{
 			"name" + name + "text": comparison(pgtypes.Text, test),
 			"text" + name + "name": comparison(pgtypes.Text, test),
+			"record_" + name:       recordComparison(test),
 			// Dates become timestamps at midnight.
 			"date_" + name + "_timestamp": mixed(test, true, false),
 			"timestamp_" + name + "_date": mixed(test, false, true),
@@ -59,6 +61,41 @@ func init() {
 
 func comparison(typ pgtypes.OID, test func(int) bool) Func {
 	return func(a []Value) (Value, error) { return boolean(test(pgtypes.Compare(typ, a[0], a[1]))) }
+}
+
+// recordComparison compares rows up to the first fields that differ. Only now is it known whether
+// they can be compared.
+func recordComparison(test func(int) bool) Func {
+	return func(a []Value) (Value, error) {
+		order, err := compareFields(a[0].Record(), a[1].Record())
+		return pgtypes.NewBool(test(order)), err
+	}
+}
+
+func compareFields(x, y *pgtypes.RecordValue) (order int, err error) {
+	for i := range min(len(x.Fields), len(y.Fields)) {
+		switch a, b := x.Fields[i], y.Fields[i]; {
+		case x.Types[i] != y.Types[i]:
+			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot compare dissimilar column types %s and %s at record column %d",
+				pgtypes.Format(x.Types[i]), pgtypes.Format(y.Types[i]), i+1)
+		case a.IsNull() && b.IsNull():
+		case a.IsNull():
+			order = 1
+		case b.IsNull():
+			order = -1
+		case a.Record() != nil:
+			order, err = compareFields(a.Record(), b.Record())
+		default:
+			order = pgtypes.Compare(x.Types[i], a, b)
+		}
+		if order != 0 || err != nil {
+			return order, err
+		}
+	}
+	if len(x.Fields) != len(y.Fields) {
+		err = sqlstate.New(sqlstate.DatatypeMismatch, "cannot compare record types with different numbers of columns")
+	}
+	return 0, err
 }
 
 func mixed(test func(int) bool, leftDate, rightDate bool) Func {
