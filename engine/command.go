@@ -51,8 +51,11 @@ type Commit struct {
 	// leader must let nobody else draw from the sequences. Apply ignores an item whose
 	// epoch is over.
 	Exact []ReleaseItem
-	// Rows has at most one ChangeRows for each table.
+	// Rows may have several ChangeRows for a table. All are checked before the first is applied.
 	Rows []ChangeRows
+	// Ticket names the locks that the transaction has on tables and rows; 0: none. Apply relies on the
+	// leader, which proposes the command only while the transaction has them.
+	Ticket uint64
 	// Notifications are for the sessions that listen to their channels in the database, in this
 	// order. The state does not keep them: whoever hears of the command passes them on.
 	Notifications []Notification

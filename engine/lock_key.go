@@ -8,7 +8,10 @@ const (
 	LockAdvisory     LockClass = 1 // pg_advisory_lock(bigint), the argument in Number
 	LockAdvisoryPair LockClass = 2 // pg_advisory_lock(int, int), the first argument in the upper half of Number
 	LockName         LockClass = 3 // the name of a relation that a transaction creates, in Schema and Name
-	LockRows         LockClass = 4 // the rows of a table, whose OID is in Number
+	LockTable        LockClass = 4 // a table, whose OID is in Number
+	LockRow          LockClass = 5 // a row in all its versions: its table in Schema, its Row.ID in Number
+	LockUnique       LockClass = 6 // a key that a transaction adds to a unique index: the table in Schema, a hash in Number
+	LockSerializable LockClass = 7 // the turn to commit a serializable transaction
 )
 
 // LockKey names something that sessions can lock although it is no object of the catalog.
@@ -26,15 +29,24 @@ func (k LockKey) Kept() bool { return k.Class != LockName }
 
 // OfTransaction tells whether a lock of this kind only saves a transaction from being refused at its
 // commit. If it is lost, nobody has to know.
-func (k LockKey) OfTransaction() bool { return k.Class == LockName || k.Class == LockRows }
+func (k LockKey) OfTransaction() bool { return k.Class == LockName || k.Class == LockTable }
+
+// TableKey returns the key of a table.
+func TableKey(database, table OID) LockKey {
+	return LockKey{Class: LockTable, Database: database, Number: uint64(table)}
+}
+
+// WithinTables tells whether the key is of a kind that transactions have by the thousand. As in PostgreSQL
+// pg_locks does not list these, and who waits for one is shown to wait for a transaction.
+func (k LockKey) WithinTables() bool { return k.Class >= LockRow }
 
 // LockState is a lock that somebody holds or waits for, on a sequence or on a key.
 type LockState struct {
-	Owner     uint64
-	Sequence  SequenceID // zero if the lock is on Key
-	Key       LockKey
-	Exclusive bool   // for a lock on Key
-	Mode      string // for a lock on a sequence: PostgreSQL's name of the mode
-	Granted   bool
-	Waited    int64 // microseconds since the wait began
+	Owner    uint64
+	Sequence SequenceID // zero if the lock is on Key
+	Key      LockKey
+	Mode     string // PostgreSQL's name of the mode
+	Granted  bool
+	Waited   int64    // microseconds since the wait began
+	Blockers []uint64 // of a wait for a key WithinTables: the owners that are in the way
 }

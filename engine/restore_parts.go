@@ -23,7 +23,7 @@ type NewPart struct {
 	Children  []int
 	Objects   []Object
 	Positions []Position
-	Rows      []string  // the values of rows
+	Rows      []Row     // without their numbers
 	RowsOf    []NewRows // what tables hold
 }
 
@@ -130,7 +130,9 @@ func (p *NewPart) eachFresh(yield func(i int, oid OID)) {
 func partOfRows(r *Restore, p *NewPart) (Part, error) {
 	list := make([]Row, len(p.Rows))
 	if len(list) == bits.OnesCount64(p.Fresh) {
-		p.eachFresh(func(i int, oid OID) { list[i] = Row{Number: uint32(oid), Values: p.Rows[i]} })
+		p.eachFresh(func(i int, oid OID) {
+			list[i] = Row{Number: uint32(oid), Values: p.Rows[i].Values, Origin: p.Rows[i].Origin}
+		})
 	}
 	return newNode(r, p, list, func(row Row) OID { return OID(row.Number) })
 }

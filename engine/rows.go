@@ -1,6 +1,10 @@
 package engine
 
-import "seqd/protocol/sqlstate"
+import (
+	"cmp"
+
+	"seqd/protocol/sqlstate"
+)
 
 // Row is a row of a table.
 type Row struct {
@@ -10,6 +14,22 @@ type Row struct {
 	// Values are the encoded values of the columns. The engine does not look into them: see
 	// engine/query/tuple.
 	Values string
+	// Origin is the ID of the row if that is not its Number, and else 0.
+	Origin uint64
+}
+
+// ID is what all versions of a row have in common, and no other row of its table has. Its lower half is
+// the number of the first version. Numbers come again, so the upper half is from the Version that the
+// table had then.
+func (r Row) ID() uint64 { return cmp.Or(r.Origin, uint64(r.Number)) }
+
+// LaterNumber returns the one of two numbers of rows that is given later; 0 stands for none. After the
+// last number they begin at 1 again.
+func LaterNumber(a, b uint32) uint32 {
+	if a == 0 || b != 0 && int32(b-a) > 0 {
+		return b
+	}
+	return a
 }
 
 // rowOverhead is about how many bytes a row takes besides its Values.
@@ -21,8 +41,8 @@ func RowSize(values string) int { return rowOverhead + len(values) }
 // Rows are the rows of one table at one moment. A published Rows is immutable.
 type Rows struct {
 	Table OID
-	// Version is the log index of the last change. A transaction is refused if it has read or
-	// changed rows of another version than it meets at its commit.
+	// Version is the log index of the last change. A transaction that relies on all rows is
+	// refused if it meets another version at its commit.
 	Version uint64
 	// Relied is the log index of the last commit that relied on the rows without changing them: it
 	// has written rows of another table that refer to these. A transaction that has looked for such
@@ -58,6 +78,28 @@ func (r *Rows) Len() int {
 
 // Used tells whether the table ever had a row.
 func (r *Rows) Used() bool { return r != nil && (r.Next > 1 || r.rows.len() > 0) }
+
+// NextNumber returns the number behind that of the newest row.
+func (r *Rows) NextNumber() uint32 {
+	if r == nil {
+		return 1
+	}
+	return max(r.Next, 1) // Next is 0 behind the last number
+}
+
+// LastUsed returns the log index of the last commit that has changed the rows, or relied on them.
+func (r *Rows) LastUsed() uint64 {
+	if r == nil {
+		return 0
+	}
+	return max(r.Version, r.Relied)
+}
+
+// Has tells whether this version of a row is among the rows.
+func (r *Rows) Has(row Row) bool {
+	there, ok := r.Get(row.Number)
+	return ok && there == row
+}
 
 // Get returns the row with a number.
 func (r *Rows) Get(number uint32) (Row, bool) {
@@ -150,6 +192,13 @@ func (r *Rows) put(row Row) {
 	r.Next = row.Number + 1
 }
 
+// add is put for a row that others with later numbers may have come before.
+func (r *Rows) add(row Row) {
+	next := r.Next
+	r.put(row)
+	r.Next = LaterNumber(next, r.Next)
+}
+
 func (r *Rows) remove(number uint32) {
 	if old, ok := r.rows.get(OID(number)); ok {
 		r.rows.delete(OID(number))
@@ -157,16 +206,17 @@ func (r *Rows) remove(number uint32) {
 	}
 }
 
+// isNumber tells whether a row can have a number. Scans go on at the one behind the last that they have read.
+func isNumber(n uint32) bool { return n != 0 && n+1 != 0 }
+
 // free returns the number for a new row.
 func (r *Rows) free() uint32 {
-	n := max(r.Next, 1) // Next is 0 behind the last number
+	n := r.NextNumber()
 	for {
-		if _, taken := r.rows.get(OID(n)); !taken {
+		if _, taken := r.rows.get(OID(n)); !taken && isNumber(n) {
 			return n
 		}
-		if n++; n == 0 {
-			n = 1
-		}
+		n++
 	}
 }
 
@@ -183,6 +233,24 @@ type ChangeRows struct {
 	Clear  bool // removes all rows, before anything else
 	Delete []uint32
 	Put    []Row
+	// Locked tells that the transaction has locks on all that it relies on in the table (Commit.Ticket).
+	// Then others may have changed other rows, and Expect does not count.
+	Locked bool
+}
+
+// fits tells whether the rows to delete are there, and the numbers of new ones free.
+func (c *ChangeRows) fits(r *Rows) bool {
+	for _, n := range c.Delete {
+		if _, there := r.Get(n); !there {
+			return false
+		}
+	}
+	for _, row := range c.Put {
+		if _, taken := r.Get(row.Number); taken {
+			return false
+		}
+	}
+	return true
 }
 
 // Contents are a catalog and the rows of its tables, both of one moment.
@@ -270,11 +338,12 @@ func (s *Store) Contents() *Contents {
 func (s *Store) checkRows(c *Commit) *sqlstate.Error {
 	tables, _ := s.rows.get(c.Database)
 	for i := range c.Rows {
-		version, relied := uint64(0), uint64(0)
-		if r, ok := tables.get(c.Rows[i].Table); ok {
-			version, relied = r.Version, r.Relied
+		x := &c.Rows[i]
+		r, ok := tables.get(x.Table)
+		if !ok {
+			r = &Rows{}
 		}
-		if version != c.Rows[i].Expect || c.Rows[i].Touch && relied != c.Rows[i].Relied {
+		if x.Locked && !x.fits(r) || !x.Locked && r.Version != x.Expect || c.Ticket == 0 && x.Touch && r.Relied != x.Relied {
 			return errConcurrentUpdate()
 		}
 	}
@@ -308,7 +377,11 @@ func (s *Store) commitRows(index uint64, c *Commit, v *draft, before []Object) {
 			next.remove(n)
 		}
 		for _, row := range x.Put {
-			next.put(row)
+			if x.Locked {
+				next.add(row)
+			} else {
+				next.put(row)
+			}
 		}
 		next.Version = index
 		next.rows.owner = nil

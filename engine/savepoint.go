@@ -10,7 +10,7 @@ type Savepoint struct {
 	view   *Catalog
 	writes int // length of Tx.writes
 	undone int // length of undo.steps
-	rows   map[OID]*Rows
+	rows   map[OID]txRows
 }
 
 // undo records how to reverse what a transaction has done since its first savepoint. So

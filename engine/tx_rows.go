@@ -11,6 +11,33 @@ type txRows struct {
 	now  *Rows // as the transaction sees them
 	// written tells that nobody has got now since it was forked, so that it can be changed in place.
 	written bool
+	// whole tells that the transaction has the table to itself: see RelyOn. Otherwise seen follows what
+	// others commit.
+	whole bool
+	// rewritten tells that all rows are the transaction's own, as after TRUNCATE.
+	rewritten bool
+}
+
+// over returns what the transaction's changes make of other committed rows than it has seen. It returns
+// false if they don't go together: a row was changed on both sides, or a number given twice.
+func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
+	if r.now == r.seen {
+		return committed, true
+	}
+	if r.written = false; committed.root() == r.seen.root() {
+		return r.now, true
+	}
+	rows, ok = r.now.fork(table), true
+	rows.origin = committed
+	r.seen.Changes(committed, func(row Row) {
+		ok = ok && rows.Has(row)
+		rows.remove(row.Number)
+	}, func(row Row) {
+		_, taken := rows.Get(row.Number)
+		ok = ok && !taken
+		rows.add(row)
+	})
+	return rows, ok
 }
 
 // Rows returns the rows of a table as the transaction sees them. It returns false if the
@@ -23,26 +50,61 @@ func (t *Tx) Rows(table OID) (*Rows, bool) {
 	return t.temp.Rows(table)
 }
 
-// RelyOn has the commit refused if the rows of a table have changed by then. seen are the newest
-// committed ones. Whoever calls it keeps others from changing them, by a lock: the refusal is for
-// the case that the lock is lost.
-func (t *Tx) RelyOn(table OID, seen *Rows) {
-	if r := t.rows[table]; r != nil {
-		if r.now == r.seen && seen != nil && r.seen != nil && seen.Version == r.seen.Version {
-			r.seen, r.now = seen, seen // others may have relied on the same rows meanwhile
+// Follow makes the transaction see the newest committed rows of a table below its own changes. Whoever
+// calls it has the table locked against DDL, and locks each row before it changes it. If a lock was lost,
+// Follow may fail with 40001.
+func (t *Tx) Follow(table OID, newest *Rows) error {
+	r := t.rows[table]
+	switch {
+	case r == nil:
+		if t.rows == nil {
+			t.rows = map[OID]*txRows{}
 		}
-		return
+		t.rows[table] = &txRows{seen: newest, now: newest}
+	case !r.whole && r.seen != newest:
+		now, ok := r.over(table, newest)
+		if !ok {
+			return errConcurrentUpdate()
+		}
+		r.seen, r.now = newest, now
 	}
-	if IsTemporary(table) {
-		seen, _ = t.temp.Rows(table)
-	}
-	if t.rows == nil {
-		t.rows = map[OID]*txRows{}
-	}
-	t.rows[table] = &txRows{seen: seen, now: seen}
+	return nil
 }
 
-// writable returns rows that may be changed in place. RelyOn must have been called before.
+// RelyOn is Follow for a transaction that has the table to itself, by a lock. In case that the lock is
+// lost, the commit is refused if the rows have changed by then.
+func (t *Tx) RelyOn(table OID, newest *Rows) error {
+	if IsTemporary(table) {
+		newest, _ = t.temp.Rows(table)
+	}
+	err := t.Follow(table, newest)
+	t.rows[table].whole = true
+	return err
+}
+
+// Has tells whether Follow or RelyOn was called for a table, and whole whether it was RelyOn.
+func (t *Tx) Has(table OID) (has, whole bool) {
+	r := t.rows[table]
+	return r != nil, r != nil && r.whole
+}
+
+// Rewritten tells whether the transaction has removed or rewritten all rows of a table.
+func (t *Tx) Rewritten(table OID) bool { return t.rows[table] != nil && t.rows[table].rewritten }
+
+// Over returns the rows of a table as the transaction sees them in a snapshot that has these committed ones.
+func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
+	r := t.rows[table]
+	if r == nil {
+		return committed, nil
+	}
+	rows, ok := r.over(table, committed)
+	if !ok {
+		return nil, errConcurrentUpdate()
+	}
+	return rows, nil
+}
+
+// writable returns rows that may be changed in place. Follow or RelyOn must have been called before.
 func (t *Tx) writable(table OID) *Rows {
 	r := t.rows[table]
 	if !r.written {
@@ -53,41 +115,55 @@ func (t *Tx) writable(table OID) *Rows {
 
 // Insert adds a row to a table, and returns it. RelyOn must have been called for the table.
 func (t *Tx) Insert(table OID, values string) Row {
-	r := t.writable(table)
-	row := Row{Number: r.free(), Values: values}
-	r.put(row)
+	row, _ := t.Add(table, Row{Values: values})
 	return row
+}
+
+// Add adds a row to a table, and returns it. A new version of a row has that row's ID as its Origin. After
+// Follow the row must have a number from the leader, and Add returns false if an old row still has it.
+// After RelyOn it gets the next one.
+func (t *Tx) Add(table OID, row Row) (Row, bool) {
+	r, x := t.writable(table), t.rows[table]
+	if x.whole {
+		row.Number = r.free()
+	} else {
+		_, own := r.Get(row.Number)
+		if _, committed := x.seen.Get(row.Number); own || committed || !isNumber(row.Number) {
+			return row, false
+		}
+	}
+	if row.Origin == 0 && x.seen != nil && x.seen.Version != 0 {
+		row.Origin = x.seen.Version<<32 | uint64(row.Number)
+	}
+	r.add(row)
+	return row, true
 }
 
 // Rewrite gives a row other values, in its place. RelyOn must have been called for the table.
 func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r := t.writable(table)
 	next := r.Next
-	r.put(Row{Number: number, Values: values})
-	r.Next = next
+	row, _ := r.Get(number)
+	row.Values = values
+	r.put(row)
+	r.Next, t.rows[table].rewritten = next, true
 }
 
 // Recast is called before the rows of a table get columns of other types: from then on nobody compares
 // them with the committed ones. RelyOn must have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 
-// Made tells whether the transaction itself has made a row of a table that it changes.
-func (t *Tx) Made(table OID, number uint32) bool {
-	r := t.rows[table]
-	if r == nil || r.seen == nil {
-		return true
-	}
-	_, there := r.seen.Get(number)
-	return !there
-}
+// Made tells whether the transaction itself has written a row that it sees in a table that it changes.
+func (t *Tx) Made(table OID, row Row) bool { return !t.rows[table].seen.Has(row) }
 
-// Delete removes a row. RelyOn must have been called for the table.
+// Delete removes a row. Follow or RelyOn must have been called for the table.
 func (t *Tx) Delete(table OID, number uint32) { t.writable(table).remove(number) }
 
 // Truncate removes all rows. RelyOn must have been called for the table.
 func (t *Tx) Truncate(table OID) {
 	r := t.writable(table)
 	*r = Rows{Table: table, Next: 1, changed: true, origin: r.origin}
+	t.rows[table].rewritten = true
 }
 
 // rowChanges returns what the commit does to rows, by table.
@@ -97,11 +173,11 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		if _, there := t.Database().TableByOID(table); !there || IsTemporary(table) {
 			continue
 		}
-		c := ChangeRows{Table: table, Touch: t.redefines(table)}
+		c := ChangeRows{Table: table, Touch: t.redefines(table), Locked: !r.whole}
 		if r.seen != nil {
 			c.Expect = r.seen.Version
 		}
-		if c.Clear = r.seen.Len() > 0 && r.now.Len() == 0; !c.Clear {
+		if c.Clear = r.whole && r.seen.Len() > 0 && r.now.Len() == 0; !c.Clear {
 			r.seen.Changes(r.now,
 				func(row Row) { c.Delete = append(c.Delete, row.Number) },
 				func(row Row) { c.Put = append(c.Put, row) })
@@ -145,25 +221,20 @@ func (t *Tx) redefines(table OID) bool {
 }
 
 // savedRows returns the rows as they are, for a savepoint.
-func (t *Tx) savedRows() map[OID]*Rows {
-	saved := make(map[OID]*Rows, len(t.rows))
+func (t *Tx) savedRows() map[OID]txRows {
+	saved := make(map[OID]txRows, len(t.rows))
 	for table, r := range t.rows {
 		r.written = false
-		saved[table] = r.now
+		saved[table] = *r
 	}
 	return saved
 }
 
-// restoreRows goes back to a savepoint. What the transaction has relied on since stays: it may have
-// told others of it.
-func (t *Tx) restoreRows(saved map[OID]*Rows) {
-	for table, r := range t.rows {
-		r.written = false
-		if now, there := saved[table]; there {
-			r.now = now
-		} else {
-			r.now = r.seen
-		}
+// restoreRows goes back to a savepoint.
+func (t *Tx) restoreRows(saved map[OID]txRows) {
+	clear(t.rows)
+	for table, r := range saved {
+		t.rows[table] = &r
 	}
 }
 

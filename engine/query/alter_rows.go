@@ -13,7 +13,11 @@ import (
 // fit. The transaction has the new definition already. using has the expressions of ALTER COLUMN …
 // TYPE … USING, by column.
 func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) error {
-	tx, err := s.Change(was.OID)
+	mode := engine.AccessExclusive
+	if was == is { // a new index
+		mode = engine.ShareRowExclusive
+	}
+	tx, err := s.LockTable(was.OID, mode)
 	if err != nil {
 		return err
 	}
@@ -238,7 +242,7 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 
 // CheckForeignKeys refuses foreign keys that rows of a table violate already.
 func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) error {
-	c := &changes{run: newRun(s), live: s}
+	c := &changes{run: newRun(s), live: s, validating: true}
 	defer c.memory.Close()
 	x, err := c.table(t, nil)
 	if err != nil {

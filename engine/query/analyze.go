@@ -2,7 +2,6 @@ package query
 
 import (
 	"slices"
-	"strings"
 
 	"seqd/protocol/parser"
 	"seqd/protocol/pgtypes"
@@ -44,11 +43,11 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.locking(stmt); err != nil {
-		return nil, err
-	}
 	q.ctes = l.ctes
 	q.slots = l.slots
+	if err := s.locking(stmt, q); err != nil {
+		return nil, err
+	}
 	q.reaches, q.near = l.reaches, l.near
 	q.volatile = q.computeVolatile()
 	return q, nil
@@ -229,53 +228,6 @@ func (q *query) exprs(visit func(*expr)) {
 			agg.children(visit)
 		}
 	}
-}
-
-// locking analyses FOR UPDATE and its like (transformLockingClause). They lock the rows of whole tables.
-func (s *scope) locking(stmt *parser.SelectStmt) error {
-	if len(stmt.Locking) == 0 {
-		return nil
-	}
-	lock := stmt.Locking[0]
-	name := "FOR " + lock.Strength
-	for _, r := range s.rels {
-		if r.noRow {
-			return sqlstate.Errorf(sqlstate.WrongObjectType, `cannot lock rows in sequence "%s"`, r.relName)
-		}
-	}
-	if stmt.Op != parser.SetOpNone {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not allowed with UNION/INTERSECT/EXCEPT", name)
-	}
-	if stmt.Values != nil {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s cannot be applied to VALUES", name)
-	}
-	for _, lock := range stmt.Locking {
-		if err := s.lockTables(&lock); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *scope) lockTables(lock *parser.LockingClause) error {
-	found := map[string]bool{}
-	for _, r := range s.rels {
-		named := len(lock.Of) == 0
-		for _, of := range lock.Of {
-			if of.Name == r.name {
-				named, found[of.Name] = true, true
-			}
-		}
-		if named && r.table != 0 {
-			s.a.locks = append(s.a.locks, RowLock{Table: r.table, Exclusive: strings.HasSuffix(lock.Strength, "UPDATE"), NoWait: lock.NoWait, Skip: lock.Skip})
-		}
-	}
-	for _, of := range lock.Of {
-		if !found[of.Name] {
-			return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" in FOR %s clause not found in FROM clause", of.Name, lock.Strength).At(int(of.Pos))
-		}
-	}
-	return nil
 }
 
 // valuesQuery analyses VALUES as a statement.

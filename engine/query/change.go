@@ -13,6 +13,8 @@ type changes struct {
 	events []event // what foreign keys have to do when the rows are written
 	unique []duplicate
 	items  map[*cte]*cteState // the WITH items that have run
+	// validating tells that all rows are looked at for a new foreign key.
+	validating bool
 }
 
 // changedTable is a table that a statement changes.
@@ -24,24 +26,19 @@ type changedTable struct {
 	in  []*foreignKey
 }
 
-// duplicate is a row that had the key of another one when it was written, in a unique constraint
-// that counts only later.
-type duplicate struct {
-	t      *changedTable
-	k      *indexKey
-	number uint32
-}
-
-// table returns a table for changes. Nobody else can change it until the transaction ends.
+// table returns a table for changes.
 func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 	if x := c.tables[t.OID]; x != nil {
 		return x, nil
 	}
-	tx, err := c.live.Change(t.OID)
+	tx, err := c.live.LockTable(t.OID, engine.RowExclusive)
 	if err != nil {
 		return nil, err
 	}
 	if g == nil {
+		if now, ok := c.Database().TableByOID(t.OID); ok {
+			t = now // who had the lock may have altered it
+		}
 		if g, err = newGuard(c.live, newHeapRelation(c.Database(), t)); err != nil {
 			return nil, err
 		}
@@ -76,7 +73,7 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	if err := t.check(t.f); err != nil {
 		return 0, err
 	}
-	number, err := c.write(t)
+	number, err := c.write(t, 0, nil)
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		c.live.Refused(t.rel.t.OID, func(column int16) value { return t.f.row[t.rel.place(column)] })
 	}
@@ -87,21 +84,18 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	return number, c.tick()
 }
 
-// write stores the row in the table's frame.
-func (c *changes) write(t *changedTable) (uint32, error) {
+// write stores the row in the table's frame. If it is a new version, origin is the row's ID, and old what
+// it was.
+func (c *changes) write(t *changedTable, origin uint64, old []value) (uint32, error) {
 	var later []*indexKey
 	for _, k := range t.keys {
-		found, err := c.conflicting(t, k)
+		twice, err := c.admit(t, k, old)
 		if err != nil {
 			return 0, err
 		}
-		if len(found) == 0 {
-			continue
+		if twice {
+			later = append(later, k)
 		}
-		if constraint := t.rel.t.ConstraintOf(k.index.OID); constraint == nil || !constraint.Deferrable {
-			return 0, t.violated(k)
-		}
-		later = append(later, k)
 	}
 	text, err := t.rel.encode(t.f.row)
 	if err != nil {
@@ -110,36 +104,33 @@ func (c *changes) write(t *changedTable) (uint32, error) {
 	if err := c.live.Grow(engine.RowSize(text)); err != nil {
 		return 0, err
 	}
-	number := t.tx.Insert(t.rel.t.OID, text).Number
+	row, err := c.Add(t.rel.t.OID, engine.Row{Values: text, Origin: origin})
+	if err != nil {
+		return 0, err
+	}
 	for _, k := range later {
-		c.unique = append(c.unique, duplicate{t, k, number})
+		c.unique = append(c.unique, duplicate{t, k, row.Number})
 	}
-	return number, nil
+	return row.Number, nil
 }
 
-// conflicting returns the rows that have the same key as the one in the table's frame.
-func (c *changes) conflicting(t *changedTable, k *indexKey) ([]uint32, error) {
-	key, null, out, err := k.of(t.f)
-	if err != nil || null || out {
-		return nil, err
+// takeOut deletes a row that nobody else can change: it is locked FOR NO KEY UPDATE at least, or the
+// transaction's own. Its lock may have to become a stronger one.
+func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine.Row, made bool, err error) {
+	row, _ = t.rows().Get(number)
+	if made = t.tx.Made(t.rel.t.OID, row); !made || l.modes&engine.ForUpdate != 0 {
+		_, err = t.rel.lock(c, row, l)
 	}
-	return c.live.Indexes().find(c.live, k, t.rows(), key)
-}
-
-// violated is the error for a row whose key another one has.
-func (t *changedTable) violated(k *indexKey) error {
-	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
-	if k.readable(t.f.run) {
-		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
-	}
-	err.Constraint = k.index.Name
-	return t.of(t.f.Session, err)
+	t.tx.Delete(t.rel.t.OID, number)
+	return row, made, err
 }
 
 // remove deletes a row, which stands in the table's frame.
 func (c *changes) remove(t *changedTable, number uint32) error {
 	old := append([]value(nil), t.f.row...)
-	t.tx.Delete(t.rel.t.OID, number)
+	if _, _, err := c.takeOut(t, number, deleting); err != nil {
+		return err
+	}
 	c.unrefer(t, old, 0)
 	return c.tick()
 }
@@ -149,13 +140,16 @@ func (c *changes) replace(t *changedTable, number uint32, old []value) (uint32, 
 	if err := t.check(t.f); err != nil {
 		return 0, err
 	}
-	t.tx.Delete(t.rel.t.OID, number)
-	next, err := c.write(t)
+	row, made, err := c.takeOut(t, number, t.rel.updating(old, t.f.row))
+	if err != nil {
+		return 0, err
+	}
+	next, err := c.write(t, row.ID(), old)
 	if err != nil {
 		return 0, err
 	}
 	c.unrefer(t, old, next)
-	c.refer(t, next, old, t.tx.Made(t.rel.t.OID, number))
+	c.refer(t, next, old, made)
 	return next, c.tick()
 }
 
@@ -189,19 +183,6 @@ func (c *changes) finish(p *Plan) error {
 	}
 	c.unique = nil
 	return c.followKeys()
-}
-
-// again looks whether a row still has the key of another one.
-func (c *changes) again(d duplicate) error {
-	there, err := d.t.get(d.number)
-	if !there || err != nil {
-		return err
-	}
-	found, err := c.conflicting(d.t, d.k)
-	if err == nil && len(found) > 1 {
-		err = d.t.violated(d.k)
-	}
-	return err
 }
 
 // later makes a check that was postponed.

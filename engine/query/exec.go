@@ -17,7 +17,11 @@ type rowIterator interface {
 
 // open starts a query for the rows of an outer frame. buf may be used for the row.
 func (q *query) open(r *run, outer *frame, buf []value) (rowIterator, error) {
-	f := &frame{run: r, outer: outer}
+	return q.openIn(&frame{run: r, outer: outer}, buf)
+}
+
+// openIn is open in a new frame that the caller has made.
+func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if q.slots > 0 {
 		f.row = make([]value, q.slots)
 	}
@@ -39,11 +43,14 @@ func (q *query) open(r *run, outer *frame, buf []value) (rowIterator, error) {
 	if q.distinct && len(q.on) == 0 {
 		it = &distinctRows{in: it, q: q, f: f, seen: map[string]struct{}{}, share: f.memory.Share()}
 	}
-	if len(q.sort) > 0 {
+	if len(q.sort) > 0 && !q.presorted {
 		it = &sortRows{in: it, q: q, f: f, limit: topN(skip, count, q), kept: packedRows{share: f.memory.Share()}}
 	}
 	if len(q.on) > 0 {
 		it = &distinctOnRows{in: it, q: q}
+	}
+	if q.marks != nil {
+		it = &lockRows{in: it, q: q, f: f}
 	}
 	if q.late != nil {
 		it = newLateRows(it, q, f)
@@ -94,7 +101,7 @@ func topN(skip, count int64, q *query) int {
 	if slices.ContainsFunc(q.sets, func(set *srfExpr) bool { return set.stage == afterSort }) {
 		return 0 // the first rows may have empty sets
 	}
-	if count < 0 || q.withTies || len(q.on) > 0 || skip+count < 0 || skip+count > 1<<16 {
+	if count < 0 || q.withTies || q.marks != nil || len(q.on) > 0 || skip+count < 0 || skip+count > 1<<16 {
 		return 0
 	}
 	return int(skip + count)

@@ -48,7 +48,7 @@ func (p *Plan) Explain(s Session) *PlanNode {
 
 // explain returns the node of a change of rows, above that of the query that finds them.
 func (m *modification) explain() *PlanNode {
-	verb := [...]string{"Insert", "Update", "Delete"}[m.verb]
+	verb := [...]string{"Insert", "Update", "Delete", "Merge"}[m.verb]
 	child := explainQuery(m.q)
 	if child.Width == 0 {
 		child.Width = m.width()

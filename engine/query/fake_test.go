@@ -308,14 +308,21 @@ func parseSelect(sql string) (*parser.SelectStmt, error) {
 
 // Tables have no rows here.
 func (f *fakeSession) Rows(engine.OID) *engine.Rows { return nil }
-func (f *fakeSession) Snapshot(*engine.Catalog, []engine.OID) (map[engine.OID]*engine.Rows, error) {
+func (f *fakeSession) Snapshot(*engine.Catalog, []engine.OID) (map[engine.OID]Seen, error) {
 	return nil, nil
 }
-func (f *fakeSession) Change(engine.OID) (*engine.Tx, error) {
+func (f *fakeSession) LockTable(engine.OID, engine.LockModes) (*engine.Tx, error) {
 	return nil, sqlstate.New(sqlstate.FeatureNotSupported, "no rows")
 }
-func (f *fakeSession) LockRows(RowLock) (bool, error)                               { return true, nil }
-func (f *fakeSession) Hold(engine.OID) error                                        { return nil }
+func (f *fakeSession) LockWithin(engine.OID, engine.LockClass, uint64, engine.LockModes, bool) (bool, error) {
+	return true, nil
+}
+func (f *fakeSession) Visible(engine.OID) (Seen, error)                             { return Seen{}, nil }
+func (f *fakeSession) Newest(engine.OID) (Seen, error)                              { return Seen{}, nil }
+func (f *fakeSession) Repeatable() (bool, *Reads)                                   { return false, nil }
+func (f *fakeSession) LockCount() int                                               { return 0 }
+func (f *fakeSession) UnlockTo(int)                                                 {}
+func (f *fakeSession) Add(_ engine.OID, r engine.Row) (engine.Row, error)           { return r, nil }
 func (f *fakeSession) Refused(engine.OID, func(int16) pgtypes.Value)                {}
 func (f *fakeSession) Grow(int) error                                               { return nil }
 func (f *fakeSession) Indexes() *Indexes                                            { return NewIndexes() }

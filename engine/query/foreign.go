@@ -129,20 +129,25 @@ func (c *changes) follow(e event) error {
 	if null {
 		return nil // nobody refers to it
 	}
-	children, err := c.referring(e.key, values)
-	if err != nil || len(children) == 0 {
-		return err
-	}
 	switch e.action() {
 	case 'c', 'n', 'd':
-		return c.act(e, children)
+		return c.act(e, values)
 	case 'a':
 		// Another row may have the key now.
 		if found, err := c.referred(e.key, values); err != nil || found {
 			return err
 		}
 	}
-	return c.stillReferred(e.key, values)
+	return c.unreferred(e.key, values)
+}
+
+// unreferred refuses to let a key of the parent go that somebody refers to.
+func (c *changes) unreferred(k *foreignKey, values []value) error {
+	// Nobody can begin to refer to it, but one who does may be about to stop.
+	if children, err := c.referring(k, values, engine.RowShare, engine.ForKeyShare); err != nil || len(children) == 0 {
+		return err
+	}
+	return c.stillReferred(k, values)
 }
 
 // values returns some columns of a row.
@@ -172,37 +177,81 @@ func (k *foreignKey) side(d *engine.Database, referenced bool) *indexKey {
 	return key
 }
 
-// find looks for rows of one side with values of the other.
-func (c *changes) find(k *foreignKey, referenced bool, values []value) ([]uint32, error) {
+// keyIn returns the index of one side, and the key that values of the other side have in it: nil if no row
+// can have them.
+func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *indexKey, text []byte) {
 	key, other := k.side(c.Database(), referenced), k.side(c.Database(), !referenced)
-	var text []byte
 	for i, v := range values {
 		if from, to := other.types[i], key.types[i]; from != to && !(isInteger(from) && isInteger(to)) {
 			var err error
 			if v, err = pgtypes.ParseText(to, pgtypes.TextOf(from, v)); err != nil {
-				return nil, nil // a value that the other side can't have
+				return key, nil
 			}
 		}
-		text = pgtypes.AppendKey(text, key.types[i], v)
+		text = appendIndexKey(text, key.types[i], v)
 	}
-	return c.live.Indexes().find(c.live, key, c.now(key.rel.t.OID), text)
+	return key, text
 }
 
-// now returns the rows of a table as they are in the middle of the statement.
-func (c *changes) now(table engine.OID) *engine.Rows {
-	if t := c.tables[table]; t != nil {
-		return t.rows()
+// referring returns the newest rows of the child that refer to a key, and has them locked. If there are
+// any, it locks their table. For ForKeyShare one row is enough.
+func (c *changes) referring(k *foreignKey, values []value, table, rows engine.LockModes) (list []engine.Row, err error) {
+	locked := map[uint64]bool{}
+	for waited := true; waited; {
+		index, key := c.keyIn(k, false, values)
+		now, found, err := c.having(index, key)
+		if len(found) == 0 || err != nil {
+			return nil, err
+		}
+		if _, err := c.LockTable(k.child.OID, table); err != nil {
+			return nil, err
+		}
+		if rows == engine.ForKeyShare {
+			found = found[:1]
+		}
+		list, waited = nil, false
+		for _, number := range found {
+			row, _ := now.Rows.Get(number)
+			if list = append(list, row); locked[row.ID()] {
+				continue
+			}
+			locked[row.ID()], waited = true, true
+			if _, err := index.rel.lock(c, row, rowLock{modes: rows}); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return c.live.Rows(table)
+	return list, nil
 }
 
-func (c *changes) referring(k *foreignKey, values []value) ([]uint32, error) {
-	return c.find(k, false, values)
-}
-
+// referred tells whether the parent has a key, and sees to it that it keeps it.
 func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
-	found, err := c.find(k, true, values)
-	return len(found) > 0, err
+	mode := engine.RowShare
+	if c.validating {
+		mode = engine.ShareRowExclusive // instead of a lock on each row
+	}
+	if _, err := c.LockTable(k.parent.OID, mode); err != nil {
+		return false, err
+	}
+	index, key := c.keyIn(k, true, values)
+	if c.validating {
+		_, found, err := c.having(index, key)
+		return len(found) > 0, err
+	}
+	for {
+		seen, err := c.Visible(k.parent.OID)
+		if err != nil {
+			return false, err
+		}
+		found, err := c.live.Indexes().find(c.live, index, seen.Rows, key)
+		if len(found) == 0 || err != nil {
+			return false, err
+		}
+		v := versions{rel: index.rel, seen: seen}
+		if _, fate, err := v.lock(c, found[0], rowLock{modes: engine.ForKeyShare}); fate == rowSame || err != nil {
+			return err == nil, err
+		}
+	}
 }
 
 // present refuses a row of the child that refers to none of the parent (RI_FKey_check).
@@ -218,11 +267,6 @@ func (c *changes) present(e event) error {
 		}
 		return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
 			WithDetail("MATCH FULL does not allow mixing of null and nonnull key values."))
-	}
-	if c.tables[k.parent.OID] == nil {
-		if err := c.live.Hold(k.parent.OID); err != nil {
-			return err
-		}
 	}
 	found, err := c.referred(k, values)
 	if found || err != nil {
@@ -259,9 +303,19 @@ func (c *changes) describe(k *foreignKey, referenced bool, values []value) strin
 }
 
 // act is CASCADE, SET NULL and SET DEFAULT: it deletes or changes the rows that refer to a row.
-func (c *changes) act(e event, numbers []uint32) error {
-	child, _ := c.Database().TableByOID(e.key.child.OID)
-	t, err := c.table(child, nil)
+func (c *changes) act(e event, values []value) error {
+	deletes, modes := e.number == 0 && e.key.OnDelete == 'c', engine.ForNoKeyUpdate|engine.Writing
+	if deletes {
+		modes = deleting.modes
+	}
+	children, err := c.referring(e.key, values, engine.RowExclusive, modes)
+	if len(children) == 0 || err != nil {
+		return err
+	}
+	if err := c.mustSee(e.key.child.OID, children...); err != nil {
+		return err
+	}
+	t, err := c.table(e.key.child, nil)
 	if err != nil {
 		return err
 	}
@@ -272,11 +326,12 @@ func (c *changes) act(e event, numbers []uint32) error {
 		}
 		next, _ = e.key.values(e.t.rel, e.key.ReferencedColumns, e.t.f.row)
 	}
-	for _, number := range numbers {
+	for _, row := range children {
+		number := row.Number
 		if there, err := t.get(number); !there || err != nil {
 			return err
 		}
-		if e.number == 0 && e.key.OnDelete == 'c' {
+		if deletes {
 			if err := c.remove(t, number); err != nil {
 				return err
 			}
@@ -303,10 +358,5 @@ func (c *changes) act(e event, numbers []uint32) error {
 	if e.action() != 'd' {
 		return nil
 	}
-	// The default may be the key that is about to go.
-	values, _ := e.key.values(e.t.rel, e.key.ReferencedColumns, e.old)
-	if left, err := c.referring(e.key, values); err != nil || len(left) == 0 {
-		return err
-	}
-	return c.stillReferred(e.key, values)
+	return c.unreferred(e.key, values) // the default may be the key that is about to go
 }

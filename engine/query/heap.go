@@ -1,7 +1,7 @@
 package query
 
 import (
-	"strconv"
+	"slices"
 
 	"seqd/engine"
 	"seqd/engine/query/tuple"
@@ -15,6 +15,8 @@ type heapRelation struct {
 	types   []pgtypes.OID // by the columns' numbers, dropped ones too: 0
 	// keys has, for columns that have an index to themselves, that index.
 	keys map[int]*indexKey
+	// keyColumns are the columns of unique indexes that a foreign key could refer to.
+	keyColumns []int16
 	// enums has the enums among the columns' types, by the index in types. Rows hold the OIDs of their
 	// labels.
 	enums map[int]*engine.Type
@@ -35,6 +37,11 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 				r.keys = map[int]*indexKey{}
 			}
 			r.keys[at] = r.plainKey(i)
+		}
+		if i.Unique && i.Predicate == "" && !slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
+			for _, c := range i.Columns {
+				r.keyColumns = append(r.keyColumns, c.Number)
+			}
 		}
 		return true
 	})
@@ -71,6 +78,8 @@ func (r *heapRelation) Indexed(column int) bool { return r.keys[column] != nil }
 
 // Scan implements Relation.
 func (r *heapRelation) Scan(s Session) (Scan, error) {
+	_, reads := s.Repeatable()
+	reads.note(r.t.OID, nil, nil)
 	return &heapScan{r: r, rows: s.Rows(r.t.OID)}, nil
 }
 
@@ -78,8 +87,16 @@ func (r *heapRelation) Scan(s Session) (Scan, error) {
 func (r *heapRelation) Lookup(s Session, column int, v pgtypes.Value) (Scan, error) {
 	rows := s.Rows(r.t.OID)
 	k := r.keys[column]
-	found, err := s.Indexes().find(s, k, rows, pgtypes.AppendKey(nil, k.types[0], v))
-	return &heapScan{r: r, rows: rows, found: found, looked: true}, err
+	key := appendIndexKey(nil, k.types[0], v)
+	_, reads := s.Repeatable()
+	reads.note(r.t.OID, k, key)
+	found, err := s.Indexes().find(s, k, rows, key)
+	return &heapScan{r: r, rows: rows, found: func() (number uint32, ok bool) {
+		if ok = len(found) > 0; ok {
+			number, found = found[0], found[1:]
+		}
+		return number, ok
+	}}, err
 }
 
 // decode reads a row. into has a place for each of the relation's columns.
@@ -118,19 +135,19 @@ type heapScan struct {
 	rows   *engine.Rows
 	batch  []engine.Row
 	next   uint32
-	found  []uint32
-	looked bool
-	number uint32 // of the last row
+	found  func() (uint32, bool) // the number of the next row; nil: no index is used
+	number uint32                // of the last row
 }
 
 // Next implements Scan.
 func (sc *heapScan) Next(row []value) (bool, error) {
-	if sc.looked {
-		if len(sc.found) == 0 {
+	if sc.found != nil {
+		number, ok := sc.found()
+		if !ok {
 			return false, nil
 		}
-		x, _ := sc.rows.Get(sc.found[0])
-		sc.found, sc.number = sc.found[1:], x.Number
+		x, _ := sc.rows.Get(number)
+		sc.number = number
 		return true, sc.r.decode(x, row)
 	}
 	if len(sc.batch) == 0 {
@@ -150,7 +167,11 @@ const rowsPerPage = 256
 // placed sets the system columns that differ from row to row. xmin stands for the transaction that
 // wrote the row, and programs compare it to see whether a row has changed. So does the row's number.
 func placed(system []value, number uint32) {
-	page, line := (number-1)/rowsPerPage, (number-1)%rowsPerPage+1
 	system[4] = pgtypes.NewInt(int64(number))
-	system[5] = pgtypes.NewReg(number, "("+strconv.Itoa(int(page))+","+strconv.Itoa(int(line))+")")
+	system[5] = placeOf(number)
+}
+
+// placeOf returns the ctid of a row.
+func placeOf(number uint32) value {
+	return pgtypes.NewTID((number-1)/rowsPerPage, uint16((number-1)%rowsPerPage+1))
 }

@@ -48,7 +48,7 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			return nil, false, false, err
 		}
 		null = null || v.IsNull()
-		key = pgtypes.AppendKey(key, k.types[i], v)
+		key = appendIndexKey(key, k.types[i], v)
 	}
 	return key, null && !k.index.NullsNotDistinct, false, nil
 }
@@ -211,6 +211,8 @@ func entryOf(key []byte, number uint32) string {
 	return string(binary.BigEndian.AppendUint32(key, number))
 }
 
+func numberOf(entry string) uint32 { return binary.BigEndian.Uint32([]byte(entry[len(entry)-4:])) }
+
 // find returns the numbers of the rows that have a key.
 func (t *tableIndex) find(key []byte) (numbers []uint32) {
 	tree := t.tree
@@ -218,7 +220,7 @@ func (t *tableIndex) find(key []byte) (numbers []uint32) {
 		if len(entry) != len(key)+4 || entry[:len(key)] != string(key) {
 			return false
 		}
-		numbers = append(numbers, binary.BigEndian.Uint32([]byte(entry[len(key):])))
+		numbers = append(numbers, numberOf(entry))
 		return true
 	})
 	return numbers

@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// modification is an analysed INSERT, UPDATE or DELETE. The rows that q.from gives say what to
+// modification is an analysed INSERT, UPDATE, DELETE or MERGE. The rows that q.from gives say what to
 // insert, or which rows to change. The targets of q are the values to assign, and then the columns of
 // RETURNING.
 type modification struct {
@@ -20,6 +20,7 @@ type modification struct {
 	// number is the slot of a changed row's number.
 	number     int
 	set        []assignment
+	when       []mergeWhen
 	from       int // the first target that is a column of RETURNING
 	returns    bool
 	onConflict *onConflict
@@ -32,12 +33,13 @@ const (
 	verbInsert verb = iota
 	verbUpdate
 	verbDelete
+	verbMerge
 )
 
-func (v verb) tag() string { return [...]string{"INSERT", "UPDATE", "DELETE"}[v] }
+func (v verb) tag() string { return [...]string{"INSERT", "UPDATE", "DELETE", "MERGE"}[v] }
 
 func (v verb) privilege() acl.Privileges {
-	return [...]acl.Privileges{acl.Insert, acl.Update, acl.Delete}[v]
+	return [...]acl.Privileges{acl.Insert, acl.Update, acl.Delete, 0}[v]
 }
 
 // assignment gives a column (its place in the relation) the value of a target.
@@ -57,6 +59,8 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	switch stmt := stmt.(type) {
 	case *parser.InsertStmt:
 		with = stmt.With
+	case *parser.MergeStmt:
+		with = stmt.With
 	case *parser.UpdateStmt:
 		with = stmt.With
 	case *parser.DeleteStmt:
@@ -72,6 +76,8 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	switch stmt := stmt.(type) {
 	case *parser.InsertStmt:
 		err = s.insert(m, stmt)
+	case *parser.MergeStmt:
+		err = s.merge(m, stmt)
 	case *parser.UpdateStmt:
 		err = s.update(m, stmt)
 	case *parser.DeleteStmt:
@@ -121,6 +127,7 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 // rowAccess is what a statement does to the rows of a table, and to which columns: nil for all.
 type rowAccess struct {
 	table     engine.OID
+	anyColumn bool // the privilege on one column is enough, whichever it is
 	privilege acl.Privileges
 	columns   []int16
 	as        engine.OID // the owner of the view through which it is done; 0: the current user needs the privilege

@@ -21,23 +21,8 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 		hidden.name = stmt.Relation.Alias.Name
 	}
 	s.rels = append(s.rels, hidden) // for the hint of who names it in VALUES
-	columns, err := s.insertColumns(rel, stmt)
-	if err != nil {
+	if m.set, err = s.insertAssignments(m, rel, stmt); err != nil {
 		return err
-	}
-	given, err := s.insertSource(m, rel, columns, stmt)
-	if err != nil {
-		return err
-	}
-	for i := range rel.columns {
-		e := given[i]
-		if e == nil {
-			if e, err = s.insertDefault(rel, i); err != nil {
-				return err
-			}
-		}
-		m.set = append(m.set, assignment{column: i, target: len(m.q.targets)})
-		m.q.targets = append(m.q.targets, e)
 	}
 	// RETURNING and ON CONFLICT see the table, and nothing else of the statement.
 	s.names = nil
@@ -58,6 +43,29 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 		}
 	}
 	return s.returning(m, stmt.Returning)
+}
+
+// insertAssignments analyses what each column of a new row gets.
+func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *parser.InsertStmt) (set []assignment, err error) {
+	columns, err := s.insertColumns(rel, stmt)
+	if err != nil {
+		return nil, err
+	}
+	given, err := s.insertSource(m, rel, columns, stmt)
+	if err != nil {
+		return nil, err
+	}
+	for i := range rel.columns {
+		e := given[i]
+		if e == nil {
+			if e, err = s.insertDefault(rel, i); err != nil {
+				return nil, err
+			}
+		}
+		set = append(set, assignment{column: i, target: len(m.q.targets)})
+		m.q.targets = append(m.q.targets, e)
+	}
+	return set, nil
 }
 
 // row adds the columns of the table to the rows of the query. The execution fills them.
@@ -139,7 +147,7 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 	var values []expr
 	if src.Values != nil && src.OrderBy == nil && src.Limit == nil && src.Offset == nil && src.With == nil {
 		rows, err := s.insertValues(rel, columns, src, check, stmt.Overriding)
-		if err != nil && s.a.refusedSet && len(src.Values) == 1 {
+		if err != nil && s.a.refusedSet && len(src.Values) == 1 && m.verb == verbInsert {
 			columns, src = selectOfValues(columns, src)
 			return s.insertSelected(m, rel, columns, src, check, stmt.Overriding)
 		}

@@ -69,14 +69,6 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*run, *returned, error) {
 	if p.err != nil {
 		return nil, nil, sqlstate.CopyAt(p.err, 0)
 	}
-	if err := mayChange(&run{Session: s}, p.changes); err != nil {
-		return nil, nil, err
-	}
-	for _, m := range p.modifications {
-		if _, err := s.Change(m.guard.rel.t.OID); err != nil {
-			return nil, nil, err
-		}
-	}
 	seen, err := p.freeze(s)
 	if err != nil {
 		return nil, nil, err
@@ -260,32 +252,79 @@ func (c *changer) all() error {
 }
 
 func (c *changer) one() error {
-	if c.verb == verbInsert {
-		return c.insertOne()
+	switch c.verb {
+	case verbInsert:
+		return c.insertOne(c.set)
+	case verbMerge:
+		return c.mergeOne()
 	}
-	number := uint32(c.f.row[c.number].Int())
-	if c.touched[number] {
+	if c.touched[uint32(c.f.row[c.number].Int())] {
 		return nil // a join has found it again
 	}
-	if there, err := c.t.get(number); !there || err != nil {
-		return err
-	}
-	c.touched[number] = true
-	if c.verb == verbDelete {
-		if err := c.remove(c.t, number); err != nil {
-			return err
-		}
-		return c.done(number)
-	}
-	return c.updateOne(number, c.modification.set)
+	_, err := c.existing(func() (*action, error) { return &action{c.verb, c.modification.set}, nil })
+	return err
 }
 
-// updateOne changes the row in the table's frame.
-func (c *changer) updateOne(number uint32, set []assignment) error {
-	old := slices.Clone(c.t.f.row)
-	if err := c.assign(set); err != nil {
-		return err
+// action is what is done to one row.
+type action struct {
+	verb verb
+	set  []assignment
+}
+
+// existing updates or deletes the table's row in the query's. decide says which, or nil for neither. If
+// another transaction has updated the row, and the query has the new version, too, decide is asked again;
+// if it has not, the row counts as gone.
+func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
+	number, own := uint32(c.f.row[c.number].Int()), c.f.row
+	defer func() { c.f.row = own }()
+	v := c.versionsOf(c.t.rel)
+	row, _ := v.seen.Rows.Get(number)
+	a, old, l, err := c.prepare(row, decide)
+	if a == nil || err != nil {
+		return rowSame, err
 	}
+	row, fate, err := v.lock(c, number, l)
+	if fate >= rowGone || err != nil {
+		return fate, err
+	}
+	if fate == rowUpdated {
+		c.f.row = slices.Clone(own)
+		if err := c.modification.table.show(c.f.row, row); err != nil {
+			return fate, err
+		}
+		if still, err := c.q.recheck(c.f); !still || err != nil || c.f.row[c.number].IsNull() {
+			return rowGone, err
+		}
+		if a, old, _, err = c.prepare(row, decide); a == nil || err != nil {
+			return fate, err
+		}
+	}
+	c.touched[number] = true
+	if a.verb == verbUpdate {
+		return fate, c.updateOne(row.Number, old)
+	}
+	if err := c.remove(c.t, row.Number); err != nil {
+		return fate, err
+	}
+	return fate, c.done(row.Number)
+}
+
+// prepare puts a row into the table's frame, with its new values if it is to be updated. They tell which
+// lock that takes.
+func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *action, old []value, l rowLock, err error) {
+	if a, err = decide(); a == nil || err != nil {
+		return nil, nil, l, err
+	}
+	if err = c.t.rel.decode(row, c.t.f.row); err != nil || a.verb == verbDelete {
+		return a, nil, deleting, err
+	}
+	old = slices.Clone(c.t.f.row)
+	err = c.assign(a.set)
+	return a, old, c.t.rel.updating(old, c.t.f.row), err
+}
+
+// updateOne writes the row in the table's frame in place of another one, which was old.
+func (c *changer) updateOne(number uint32, old []value) error {
 	next, err := c.replace(c.t, number, old)
 	if err != nil {
 		return err
@@ -294,8 +333,8 @@ func (c *changer) updateOne(number uint32, set []assignment) error {
 	return c.done(next)
 }
 
-func (c *changer) insertOne() error {
-	if err := c.assign(c.set); err != nil {
+func (c *changer) insertOne(set []assignment) error {
+	if err := c.assign(set); err != nil {
 		return err
 	}
 	return c.insertRow()
@@ -337,56 +376,6 @@ func (c *changer) insertRow() error {
 	return c.done(number)
 }
 
-// meets looks whether ON CONFLICT applies to the row in the table's frame, and does what it says.
-func (c *changer) meets() (bool, error) {
-	if err := c.t.check(c.t.f); err != nil {
-		return false, err
-	}
-	keys := c.onConflict.keys
-	if keys == nil {
-		keys = c.t.keys
-	}
-	for _, k := range keys {
-		if constraint := c.t.rel.t.ConstraintOf(k.index.OID); constraint != nil && constraint.Deferrable {
-			return false, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
-				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
-		}
-		found, err := c.conflicting(c.t, k)
-		if err != nil {
-			return false, err
-		}
-		if len(found) > 0 {
-			return true, c.updateExisting(found[0])
-		}
-	}
-	return false, nil
-}
-
-// updateExisting is DO UPDATE for the row that a new one meets.
-func (c *changer) updateExisting(number uint32) error {
-	on := c.onConflict
-	if !on.update {
-		return nil
-	}
-	if c.touched[number] {
-		return sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
-			WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
-	}
-	copy(c.f.row[on.excluded:], c.t.f.row)
-	if _, err := c.t.get(number); err != nil {
-		return err
-	}
-	c.see(number)
-	if on.where >= 0 {
-		if v, err := c.q.targets[on.where].eval(c.f); err != nil || !v.Bool() {
-			return err
-		}
-	}
-	c.met = true
-	defer func() { c.met = false }()
-	return c.updateOne(number, on.set)
-}
-
 // see puts the row of the table's frame into the one of q, as the statement's expressions see it.
 func (c *changer) see(number uint32) {
 	copy(c.f.row[c.modification.table.slot:], c.t.f.row)
@@ -423,53 +412,4 @@ func (c *changer) done(number uint32) error {
 	}
 	c.out.rows = append(c.out.rows, row)
 	return nil
-}
-
-// snapshot is a session as a statement sees it that reads tables: their rows stay as they were when it
-// began.
-type snapshot struct {
-	Session
-	rows    map[engine.OID]*engine.Rows
-	indexes *Indexes
-}
-
-// Rows implements Session.
-func (s *snapshot) Rows(table engine.OID) *engine.Rows {
-	if rows, ok := s.rows[table]; ok {
-		return rows
-	}
-	return s.Session.Rows(table)
-}
-
-// Indexes implements Session. These are about the rows of the snapshot, and those of the session about
-// rows that the statement may change.
-func (s *snapshot) Indexes() *Indexes { return s.indexes }
-
-// freeze returns the session with the rows of all tables that the plan reads, as they are now.
-func (p *Plan) freeze(s Session) (Session, error) {
-	if len(p.tables) == 0 {
-		return s, nil
-	}
-	var skipped []engine.OID
-	for _, l := range p.locks {
-		got, err := s.LockRows(l)
-		if err != nil {
-			return nil, err
-		}
-		if !got {
-			skipped = append(skipped, l.Table)
-		}
-	}
-	rows, err := s.Snapshot(p.catalog, p.tables)
-	if err != nil {
-		return nil, err
-	}
-	for _, table := range skipped {
-		rows[table] = nil
-	}
-	indexes := s.Indexes()
-	if p.Changes() {
-		indexes = indexes.below(ofStatement)
-	}
-	return &snapshot{s, rows, indexes}, nil
 }

@@ -38,6 +38,9 @@ type query struct {
 	offset   expr
 	withTies bool
 
+	presorted bool      // from gives the rows in the order of sort
+	marks     []rowMark // the tables whose rows it locks
+
 	values [][]expr // VALUES lists, instead of targets and from
 
 	op          parser.SetOp // a set operation, instead of all that
@@ -91,7 +94,7 @@ type Plan struct {
 	calls []uint32
 	// tables are the declared tables that the statement reads or changes.
 	tables  []engine.OID
-	locks   []RowLock
+	locks   []lockedTable
 	catalog *engine.Catalog // by which they were found
 	// change is set for INSERT, UPDATE and DELETE. modifications has it and those in WITH, and changes
 	// the privileges that they need.

@@ -16,6 +16,7 @@ import (
 type readRelation struct {
 	relation engine.OID
 	source   *relationSource
+	view     *subquerySource // of a user's view
 	// changed tells that the statement changes rows of the table. If it reads no column, it needs no
 	// right to read.
 	changed bool
@@ -112,13 +113,15 @@ func mayChange(s function.Session, changes []rowAccess) error {
 			continue
 		}
 		t, ok := s.Database().TableByOID(c.table)
-		if !ok || len(c.columns) == 0 {
+		if !ok {
 			return refused
 		}
-		for _, n := range c.columns {
-			if column := t.ColumnAt(n); column == nil || column.ACL == nil || access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) == 0 {
-				return refused
-			}
+		may := func(column engine.Column) bool {
+			return !column.Dropped && column.ACL != nil && access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) != 0
+		}
+		lacks := func(n int16) bool { return t.ColumnAt(n) == nil || !may(*t.ColumnAt(n)) }
+		if len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may)) || slices.ContainsFunc(c.columns, lacks) {
+			return refused
 		}
 	}
 	return nil

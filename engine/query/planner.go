@@ -21,6 +21,7 @@ func (p *planner) query(q *query) {
 		var rest []expr
 		q.from, rest = p.place(q.from, conjuncts(q.where), nil)
 		q.where = conjunction(rest)
+		q.orderByIndex()
 	}
 	p.inside(q)
 	if q.from != nil {
@@ -132,7 +133,7 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 		if k == nil || n.key != nil && !(n.key.any && !k.any) {
 			continue
 		}
-		n.key, best = k, i
+		n.key, k.cond, best = k, c, i
 	}
 	for i, c := range conds {
 		if i != best {
@@ -301,6 +302,9 @@ func (p *planner) prune(q *query) {
 			n.mark(&used)
 			*src = hashed(n)
 		case *subquerySource:
+			for _, c := range n.pushed { // recheck reads them
+				exprSlots(c, 0, used.add)
+			}
 			n.q.skipTargets(func(i int) bool { return !used.has(n.slot+i) && !isVolatile(n.q.targets[i]) })
 		}
 	}
@@ -325,7 +329,7 @@ func (p *planner) mark(n *relationSource, q *query) {
 func (src *relationSource) mark(used *slotSet) {
 	src.used = []int{}
 	for c := range src.width {
-		if used.has(src.slot + c) {
+		if used.has(src.slot+c) || src.key != nil && src.key.column == c {
 			src.used = append(src.used, c)
 		}
 	}

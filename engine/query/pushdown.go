@@ -15,6 +15,7 @@ func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
 			return false
 		}
 		src.q.addCondition(inner)
+		src.pushed = append(src.pushed, c)
 		return true
 	})
 }

@@ -158,7 +158,6 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	src := &relationSource{rel: v, slot: base, width: len(cols), name: n.Name}
 	if heap, ok := v.(*heapRelation); ok {
 		s.a.tables = append(s.a.tables, heap.t.OID)
-		r.table = heap.t.OID
 	}
 	r.system, src.system = s.systemColumns(v)
 	switch in := s.a.viewing(); {
@@ -197,7 +196,7 @@ func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 // systemValues are the values of syscat.SystemColumns in every row, except for tableoid, the
 // first one. Rows have no versions here, so the values are those of a row that was there from the
 // start.
-var systemValues = [...]value{{}, pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(1), pgtypes.NewText("(0,1)")}
+var systemValues = [...]value{{}, pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(0), pgtypes.NewInt(1), pgtypes.NewTID(0, 1)}
 
 // lookupRelation finds a relation by name, or a system view: 42P01 if there is none.
 func (s *scope) lookupRelation(n *parser.RangeVar) (Relation, *builtin.Relation, error) {

@@ -71,6 +71,11 @@ type subquerySource struct {
 	slot  int
 	alias string
 	there presence
+	// pushed are the conditions on its columns that the planner has moved into the subquery.
+	pushed []expr
+	// carried is the slot, from 1, at which the subquery's own row follows its result, so that the rows
+	// of its tables can be locked further out. It is 0 if they are not.
+	carried int
 }
 
 // presence is the slot, from 1, that is true beside each row of a FROM item, and that an outer join
@@ -90,17 +95,19 @@ func (p presence) span(add func(slot, n int)) {
 }
 
 type subqueryIterator struct {
-	src *subquerySource
-	f   *frame
-	it  rowIterator
+	src   *subquerySource
+	f     *frame
+	inner frame
+	it    rowIterator
 }
 
 func (src *subquerySource) open(f *frame) (tableIterator, error) {
-	it, err := src.q.open(f.run, f, nil)
-	if err != nil {
+	it := &subqueryIterator{src: src, f: f, inner: frame{run: f.run, outer: f}}
+	var err error
+	if it.it, err = src.q.openIn(&it.inner, nil); err != nil {
 		return nil, err
 	}
-	return &subqueryIterator{src: src, f: f, it: it}, nil
+	return it, nil
 }
 
 func (it *subqueryIterator) next() (bool, error) {
@@ -110,6 +117,9 @@ func (it *subqueryIterator) next() (bool, error) {
 	}
 	copy(it.f.row[it.src.slot:], row[:len(it.src.q.cols)])
 	it.src.there.note(it.f.row)
+	if it.src.carried > 0 {
+		copy(it.f.row[it.src.carried-1:], it.inner.row)
+	}
 	return true, nil
 }
 
@@ -120,6 +130,9 @@ func (src *subquerySource) walk(_ func(*expr), sub func(*query)) { sub(src.q) }
 func (src *subquerySource) span(add func(slot, n int)) {
 	add(src.slot, len(src.q.cols))
 	src.there.span(add)
+	if src.carried > 0 {
+		add(src.carried-1, src.q.slots)
+	}
 }
 
 // fromFunction is one function of a functionSource.

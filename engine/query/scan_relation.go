@@ -14,7 +14,8 @@ type relationSource struct {
 	name, alias string
 
 	// key is the value that an indexed column must have. It is nil if all rows are read.
-	key *lookupKey
+	key   *lookupKey
+	order *indexOrder // nil: any
 	// filter has the conditions that a row must satisfy, all of them.
 	filter []expr
 	// used are the columns that anybody reads, all if it is nil.
@@ -29,6 +30,7 @@ type lookupKey struct {
 	column int
 	e      expr
 	any    bool
+	cond   expr // the condition that it stands for
 }
 
 type relationIterator struct {
@@ -46,7 +48,11 @@ func (src *relationSource) open(f *frame) (tableIterator, error) {
 	}
 	if src.key == nil {
 		var err error
-		if it.scan, err = src.rel.Scan(f.Session); err != nil {
+		scan := src.rel.Scan
+		if src.order != nil {
+			scan = src.order.scan
+		}
+		if it.scan, err = scan(f.Session); err != nil {
 			return nil, err
 		}
 		return it, nil

@@ -28,7 +28,7 @@ type analyzer struct {
 	changes       []rowAccess
 	tables        []engine.OID
 	modifications []*modification
-	locks         []RowLock
+	locks         []lockedTable
 	// target is the table that UPDATE or DELETE change. WITH items of its name are not meant.
 	target *parser.RangeVar
 	// inserted is the query of INSERT … SELECT. Its literals get the types of the columns.
@@ -102,6 +102,7 @@ const (
 	kindFromSubselect // inside a subquery in FROM
 	kindReturning
 	kindUpdateSource
+	kindMergeWhen
 	kindIndex
 	kindIndexWhere
 	kindCheck
@@ -147,6 +148,8 @@ func (k exprKind) clause() string {
 		return "index expressions"
 	case kindIndexWhere:
 		return "index predicates"
+	case kindMergeWhen:
+		return "MERGE WHEN conditions"
 	case kindUpdateSource:
 		return "UPDATE"
 	case kindCheck:
@@ -199,7 +202,6 @@ type namespaceItem struct {
 	name    string      // alias or name
 	relName string      // the name in the catalog
 	noRow   bool        // a sequence: its row has no composite type
-	table   engine.OID  // of a declared table
 	schema  engine.OID  // of a relation that was not given an alias
 	rowType pgtypes.OID // the composite type of its rows, 0: none
 	columns []relColumn

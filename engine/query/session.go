@@ -37,17 +37,27 @@ type Session interface {
 type Tables interface {
 	// Rows returns the rows of a table, nil if it never had any.
 	Rows(table engine.OID) *engine.Rows
-	// Snapshot returns the rows of several tables, all of one moment. It fails with ErrStale if the
+	// Visible returns the rows of a table that a statement would see if it began now.
+	Visible(table engine.OID) (Seen, error)
+	// Snapshot is Visible for several tables, all of one moment. It fails with ErrStale if the
 	// catalog is another one now.
-	Snapshot(catalog *engine.Catalog, tables []engine.OID) (map[engine.OID]*engine.Rows, error)
-	// Change returns the session's transaction, which may now change the rows of a table. Nobody
-	// else can until it ends.
-	Change(table engine.OID) (*engine.Tx, error)
-	// LockRows locks the rows of a table, for SELECT … FOR UPDATE. It returns false if they can't be
-	// had now, and the clause says not to wait.
-	LockRows(l RowLock) (bool, error)
-	// Hold keeps others from changing the rows of a table until the transaction ends.
-	Hold(table engine.OID) error
+	Snapshot(catalog *engine.Catalog, tables []engine.OID) (map[engine.OID]Seen, error)
+	// Newest returns the newest rows of a table, at any isolation level. Those that the transaction has
+	// locked stay so.
+	Newest(table engine.OID) (Seen, error)
+	// Repeatable tells whether the transaction is above READ COMMITTED. A serializable one has Reads.
+	Repeatable() (bool, *Reads)
+	// LockTable locks a table until the transaction ends, and returns the transaction. It may change
+	// rows after RowExclusive, and all of them at once after ShareRowExclusive.
+	LockTable(table engine.OID, mode engine.LockModes) (*engine.Tx, error)
+	// LockWithin locks a row or a unique key of a table that is locked. With try it does not wait, and
+	// returns false if it would have to.
+	LockWithin(table engine.OID, class engine.LockClass, number uint64, modes engine.LockModes, try bool) (bool, error)
+	// UnlockTo gives back the locks that were taken since LockCount returned a count.
+	LockCount() int
+	UnlockTo(count int)
+	// Add gives a row a number, and adds it to a table: see engine.Tx.Add.
+	Add(table engine.OID, row engine.Row) (engine.Row, error)
 	// Grow fails if there is no room for so many more bytes of rows.
 	Grow(bytes int) error
 	// Refused tells that there was no memory for a new row of a table. value returns the row's columns.
@@ -60,13 +70,8 @@ type Tables interface {
 	Postpone(c *engine.Constraint, table engine.OID, check func(Session) error)
 }
 
-// RowLock is what FOR UPDATE and its like ask for. Exclusive locks keep everybody else from changing
-// rows, others only from changing them while somebody relies on them.
-type RowLock struct {
-	Table        engine.OID
-	Exclusive    bool
-	NoWait, Skip bool
-}
+// Seen are the rows of a table as a transaction sees them, and the committed ones that it has made them of.
+type Seen struct{ Rows, Committed *engine.Rows }
 
 // ErrStale tells that a plan has to be made anew.
 var ErrStale = errors.New("the catalog has changed since the statement was planned")

@@ -243,8 +243,8 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 	if err != nil {
 		return nil, nil, err
 	}
-	use := &columnUse{}
-	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, as: v.outer.reader(), use: use})
+	use, src := &columnUse{}, &subquerySource{}
+	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, view: src, as: v.outer.reader(), use: use})
 	var q *query
 	if err := s.a.within(v, func() (err error) { q, err = s.a.query(v.stmt, nil); return err }); err != nil {
 		return nil, nil, err
@@ -256,7 +256,7 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		// No condition moves below an OFFSET, so none sees a row that the view hides.
 		q.offset = &constExpr{info: typed(pgtypes.Int8, 0), v: pgtypes.NewInt(0)}
 	}
-	src := &subquerySource{q: q, slot: s.newSlots(len(q.cols)), alias: n.Name}
+	src.q, src.slot = q, s.newSlots(len(q.cols))
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: t.Schema, columns: columnsOf(q, src.slot), there: &src.there}
 	for i := range r.columns {
 		c := &r.columns[i]

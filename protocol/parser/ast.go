@@ -303,13 +303,10 @@ type ExplainStmt struct {
 }
 
 // UnservedStmt is a statement that PostgreSQL 15 knows and seqd does not serve
-// (yet): its first key words tell. The session answers 0A000, or for statements
-// that would write rows, says where rows belong.
+// (yet): its first key words tell. The session answers 0A000.
 type UnservedStmt struct {
-	Tag string // PostgreSQL's command tag: "CREATE RULE", "CALL", "DO" …
-	// Relation is what INSERT, UPDATE, DELETE and MERGE are about.
-	Relation *RangeVar
-	Pos      Pos
+	Tag string // PostgreSQL's command tag: "CREATE FUNCTION", "DO" …
+	Pos Pos
 }
 
 // CopyStmt is COPY of a relation, or of what a query gives.

@@ -24,7 +24,7 @@ func (p *parser) stmt() Statement {
 		return p.selectStmt()
 	case kwWith, tokWithLA:
 		return p.withStmt()
-	case kwInsert, kwUpdate, kwDelete:
+	case kwInsert, kwUpdate, kwDelete, kwMerge:
 		return p.modifyStmt(nil)
 	case kwCreate:
 		return p.createStmt()
@@ -92,16 +92,10 @@ func (p *parser) stmt() Statement {
 // statements than queries.
 func (p *parser) withStmt() Statement {
 	outer := p.down()
-	pos := p.tok.pos
 	with := p.withClause()
 	switch p.tok.kind {
-	case kwInsert, kwUpdate, kwDelete:
+	case kwInsert, kwUpdate, kwDelete, kwMerge:
 		s := p.modifyStmt(with)
-		p.up(outer)
-		return s
-	case kwMerge:
-		s := p.unserved()
-		s.Pos = pos
 		p.up(outer)
 		return s
 	}
@@ -114,10 +108,8 @@ func (p *parser) withStmt() Statement {
 // preparableStmt is PreparableStmt.
 func (p *parser) preparableStmt() Statement {
 	switch p.tok.kind {
-	case kwInsert, kwUpdate, kwDelete:
+	case kwInsert, kwUpdate, kwDelete, kwMerge:
 		return p.modifyStmt(nil)
-	case kwMerge:
-		return p.unserved()
 	case kwWith, tokWithLA:
 		return p.withStmt()
 	}

@@ -1,6 +1,6 @@
 package parser
 
-// modifyStmt reads INSERT, UPDATE or DELETE behind its WITH clause, nil if it has none.
+// modifyStmt reads INSERT, UPDATE, DELETE or MERGE behind its WITH clause, nil if it has none.
 func (p *parser) modifyStmt(with *WithClause) Statement {
 	outer := p.down()
 	defer func() { p.up(outer) }()
@@ -9,6 +9,8 @@ func (p *parser) modifyStmt(with *WithClause) Statement {
 		return p.insertStmt(with)
 	case kwUpdate:
 		return p.updateStmt(with)
+	case kwMerge:
+		return p.mergeStmt(with)
 	}
 	return p.deleteStmt(with)
 }
@@ -30,16 +32,22 @@ func (p *parser) insertStmt(with *WithClause) Statement {
 		p.list(func() { s.Columns = append(s.Columns, p.assignTarget()) })
 		p.want(')')
 	}
-	if p.got(kwOverriding) {
-		if s.Overriding = "user"; !p.got(kwUser) {
-			p.want(kwSystem)
-			s.Overriding = "system"
-		}
-		p.want(kwValue)
-	}
+	s.Overriding = p.overriding()
 	s.Source = p.selectStmt()
 	p.insertEnd(s)
 	return s
+}
+
+// overriding reads OVERRIDING … VALUE, if it is there.
+func (p *parser) overriding() (whose string) {
+	if p.got(kwOverriding) {
+		if whose = "user"; !p.got(kwUser) {
+			p.want(kwSystem)
+			whose = "system"
+		}
+		p.want(kwValue)
+	}
+	return whose
 }
 
 // startsInsertColumns tells whether the parenthesis in hand holds the names of columns, and not

@@ -58,7 +58,7 @@ func TestStatements(t *testing.T) {
 		{"explain (analyze, costs off) (select 1)",
 			"ExplainStmt{Options:[ExplainOption{Name:analyze}, ExplainOption{Name:costs Value:off}] Query:SelectStmt{Targets:[ResTarget{Expr:1}]}}"},
 		{"explain (select 1)", "ExplainStmt{Query:SelectStmt{Targets:[ResTarget{Expr:1}]}}"},
-		{"merge into t using s on a = b when matched then do nothing", "UnservedStmt{Tag:MERGE Relation:RangeVar{Name:t}}"},
+		{"merge into t using s on a when matched then do nothing", "MergeStmt{Relation:RangeVar{Name:t} Source:RangeVar{Name:s} On:a When:[MergeWhenClause{Matched}]}"},
 		{"insert into t values (1)", "InsertStmt{Relation:RangeVar{Name:t} Source:SelectStmt{Values:[[1]]}}"},
 		{"insert into t as x (a, b) overriding user value select 1 on conflict (a) where b do update set a = 1, (b, c) = (2, 3) where d returning e as f",
 			"InsertStmt{Relation:RangeVar{Name:t Alias:Alias{Name:x}} Columns:[AssignTarget{Name:a}, AssignTarget{Name:b}] Overriding:user " +

@@ -48,7 +48,6 @@ CREATE [OR REPLACE] [CONSTRAINT] TRIGGER … = CREATE TRIGGER
 DO …
 DROP USER MAPPING …
 IMPORT FOREIGN SCHEMA …
-MERGE INTO … = MERGE
 SECURITY LABEL …
 `
 
@@ -143,21 +142,8 @@ func (u *unservedWords) finish(p *parser) *UnservedStmt {
 		p.unexpected()
 	}
 	s := &UnservedStmt{Tag: u.at.tag, Pos: u.pos}
-	if s.Tag == "MERGE" {
-		p.rowTarget(s)
-	}
 	p.skipStatement(u.at.tag == "CREATE RULE")
 	return s
-}
-
-// rowTarget reads the relation that MERGE is about.
-func (p *parser) rowTarget(s *UnservedStmt) {
-	p.got(kwOnly)
-	if !p.tok.kind.isColID() {
-		return
-	}
-	name := p.qualifiedName()
-	s.Relation = &name
 }
 
 // unserved reads a statement that is not served and begins with the word in hand.

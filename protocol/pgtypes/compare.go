@@ -13,7 +13,7 @@ import (
 // without an ordering compare by their text.
 func Compare(typ OID, a, b Value) int {
 	switch typ {
-	case Bool, Int2, Int4, Int8, Date, Timestamp, Timestamptz, Time, Oid, XID, CID:
+	case Bool, Int2, Int4, Int8, Date, Timestamp, Timestamptz, Time, Oid, XID, CID, TID:
 		return cmp.Compare(a.num, b.num)
 	case XID8, PgLSN:
 		return cmp.Compare(uint64(a.num), uint64(b.num))

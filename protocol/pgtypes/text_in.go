@@ -71,6 +71,8 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 	switch typ {
 	case Void:
 		return NewText(""), nil
+	case TID:
+		return parseTID(s)
 	case PgLSN:
 		return parseLSN(s)
 	case Bit, Varbit:

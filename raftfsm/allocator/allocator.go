@@ -112,8 +112,9 @@ func New(c Config) *Allocator {
 		source: c.Source, propose: c.Propose, now: c.Now, lease: c.Lease,
 		prelog: c.PrelogMax, logVals: min(sequence.LogVals, c.PrelogMax),
 		sequences: map[engine.SequenceID]*Sequence{},
-		locks:     locks{held: map[uint64][]*Sequence{}, waits: map[uint64]wait{}, keys: map[engine.LockKey]*keyLock{}, owned: map[uint64]map[*keyLock]struct{}{}},
-		due:       due{wake: make(chan struct{}, 1)},
+		locks: locks{held: map[uint64][]*Sequence{}, waits: map[uint64]wait{}, keys: map[engine.LockKey]*keyLock{},
+			owned: map[uint64]map[*keyLock]struct{}{}, stacks: map[uint64]*stack{}},
+		due: due{wake: make(chan struct{}, 1)},
 	}
 }
 

@@ -122,12 +122,12 @@ func closesCircle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bo
 	}
 	blockers := func(w *keyWaiter, before []*keyWaiter) (owners []uint64) {
 		for o, h := range w.lock.holders {
-			if o != w.owner && (h.exclusive || w.exclusive) {
+			if o != w.owner && ((h.modes()|w.modes)&engine.Exclusive != 0) {
 				owners = append(owners, o)
 			}
 		}
 		for _, b := range before {
-			if b.exclusive || w.exclusive {
+			if (b.modes|w.modes)&engine.Exclusive != 0 {
 				owners = append(owners, b.owner)
 			}
 		}
@@ -138,7 +138,7 @@ func closesCircle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bo
 		before = nil
 	}
 	seen := map[uint64]bool{}
-	next := blockers(&keyWaiter{owner: owner, exclusive: exclusive, lock: k}, before)
+	next := blockers(&keyWaiter{owner: owner, modes: engine.KeyMode(exclusive), lock: k}, before)
 	for len(next) > 0 {
 		o := next[0]
 		next = next[1:]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/engine"
 	"seqd/protocol/sqlstate"
 )
 
@@ -37,12 +38,33 @@ func (l *locks) block(w *waiter) *sqlstate.Error {
 // noteWait notes a wait, or refuses it if it would complete a deadlock. A deadlock is always found
 // by its last wait: when a lock passes to another owner, that owner stops waiting.
 func (l *locks) noteWait(w wait) error {
-	if l.inTheWay(w.waiting()) {
-		if circle := l.circle(w); circle != nil {
+	for l.inTheWay(w.waiting()) {
+		circle := l.circle(w)
+		if circle == nil {
+			break
+		}
+		switch l.letPass(circle) {
+		case nil:
 			return deadlock(circle)
+		case w:
+			return nil
 		}
 	}
 	l.waits[w.waiting()] = w
+	return nil
+}
+
+// letPass breaks a circle in which somebody waits for a table only because others have asked before: it
+// gives that one the lock, and returns its wait. It returns nil if there is none.
+func (l *locks) letPass(circle []link) wait {
+	for _, step := range circle {
+		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
+			w.leave()
+			delete(l.waits, w.owner)
+			l.give(w)
+			return w
+		}
+	}
 	return nil
 }
 

@@ -14,25 +14,31 @@ import (
 // keyLock is the state of an engine.LockKey that somebody holds or waits for. locks.mu guards it,
 // and everything else about keys.
 type keyLock struct {
-	key       engine.LockKey
-	holders   map[uint64]keyHold
-	exclusive int // how many of the holders hold it exclusively
-	queue     []*keyWaiter
+	key      engine.LockKey
+	holders  map[uint64]keyHold
+	held     [engine.LockModeCount]int32 // how many of the holders have each mode
+	queue    []*keyWaiter
+	next     uint32 // of a table: the number behind those that holders have got for new rows; 0: none
+	numbered bool   // some of these are from this leader
 }
 
-// keyHold tells how an owner holds a key: shared, exclusively, or both.
-type keyHold struct{ shared, exclusive bool }
+// keyHold has the modes in which an owner holds a key: by LockKey, and by its stack.
+type keyHold struct{ single, stacked engine.LockModes }
+
+func (h keyHold) modes() engine.LockModes { return h.single | h.stacked }
 
 // keyWaiter waits for a key.
 type keyWaiter struct {
-	owner     uint64
-	exclusive bool
-	at        time.Duration // the clock when it began to wait
+	owner  uint64
+	modes  engine.LockModes
+	at     time.Duration // the clock when it began to wait
+	stack  *stack        // gets the lock, under ticket; nil: it is one of LockKey
+	ticket uint64
 
 	lock     *keyLock
 	finished bool
 	err      *sqlstate.Error
-	done     chan struct{} // closed when finished
+	done     chan struct{} // closed when finished; nil if it was at once
 }
 
 // KeyRequest says how a key is wanted.
@@ -77,19 +83,33 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 // waitForKey waits until w has its key, and confirms that this node still leads: the key counts
 // only then.
 func (a *Allocator) waitForKey(ctx context.Context, w *keyWaiter) error {
+	if err := a.locks.await(ctx, w); err != nil {
+		return err
+	}
+	if err := a.Confirm(ctx); err != nil {
+		a.UnlockKey(w.owner, w.lock.key, w.modes == engine.Exclusive)
+		return err
+	}
+	return nil
+}
+
+// await waits until w has its key.
+func (l *locks) await(ctx context.Context, w *keyWaiter) error {
+	if w.done == nil {
+		return nil
+	}
 	select {
 	case <-w.done:
 	case <-ctx.Done():
-		if a.locks.cancelKey(w) {
+		l.mu.Lock()
+		waited := l.withdraw(w)
+		l.mu.Unlock()
+		if waited {
 			return canceled(ctx)
 		}
 	}
 	if w.err != nil {
 		return w.err
-	}
-	if err := a.Confirm(ctx); err != nil {
-		a.UnlockKey(w.owner, w.lock.key, w.exclusive)
-		return err
 	}
 	return nil
 }
@@ -103,21 +123,17 @@ func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) 
 		return
 	}
 	h := k.holders[owner]
-	if exclusive {
-		h.exclusive = false
-	} else {
-		h.shared = false
-	}
+	h.single &^= engine.KeyMode(exclusive)
 	a.locks.hold(k, owner, h)
 	a.locks.settle(k)
 }
 
-// UnlockKeys gives back all keys of owner.
+// UnlockKeys gives back all keys that owner has by LockKey.
 func (a *Allocator) UnlockKeys(owner uint64) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
 	for k := range a.locks.owned[owner] {
-		a.locks.hold(k, owner, keyHold{})
+		a.locks.hold(k, owner, keyHold{stacked: k.holders[owner].stacked})
 		a.locks.settle(k)
 	}
 }
@@ -151,57 +167,68 @@ func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyReq
 	if l.grace != nil && !r.Again && !key.OfTransaction() {
 		return nil, l.grace, nil
 	}
+	w, err = l.want(&keyWaiter{owner: owner, modes: engine.KeyMode(r.Exclusive), at: a.now()}, key, r)
+	return w, nil, err
+}
+
+// want gives w a key, or queues it. It returns nil if it does neither.
+func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter, error) {
 	k := l.keys[key]
 	if k == nil {
 		k = &keyLock{key: key, holders: map[uint64]keyHold{}}
 		l.keys[key] = k
 	}
-	w = &keyWaiter{owner: owner, exclusive: r.Exclusive, at: a.now(), lock: k, done: make(chan struct{})}
-	_, holds := k.holders[owner]
-	free := k.compatible(w) && (holds || r.Again || !behind(w, k.queue))
+	w.lock = k
+	_, holds := k.holders[w.owner]
 	switch {
-	case free:
+	case k.compatible(w) && (holds || r.Again || !behind(w, k.queue)):
 		l.give(w)
-		return w, nil, nil
+		l.forgetUnused(k)
+		return w, nil
 	case r.Try || r.Again:
-		return nil, nil, nil
+		return nil, nil
 	}
 	at := len(k.queue)
 	if holds { // the others wait for this owner, so it must not wait for them
 		at = 0
 	}
+	w.done = make(chan struct{})
 	k.queue = slices.Insert(k.queue, at, w)
 	if err := l.noteWait(w); err != nil {
 		w.leave()
-		return nil, nil, err
+		return nil, err
 	}
-	return w, nil, nil
+	return w, nil
 }
 
 // compatible tells whether a key could be given to w besides its other holders.
 func (k *keyLock) compatible(w *keyWaiter) bool {
-	others, exclusive := len(k.holders), k.exclusive
-	if own, ok := k.holders[w.owner]; ok {
-		others--
-		if own.exclusive {
-			exclusive--
+	own := k.holders[w.owner].modes()
+	for i, mode := range w.modes.Conflicts().Each {
+		if k.held[i] > 1 || k.held[i] == 1 && own&mode == 0 {
+			return false
 		}
 	}
-	return exclusive == 0 && (others == 0 || !w.exclusive)
+	return true
 }
+
+// inOrder tells whether one has to wait for those who have asked for the key before. As in PostgreSQL
+// only the holders of a row are in anybody's way.
+func (k *keyLock) inOrder() bool { return k.key.Class != engine.LockRow }
 
 // behind tells whether w has to wait for one of those who came before it.
 func behind(w *keyWaiter, before []*keyWaiter) bool {
-	return slices.ContainsFunc(before, func(b *keyWaiter) bool { return b.exclusive || w.exclusive })
+	conflicts := w.modes.Conflicts()
+	return w.lock.inOrder() && slices.ContainsFunc(before, func(b *keyWaiter) bool { return b.modes&conflicts != 0 })
 }
 
 // hold notes how owner holds a key from now on; the zero keyHold means that it does not.
 func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
-	if k.holders[owner].exclusive {
-		k.exclusive--
+	for i := range k.holders[owner].modes().Each {
+		k.held[i]--
 	}
-	if h.exclusive {
-		k.exclusive++
+	for i := range h.modes().Each {
+		k.held[i]++
 	}
 	own := l.owned[owner]
 	if h == (keyHold{}) {
@@ -222,14 +249,17 @@ func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
 // give gives the key to w, and ends its wait.
 func (l *locks) give(w *keyWaiter) {
 	h := w.lock.holders[w.owner]
-	if w.exclusive {
-		h.exclusive = true
-	} else {
-		h.shared = true
+	switch {
+	case w.stack == nil:
+		h.single |= w.modes
+	case w.modes != engine.AwaitingWriter:
+		w.stack.locks = append(w.stack.locks, stacked{w.lock, w.modes &^ h.stacked, w.ticket})
+		h.stacked |= w.modes
 	}
 	l.hold(w.lock, w.owner, h)
-	w.finished = true
-	close(w.done)
+	if w.finished = true; w.done != nil {
+		close(w.done)
+	}
 }
 
 // leave takes a waiter out of its queue.
@@ -240,26 +270,38 @@ func (w *keyWaiter) leave() {
 	}
 }
 
-// settle gives a key to the first waiters, as long as they can have it. The first who can't keeps
-// all behind it waiting: they would have to pass it, or wait for the same holder as it does.
+// settle gives a key to those waiters who can have it now, in their order.
 func (l *locks) settle(k *keyLock) {
-	for len(k.queue) > 0 && k.compatible(k.queue[0]) {
-		w := k.queue[0]
+	var barred engine.LockModes // by those who go on waiting
+	for i := 0; i < len(k.queue); {
+		w := k.queue[i]
+		if w.modes&barred != 0 || !k.compatible(w) {
+			if k.key.Class != engine.LockTable && k.inOrder() {
+				break // with two modes all behind it would have to pass it, or wait for the same holder
+			}
+			if i++; k.inOrder() {
+				barred |= w.modes.Conflicts()
+			}
+			continue
+		}
+		copy(k.queue[1:], k.queue[:i])
 		k.queue[0], k.queue = nil, k.queue[1:]
 		if l.waits[w.owner] == wait(w) {
 			delete(l.waits, w.owner)
 		}
 		l.give(w)
 	}
+	l.forgetUnused(k)
+}
+
+func (l *locks) forgetUnused(k *keyLock) {
 	if len(k.holders) == 0 && len(k.queue) == 0 {
 		delete(l.keys, k.key)
 	}
 }
 
-// cancelKey ends a wait, unless the key has been given at that very moment.
-func (l *locks) cancelKey(w *keyWaiter) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// withdraw ends a wait, unless the key has been given at that very moment.
+func (l *locks) withdraw(w *keyWaiter) bool {
 	if w.finished {
 		return false
 	}
@@ -282,6 +324,11 @@ func (l *locks) resetKeys() {
 		}
 		delete(l.keys, key)
 	}
+	for _, s := range l.stacks {
+		s.locks = nil
+		l.tidy(s, 0)
+	}
+	clear(l.stacks)
 	clear(l.owned)
 	l.grace = nil
 }
@@ -292,40 +339,50 @@ func (w *keyWaiter) waiting() uint64 { return w.owner }
 // blockers implements wait. It lists the holders and then those who came before, which is
 // PostgreSQL's order.
 func (w *keyWaiter) blockers() (list []blocker) {
-	k := w.lock
-	if w.exclusive || k.exclusive > 0 {
-		for owner, h := range k.holders {
-			if owner != w.owner && (h.exclusive || w.exclusive) {
-				list = append(list, blocker{owner: owner})
-			}
-		}
-		slices.SortFunc(list, func(a, b blocker) int { return cmp.Compare(a.owner, b.owner) })
+	k, conflicts := w.lock, w.modes.Conflicts()
+	list = w.holders()
+	if !k.inOrder() {
+		return list
 	}
 	holders := len(list)
-	for _, b := range k.queue[:max(0, slices.Index(k.queue, w))] {
-		if b.exclusive || w.exclusive {
-			list = append(list, blocker{owner: b.owner, covered: true})
+	listed := conflicts // who has or wants these modes is listed, or found through one who is not covered
+	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
+		if b.modes&conflicts != 0 {
+			list = append(list, blocker{owner: b.owner, covered: b.modes.Conflicts()&^listed == 0})
+			listed |= b.modes.Conflicts()
 		}
 	}
-	if !w.exclusive && len(list) > holders {
-		list[len(list)-1].covered = false // that one also waits for shared holders, which w does not list
+	slices.Reverse(list[holders:])
+	return list
+}
+
+// holders lists those who have the key in a mode that keeps w waiting.
+func (w *keyWaiter) holders() (list []blocker) {
+	if w.lock.compatible(w) {
+		return nil
 	}
+	conflicts := w.modes.Conflicts()
+	for owner, h := range w.lock.holders {
+		if owner != w.owner && h.modes()&conflicts != 0 {
+			list = append(list, blocker{owner: owner})
+		}
+	}
+	slices.SortFunc(list, func(a, b blocker) int { return cmp.Compare(a.owner, b.owner) })
 	return list
 }
 
 // what implements wait.
 func (w *keyWaiter) what() string {
-	mode := "ShareLock"
-	if w.exclusive {
-		mode = "ExclusiveLock"
-	}
+	mode := w.modes
 	switch k := w.lock.key; k.Class {
 	case engine.LockAdvisory:
 		return fmt.Sprintf("%s on advisory lock [%d,%d,%d,1]", mode, k.Database, k.Number>>32, uint32(k.Number))
 	case engine.LockAdvisoryPair:
 		return fmt.Sprintf("%s on advisory lock [%d,%d,%d,2]", mode, k.Database, k.Number>>32, uint32(k.Number))
-	case engine.LockRows:
+	case engine.LockTable:
 		return fmt.Sprintf("%s on relation %d of database %d", mode, k.Number, k.Database)
+	case engine.LockRow, engine.LockUnique:
+		return fmt.Sprintf("ShareLock on a row of relation %d of database %d", k.Schema, k.Database)
 	default:
 		return fmt.Sprintf("%s on the name \"%s\" in schema %d of database %d", mode, k.Name, k.Schema, k.Database)
 	}

@@ -13,12 +13,14 @@ import (
 // locks knows which owner holds which sequence and which key, and who waits for whom. An owner
 // waits for one thing at a time, since a session does one thing at a time.
 type locks struct {
-	mu    sync.Mutex
-	held  map[uint64][]*Sequence
-	waits map[uint64]wait // by owner: what it waits for because of a lock
-	keys  map[engine.LockKey]*keyLock
-	owned map[uint64]map[*keyLock]struct{} // the keys that an owner holds
-	grace chan struct{}                    // see GraceKeys; nil: none, or over
+	mu      sync.Mutex
+	held    map[uint64][]*Sequence
+	waits   map[uint64]wait // by owner: what it waits for because of a lock
+	keys    map[engine.LockKey]*keyLock
+	owned   map[uint64]map[*keyLock]struct{} // the keys that an owner holds
+	stacks  map[uint64]*stack                // by owner
+	changed [1024]uint64                     // see changedAt
+	grace   chan struct{}                    // see GraceKeys; nil: none, or over
 	// looked counts how many blockers were looked at in searches for deadlocks. Only tests read
 	// it.
 	looked uint64

@@ -15,12 +15,12 @@ func (a *Allocator) Locks() []engine.LockState {
 		}
 	}
 	for key, k := range l.keys {
+		if key.WithinTables() {
+			continue
+		}
 		for owner, h := range k.holders {
-			if h.exclusive {
-				list = append(list, engine.LockState{Owner: owner, Key: key, Exclusive: true, Granted: true})
-			}
-			if h.shared {
-				list = append(list, engine.LockState{Owner: owner, Key: key, Granted: true})
+			for _, mode := range h.modes().Each {
+				list = append(list, engine.LockState{Owner: owner, Key: key, Mode: mode.String(), Granted: true})
 			}
 		}
 	}
@@ -30,7 +30,13 @@ func (a *Allocator) Locks() []engine.LockState {
 		case *waiter:
 			list = append(list, engine.LockState{Owner: owner, Sequence: w.seq.id, Mode: w.want.lockMode(), Waited: (now - w.at).Microseconds()})
 		case *keyWaiter:
-			list = append(list, engine.LockState{Owner: owner, Key: w.lock.key, Exclusive: w.exclusive, Waited: (now - w.at).Microseconds()})
+			state := engine.LockState{Owner: owner, Key: w.lock.key, Mode: w.modes.String(), Waited: (now - w.at).Microseconds()}
+			if state.Key.WithinTables() {
+				for _, b := range w.holders() {
+					state.Blockers = append(state.Blockers, b.owner)
+				}
+			}
+			list = append(list, state)
 		}
 	}
 	return list

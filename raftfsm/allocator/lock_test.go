@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -277,10 +278,10 @@ func TestLocksAreListed(t *testing.T) {
 		for _, want := range []engine.LockState{
 			{Owner: 1, Sequence: s.id, Mode: "ShareRowExclusiveLock", Granted: true},
 			{Owner: 2, Sequence: s.id, Mode: "RowExclusiveLock"},
-			{Owner: 2, Key: key(7), Granted: true},
-			{Owner: 3, Key: key(7), Exclusive: true},
+			{Owner: 2, Key: key(7), Mode: "ShareLock", Granted: true},
+			{Owner: 3, Key: key(7), Mode: "ExclusiveLock"},
 		} {
-			if !slices.Contains(list, want) {
+			if !slices.ContainsFunc(list, func(l engine.LockState) bool { return reflect.DeepEqual(l, want) }) {
 				t.Errorf("%+v is not listed", want)
 			}
 		}

@@ -82,6 +82,8 @@ func goldenEntries() map[string]Entry {
 		"view":    {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
 		"recheck": {Term: 3, Command: &engine.Recheck{}},
 		"piece":   {Term: 3, Piece: &Piece{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
+		"rows-locked": {Term: 3, Command: &engine.Commit{Database: 5, Ticket: 4711, Rows: []engine.ChangeRows{
+			{Table: 16386, Touch: true, Locked: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 70<<32 | 1}}}}}},
 		"rows-relied": {Term: 3, Command: &engine.Commit{Database: 5, Rows: []engine.ChangeRows{
 			{Table: 16386, Expect: 70, Relied: 71, Touch: true, Delete: []uint32{1}}}}},
 		"piece-rows":    {Term: 3, Piece: &Piece{ID: PieceID(3, 1), Rows: []engine.ChangeRows{{Table: 16386, Touch: true, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
@@ -213,7 +215,8 @@ func someCluster() *Cluster {
 	return &Cluster{
 		Format: 5, Largest: 1 << 63,
 		Pieces: []Piece{{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}},
-			Rows: []engine.ChangeRows{{Table: 16386, Expect: 70, Relied: 71, Touch: true, Clear: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
+			Rows: []engine.ChangeRows{{Table: 16386, Expect: 70, Relied: 71, Touch: true, Clear: true, Locked: true,
+				Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 3}}}}}},
 		Lease:   lease.Record{Holder: "a", Boot: "b", Term: 3, Millis: 1500},
 		Members: []Member{{ID: "a", Address: "127.0.0.1:1", Version: 2, Voter: true}, {ID: "b", Address: "127.0.0.1:2"}},
 		Gateways: []Gateway{
@@ -358,7 +361,7 @@ func describe(h Header, s *engine.Store) string {
 			if r := s.Contents().Rows(db.OID, t.OID); r != nil {
 				fmt.Fprintf(&b, "rows of %d: version %d, next %d, %d bytes\n", t.OID, r.Version, r.Next, r.Bytes)
 				for batch := r.Batch(0); len(batch) > 0; batch = r.Batch(batch[len(batch)-1].Number + 1) {
-					fmt.Fprintln(&b, batch)
+					fmt.Fprintln(&b, strings.ReplaceAll(fmt.Sprint(batch), " 0}", "}")) // rows of older versions have no Origin
 				}
 			}
 		}

@@ -87,7 +87,7 @@ func appendCommand(b []byte, c engine.Command) []byte {
 		b = appendAll(b, 3, c.Exact, appendReleaseItem)
 		b = appendAll(b, 4, c.Rows, appendChangeRows)
 		b = appendAll(b, 5, c.Notifications, appendNotification)
-		b = appendUint(b, 6, c.Sender)
+		b = appendUint(appendUint(b, 6, c.Sender), 7, c.Ticket)
 	case *engine.SkipAll:
 		b = appendUint(b, 1, c.Steps)
 	case *engine.CreateDatabase:
@@ -273,6 +273,8 @@ func decodeCommit(b []byte) (engine.Command, error) {
 			return another(x, &c.Notifications, decodeNotification)
 		case 6:
 			return x.uint(&c.Sender)
+		case 7:
+			return x.uint(&c.Ticket)
 		}
 		return errUnknownField
 	})

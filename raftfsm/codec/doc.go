@@ -30,10 +30,11 @@
 //	message Commit       { uint32 database = 1; repeated Write writes = 2;               // type 4
 //	                       repeated ReleaseItem exact = 3 /* since format 3 */;
 //	                       repeated ChangeRows rows = 4; repeated Notification notifications = 5;
-//	                       uint64 sender = 6 /* since format 4 */; }
+//	                       uint64 sender = 6 /* since format 4 */; uint64 ticket = 7 /* since format 5 */; }
 //	message ChangeRows   { uint32 table = 1; uint64 expect = 2; bool touch = 3; bool clear = 4;
-//	                       bytes delete = 5 /* varints */; repeated Row put = 6; uint64 relied = 7; }  // since format 4
-//	message Row          { uint32 number = 1; bytes values = 2; }
+//	                       bytes delete = 5 /* varints */; repeated Row put = 6; uint64 relied = 7;
+//	                       bool locked = 8 /* since format 5 */; }  // since format 4
+//	message Row          { uint32 number = 1; bytes values = 2; uint64 origin = 3 /* since format 5 */; }
 //	message Notification { bytes channel = 1; bytes payload = 2; }  // since format 4
 //	message Write        { oneof { PutSequence put_sequence = 1; DropSequence drop_sequence = 2;
 //	                       Put put = 3; Drop drop = 4 /* since format 2 */; } }

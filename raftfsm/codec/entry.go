@@ -29,6 +29,9 @@ func FormatOf(e Entry) uint64 {
 	if hasViews(e) {
 		return viewsFormat
 	}
+	if hasRowLocks(e) {
+		return RowLocksFormat
+	}
 	if e.Join != 0 {
 		return 3
 	}
@@ -119,7 +122,9 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 	if format < rowsFormat && !slices.ContainsFunc(rows, changesRows) {
 		rows = nil
 	}
-	if writes == nil && len(rows) == len(c.Rows) {
+	if format < RowLocksFormat && len(c.Rows) > 0 {
+		rows = withoutOrigins(rows)
+	} else if writes == nil {
 		return c
 	}
 	next := *c

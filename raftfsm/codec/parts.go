@@ -82,7 +82,8 @@ const (
 	partPosition = 9
 	partRow      = 10
 	partRowsOf   = 11
-	holdsFirst   = 2 // the root of the first kind
+	partOrigin   = 12 // of the row before it
+	holdsFirst   = 2  // the root of the first kind
 )
 
 // part returns the number of a node. It writes the node, unless an equal one was written before.
@@ -137,6 +138,7 @@ func (p *partWriter) appendEntry(kind engine.PartKind, x engine.Part, i int) {
 		p.entries = appendMessage(p.entries, partPosition, func(b []byte) []byte { return appendWhere(b, x.Position(i)) })
 	case kind == engine.RowParts:
 		p.entries = appendMessage(p.entries, partRow, func(b []byte) []byte { return append(b, x.Row(i).Values...) })
+		p.entries = appendUint(p.entries, partOrigin, x.Row(i).Origin)
 	case kind == engine.HeapParts:
 		r, root := x.Rows(i)
 		p.entries = appendMessage(p.entries, partRowsOf, func(b []byte) []byte { return appendRowsOf(b, r, p.numbers[root]) })
@@ -223,7 +225,12 @@ func (l *loader) part(b []byte) error {
 		case partPosition:
 			return another(x, &p.Positions, decodeWhere)
 		case partRow:
-			return another(x, &p.Rows, func(b []byte, values *string) error { *values = string(b); return nil })
+			return another(x, &p.Rows, func(b []byte, r *engine.Row) error { r.Values = string(b); return nil })
+		case partOrigin:
+			if len(p.Rows) == 0 {
+				return errMalformed
+			}
+			return x.uint(&p.Rows[len(p.Rows)-1].Origin)
 		case partRowsOf:
 			return another(x, &p.RowsOf, decodeRowsOf)
 		}

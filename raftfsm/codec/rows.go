@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"seqd/engine"
@@ -8,6 +10,32 @@ import (
 
 // rowsFormat is the first format that has rows of tables, in entries and in snapshots.
 const rowsFormat = 4
+
+// RowLocksFormat is the first format in which transactions lock single rows, and rows have an Origin.
+const RowLocksFormat = 5
+
+// hasRowLocks tells whether an entry needs RowLocksFormat.
+func hasRowLocks(e Entry) bool {
+	newer := func(c engine.ChangeRows) bool {
+		return c.Locked || slices.ContainsFunc(c.Put, func(r engine.Row) bool { return r.Origin != 0 })
+	}
+	if c, ok := e.Command.(*engine.Commit); ok {
+		return c.Ticket != 0 || slices.ContainsFunc(c.Rows, newer)
+	}
+	return e.Piece != nil && slices.ContainsFunc(e.Piece.Rows, newer)
+}
+
+// withoutOrigins returns changes as formats before RowLocksFormat have them.
+func withoutOrigins(list []engine.ChangeRows) []engine.ChangeRows {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Put = slices.Clone(list[i].Put)
+		for k := range list[i].Put {
+			list[i].Put[k].Origin = 0
+		}
+	}
+	return list
+}
 
 func appendChangeRows(b []byte, c *engine.ChangeRows) []byte {
 	b = appendUint(appendUint(b, 1, uint64(c.Table)), 2, c.Expect)
@@ -20,7 +48,7 @@ func appendChangeRows(b []byte, c *engine.ChangeRows) []byte {
 			return b
 		})
 	}
-	return appendUint(appendAll(b, 6, c.Put, appendRow), 7, c.Relied)
+	return appendBool(appendUint(appendAll(b, 6, c.Put, appendRow), 7, c.Relied), 8, c.Locked)
 }
 
 func decodeChangeRows(b []byte, c *engine.ChangeRows) error {
@@ -40,6 +68,8 @@ func decodeChangeRows(b []byte, c *engine.ChangeRows) error {
 			return another(x, &c.Put, decodeRow)
 		case 7:
 			return x.uint(&c.Relied)
+		case 8:
+			return x.bool(&c.Locked)
 		}
 		return errUnknownField
 	})
@@ -63,7 +93,7 @@ func decodeNumbers(b []byte, list *[]uint32) error {
 }
 
 func appendRow(b []byte, r *engine.Row) []byte {
-	return appendString(appendUint(b, 1, uint64(r.Number)), 2, r.Values)
+	return appendUint(appendString(appendUint(b, 1, uint64(r.Number)), 2, r.Values), 3, r.Origin)
 }
 
 func decodeRow(b []byte, r *engine.Row) error {
@@ -73,6 +103,8 @@ func decodeRow(b []byte, r *engine.Row) error {
 			return into(x, &r.Number)
 		case 2:
 			return x.string(&r.Values)
+		case 3:
+			return x.uint(&r.Origin)
 		}
 		return errUnknownField
 	})

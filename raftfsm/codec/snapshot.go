@@ -21,7 +21,7 @@ import (
 //   - Version 3 has objects of all kinds. It says for each database all that the database holds.
 //   - Version 4 says once what several databases share.
 //   - Version 5 has the rows of tables.
-//   - Version 6 has views.
+//   - Version 6 has views, and the Origin of rows.
 const SnapshotVersion = 6
 
 // oldestSnapshot is the oldest version that a release has written. Release 0.1.0 writes it before
@@ -100,7 +100,8 @@ type Header struct {
 //	message Part     { uint32 kind = 1; uint32 first = 2; uint32 level = 3; uint64 there = 4;
 //	                   uint32 base = 5; uint64 fresh = 6 /* if there is a base; else all are fresh */;
 //	                   repeated uint32 child = 7; repeated Object object = 8; repeated Where position = 9 /* the fresh ones */;
-//	                   repeated bytes row = 10; repeated RowsOf rows = 11 /* since version 5 */; }
+//	                   repeated bytes row = 10; repeated RowsOf rows = 11 /* since version 5 */;
+//	                   repeated uint64 origin = 12 /* of the row before it, unless 0; since version 6 */; }
 //	         the fields are those of engine.NewPart; parts are numbered from 1
 //	message RowsOf   { uint64 version = 1; uint32 next = 2; uint32 part = 3;
 //	                   uint64 relied = 4; }

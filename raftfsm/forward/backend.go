@@ -55,6 +55,7 @@ type Backend struct {
 	requests requests
 	locks    locks
 	keys     keys
+	rows     rowLocks
 	oids     oids
 	grant    grant
 	calls    atomic.Int64 // to leaders, for tests
@@ -88,6 +89,7 @@ func New(c Config) *Backend {
 	b.locks.owners = map[uint64]*holder{}
 	b.keys.held, b.keys.wake = map[ownedKey]func(){}, make(chan struct{}, 1)
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
+	b.rows.stacks = map[uint64]*stack{}
 	b.grant.init()
 	b.look()
 	b.tasks.Go(b.follow)
@@ -171,8 +173,15 @@ func (b *Backend) serving() error {
 
 // Commit makes a transaction's changes durable and visible on this node, or none of
 // them.
-func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (r engine.Result, err error) {
+func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	c = codec.Fit(c, b.node.Format())
+	if s := b.rows.of(owner); s != nil && len(c.Rows) > 0 {
+		return b.commitLocked(ctx, s, *c)
+	}
+	return b.commit(ctx, owner, c)
+}
+
+func (b *Backend) commit(ctx context.Context, owner uint64, c *engine.Commit) (r engine.Result, err error) {
 	err = b.once(ctx, kindCommit, c, &request{owner: uint32(owner)}, &r,
 		func(ctx context.Context, id codec.Request) (engine.Result, error) {
 			return b.node.CommitWith(ctx, owner, id, c)

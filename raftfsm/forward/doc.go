@@ -95,6 +95,7 @@ type Node interface {
 	LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error)
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
 	UnlockKeys(owner uint64)
+	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
 	Locks() []engine.LockState
 	// Grant allows a gateway to hand out values that it has kept (see lease.Grants). The
 	// permission begins when the gateway has applied index, covers the epochs that it knows then,

@@ -319,6 +319,9 @@ func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 func (n *fakeNode) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error) {
 	return n.allocator.LockKey(ctx, owner, key, r)
 }
+func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
+	return n.allocator.LockRows(ctx, n, owner, q)
+}
 func (n *fakeNode) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }

@@ -73,7 +73,7 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 	return got, err
 }
 
-// keep notes a key that the leader gave when it was asked at a time. Most locks of rows are given back
+// keep notes a key that the leader gave when it was asked at a time. Most keys are given back
 // soon, so nobody asks for them again before keepEvery.
 func (k *keys) keep(key ownedKey, asked time.Time, lost func()) {
 	k.mu.Lock()
@@ -245,15 +245,22 @@ const maxKeys = 1 << 10
 func appendKeys(b []byte, list []ownedKey) []byte {
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	for _, k := range list {
-		b = binary.AppendUvarint(b, uint64(k.owner))
-		b = append(b, byte(k.key.Class))
-		b = binary.AppendUvarint(b, uint64(k.key.Database))
-		b = binary.AppendUvarint(b, k.key.Number)
-		b = binary.AppendUvarint(b, uint64(k.key.Schema))
-		b = appendBytes(b, k.key.Name)
-		b = appendBool(b, k.exclusive)
+		b = appendBool(appendKey(binary.AppendUvarint(b, uint64(k.owner)), k.key), k.exclusive)
 	}
 	return b
+}
+
+func appendKey(b []byte, k engine.LockKey) []byte {
+	b = binary.AppendUvarint(append(b, byte(k.Class)), uint64(k.Database))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, k.Number), uint64(k.Schema))
+	return appendBytes(b, k.Name)
+}
+
+func (r *reader) key() engine.LockKey {
+	return engine.LockKey{
+		Class: engine.LockClass(r.byte()), Database: engine.OID(r.uint32()), Number: r.uint(),
+		Schema: engine.OID(r.uint32()), Name: r.string(),
+	}
 }
 
 func (r *reader) keys() []ownedKey {
@@ -262,10 +269,7 @@ func (r *reader) keys() []ownedKey {
 		r.fail()
 	}
 	for i := range list {
-		list[i] = ownedKey{owner: r.uint32(), key: engine.LockKey{
-			Class: engine.LockClass(r.byte()), Database: engine.OID(r.uint32()), Number: r.uint(),
-			Schema: engine.OID(r.uint32()), Name: r.string(),
-		}, exclusive: r.bool()}
+		list[i] = ownedKey{owner: r.uint32(), key: r.key(), exclusive: r.bool()}
 	}
 	return list
 }

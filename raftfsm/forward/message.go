@@ -38,6 +38,7 @@ const (
 	kindWorkers     byte = 23 // an engine.WorkerRequest
 	kindReport      byte = 24 // a usage.Report; the answer comes after about a second
 	kindUses        byte = 25 // the statistics of a database's sequences
+	kindLockRows    byte = 26 // an allocator.RowRequest
 )
 
 // maxBatch is how many sessions one kindNext covers at most.
@@ -61,6 +62,7 @@ type request struct {
 
 	returned []allocator.Returned // kindReturn
 	workers  engine.WorkerRequest // kindWorkers
+	rows     allocator.RowRequest // kindLockRows
 }
 
 func (q *request) encode(kind byte) []byte {
@@ -86,6 +88,8 @@ func (q *request) encode(kind byte) []byte {
 		b = appendBool(appendKeys(b, q.keys), q.try)
 	case kindReturn:
 		b = appendReturned(b, q.returned)
+	case kindLockRows:
+		b = appendRowRequest(b, &q.rows)
 	case kindWorkers:
 		b = appendWorkerID(append(b, byte(q.workers.Do)), &q.workers.ID)
 	}
@@ -116,6 +120,8 @@ func (q *request) decode(kind byte, b []byte) error {
 		q.keys, q.try = r.keys(), r.bool()
 	case kindReturn:
 		q.returned = r.returned()
+	case kindLockRows:
+		q.rows = r.rowRequest()
 	case kindWorkers:
 		q.workers = engine.WorkerRequest{Do: engine.WorkerAction(r.byte()), ID: r.workerID()}
 	}

@@ -80,6 +80,7 @@ func (b *Backend) setRoute(old *route, addr string, self bool) {
 	}
 	b.route.Store(r)
 	b.keys.look()
+	b.rows.look()
 	if now != nil {
 		close(now.over)
 		time.AfterFunc(afterGrace, now.end)

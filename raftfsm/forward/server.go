@@ -189,6 +189,7 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindLockKey:     (*Server).lockKey,
 	kindKeepKeys:    (*Server).keepKeys,
 	kindUnlockKey:   (*Server).unlockKey,
+	kindLockRows:    (*Server).lockRows,
 	kindGrant:       (*Server).grant,
 	kindAhead:       (*Server).ahead,
 	kindReturn:      (*Server).returned,

@@ -21,7 +21,7 @@ func (g *Generator) rowCommand() engine.Command {
 	tx := engine.Begin(g.store.Catalog(), database, nil)
 	for range 1 + g.rng.IntN(2) {
 		table := tables[g.rng.IntN(len(tables))].OID
-		tx.RelyOn(table, g.store.Contents().Rows(database, table))
+		_ = tx.RelyOn(table, g.store.Contents().Rows(database, table)) // nobody else changes rows
 		if g.rng.IntN(20) == 0 {
 			tx.Truncate(table)
 		}

@@ -39,12 +39,12 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 // CommitWith is Commit for a request that may come again: like ProposeWith it executes the request
 // once. c must have been fitted to the cluster's format (codec.Fit).
 func (n *Node) CommitWith(ctx context.Context, owner uint64, id codec.Request, c *engine.Commit) (engine.Result, error) {
-	if n.config.Seams.Mistakes.OldMoves {
+	if n.config.Seams.Mistakes.OldMoves && len(c.Rows) == 0 {
 		return n.ProposeWith(ctx, id, c)
 	}
 	var whole raftfsm.Response
 	r, err := n.allocator.Commit(ctx, owner, c, func(c *engine.Commit) (_ engine.Result, err error) {
-		whole, err = n.propose(ctx, id, c)
+		whole, err = n.propose(ctx, owner, id, c)
 		return whole.Result, err
 	})
 	if err != nil {
@@ -117,7 +117,7 @@ func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 		return nil
 	}
 	if unheard {
-		r, err := n.propose(ctx, codec.Request{}, &engine.Recheck{})
+		r, err := n.propose(ctx, 0, codec.Request{}, &engine.Recheck{})
 		if err != nil {
 			return err
 		}
@@ -262,4 +262,9 @@ func (n *Node) Status() Status {
 		s.Snapshot, s.SnapshotTime = list[0].Index, snapshotTime(list[0])
 	}
 	return s
+}
+
+// LockRows answers a request about the locks that a transaction has on tables and rows.
+func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
+	return n.allocator.LockRows(ctx, n, owner, q)
 }

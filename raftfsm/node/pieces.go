@@ -74,7 +74,7 @@ func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 }
 
 // logPieces proposes an entry in pieces. It does so for one transaction at a time.
-func (n *Node) logPieces(e codec.Entry, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
+func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	select {
 	case n.pieces <- struct{}{}:
 		defer func() { <-n.pieces }()
@@ -102,5 +102,5 @@ func (n *Node) logPieces(e codec.Entry, c *engine.Commit, stalled <-chan struct{
 	last := *c
 	last.Writes, last.Rows = rest, rows[0]
 	e.Command = &last
-	return n.log(e, stalled)
+	return n.logCommit(e, owner, c, stalled)
 }

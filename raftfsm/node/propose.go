@@ -103,7 +103,7 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 // A change can void values that sessions of other nodes have cached. ProposeWith then returns only
 // when none of these can be handed out any more (lease.Grants).
 func (n *Node) ProposeWith(ctx context.Context, id codec.Request, c engine.Command) (engine.Result, error) {
-	r, err := n.propose(ctx, id, c)
+	r, err := n.propose(ctx, 0, id, c)
 	if err != nil {
 		return engine.Result{}, err
 	}
@@ -120,8 +120,9 @@ func (n *Node) awaitNodes(r raftfsm.Response) error {
 }
 
 // propose is ProposeWith without the wait for other nodes. That wait can go on whoever leads, so
-// it takes place outside of the gate, where it does not hold up a transfer of leadership.
-func (n *Node) propose(ctx context.Context, id codec.Request, c engine.Command) (r raftfsm.Response, err error) {
+// it takes place outside of the gate, where it does not hold up a transfer of leadership. owner is
+// the session whose transaction c commits, 0 if there is none.
+func (n *Node) propose(ctx context.Context, owner uint64, id codec.Request, c engine.Command) (r raftfsm.Response, err error) {
 	term := n.gate.enter()
 	if term == 0 {
 		return r, allocator.ErrNotServing
@@ -145,12 +146,45 @@ func (n *Node) propose(ctx context.Context, id codec.Request, c engine.Command) 
 			e.Lease = n.newLease(term)
 		}
 	}
-	if commit, ok := c.(*engine.Commit); ok && n.config.isLarge(commit) && n.fsm.Format() >= piecesFormat {
-		return n.logPieces(e, commit, stalled)
+	if commit, ok := c.(*engine.Commit); ok {
+		if n.config.isLarge(commit) && n.fsm.Format() >= piecesFormat {
+			return n.logPieces(e, owner, commit, stalled)
+		}
+		return n.logCommit(e, owner, commit, stalled)
 	}
 	r, err = n.log(e, stalled)
 	if reserve && errors.Is(err, errUnknownKind) {
 		err = allocator.ErrNotServing // a lost reservation is a gap, no more
+	}
+	return r, err
+}
+
+// logCommit is log for the entry that completes a transaction c. Its locks on rows are kept until the log
+// has decided, even if the caller does not wait for that.
+func (n *Node) logCommit(e codec.Entry, owner uint64, c *engine.Commit, stalled <-chan struct{}) (raftfsm.Response, error) {
+	if len(c.Rows) == 0 {
+		return n.log(e, stalled)
+	}
+	unpin, err := n.allocator.Pin(owner, c)
+	if err != nil {
+		return raftfsm.Response{}, err
+	}
+	if unpin == nil {
+		if !n.config.Seams.Mistakes.NoPin {
+			e.Command = allocator.Refused(c)
+		}
+		return n.log(e, stalled)
+	}
+	var r raftfsm.Response
+	if gaveUp := n.await(func() error {
+		if r, err = n.log(e, nil); err == nil && r.Result.Err == nil {
+			unpin(r.Index)
+		} else {
+			unpin(0)
+		}
+		return nil
+	}, stalled); gaveUp != nil {
+		return raftfsm.Response{}, outcome(gaveUp)
 	}
 	return r, err
 }

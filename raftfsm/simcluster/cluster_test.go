@@ -34,6 +34,7 @@ type cluster struct {
 	verbose           bool
 	locksHold         bool // no fault takes a lock away
 	rows              int  // of 100 requests, how many are about rows
+	lingers           bool // see lingering
 	careless          bool // see trial
 
 	quiet     atomic.Bool // sessions are to end

@@ -12,7 +12,7 @@ import (
 // there was none.
 func (s *story) disorder() string {
 	for _, f := range s.failures {
-		for _, kind := range []string{"twice", "out of order", "not linearizable", "void", "locked", "orphan"} {
+		for _, kind := range []string{"twice", "out of order", "not linearizable", "void", "locked", "orphan", "duplicate key"} {
 			if strings.Contains(f, kind) {
 				return f
 			}
@@ -69,6 +69,12 @@ func writing(c *cluster) {
 	c.rows = 60
 }
 
+// lingering is writing to one pair of tables, in transactions that are often open when the leader changes.
+func lingering(c *cluster) {
+	brief(c)
+	c.rows, c.lingers = 90, true
+}
+
 // trial is circumstances in which a mistake shows.
 type trial struct {
 	name    string
@@ -87,6 +93,7 @@ var trials = []trial{
 	{"a transaction brings an old position along", seams.Mistakes{OldMoves: true}, resets, redefining, false},
 	{"cached values beside a lock", seams.Mistakes{NoRecheck: true}, calm, redefiningAlone, false},
 	{"a row that others refer to is not kept", seams.Mistakes{}, resets, writing, true},
+	{"a commit without its locks on rows", seams.Mistakes{NoPin: true}, zombies, lingering, false},
 }
 
 // TestMistakesAreFound is the counter-check: with a part of the protocol taken out

@@ -57,12 +57,15 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 // sound looks whether the rows of a pair obey the constraints.
 func (x *executedRows) sound(p pair, t *change, fail func(string, ...any)) {
 	unique := func(table engine.OID) map[int]bool {
-		keys := map[int]bool{}
+		keys, ids := map[int]bool{}, map[uint64]bool{}
 		for _, r := range recordsOf(x.now[table]) {
 			if keys[r.key] {
 				fail("a duplicate key %d in table %d, after %v", r.key, table, t)
 			}
-			keys[r.key] = true
+			if ids[r.id] {
+				fail("two rows of table %d have one ID, after %v", table, t)
+			}
+			keys[r.key], ids[r.id] = true, true
 		}
 		return keys
 	}

@@ -27,6 +27,7 @@ const mostKeys = 12
 type record struct {
 	by, key, parent int
 	number          uint32
+	id              uint64
 }
 
 func (r record) text(filler string) string {
@@ -34,7 +35,7 @@ func (r record) text(filler string) string {
 }
 
 func recordOf(row engine.Row) record {
-	r := record{number: row.Number}
+	r := record{number: row.Number, id: row.ID()}
 	if _, err := fmt.Sscan(row.Values, &r.by, &r.key, &r.parent); err != nil {
 		panic(err)
 	}
@@ -100,9 +101,9 @@ type writer struct {
 }
 
 // lock keeps others from changing the rows of a table, or with exclusive from relying on them, and
-// returns the newest ones (server/session/table_rows.go).
+// returns the newest ones (server/session/row_locks.go).
 func (w *writer) lock(table engine.OID, exclusive bool) ([]record, error) {
-	key := engine.LockKey{Class: engine.LockRows, Database: engine.PostgresDatabase, Number: uint64(table)}
+	key := engine.LockKey{Class: engine.LockTable, Database: engine.PostgresDatabase, Number: uint64(table)}
 	if _, err := w.on.LockKey(w.ctx, w.owner, key, exclusive, false, func() {}); err != nil {
 		return nil, err
 	}
@@ -113,8 +114,7 @@ func (w *writer) lock(table engine.OID, exclusive bool) ([]record, error) {
 		}
 	}
 	rows := w.on.Contents().Rows(engine.PostgresDatabase, table)
-	w.tx.RelyOn(table, rows)
-	return recordsOf(rows), nil
+	return recordsOf(rows), w.tx.RelyOn(table, rows)
 }
 
 // errViolation ends a transaction that would break a constraint.
@@ -130,11 +130,21 @@ func (s *session) changeRows(ctx context.Context) {
 	}()
 	number := int(s.c.changes.Add(1))
 	write := []func(int) error{w.insertParent, w.insertChild, w.insertChild, w.moveChild, w.replaceParent, w.family}[s.rng.IntN(6)]
+	if s.c.lingers {
+		w.pair = pairs[0]
+	}
+	if (s.c.lingers || !s.c.careless && s.rng.IntN(3) > 0) && s.on.LocksRows() {
+		write = []func(int) error{w.writeParent, w.writeChild}[s.rng.IntN(2)]
+		defer s.on.UnlockRows(s.owner, 0)
+	}
 	if err := write(number); err != nil {
 		return // nothing has left the session
 	}
 	if s.rng.IntN(5) == 0 {
 		time.Sleep(time.Duration(s.rng.IntN(200)) * time.Millisecond)
+	}
+	if s.c.lingers && s.rng.IntN(10) == 0 {
+		time.Sleep(3 * time.Second)
 	}
 	commit := w.tx.Commit()
 	if commit == nil {

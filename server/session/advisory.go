@@ -59,7 +59,7 @@ func (s *view) advisoryLock(key engine.LockKey, r query.AdvisoryRequest) (bool, 
 // advisory lock ends. One that loses another lock need not know: its commit is refused if that matters.
 func (s *view) lockKey(key engine.LockKey, exclusive, try bool) (bool, error) {
 	defer s.limitLockWait()()
-	noted := s.locks.asks(keyLock(key, exclusive), key)
+	noted := s.locks.asks(keyLock(key, engine.KeyMode(exclusive)), key, engine.KeyMode(exclusive))
 	s.stepAside()
 	lost := s.advisoryLost
 	if key.OfTransaction() {
@@ -101,7 +101,7 @@ func (s *view) advisoryUnlock(key engine.LockKey, shared bool) bool {
 func (s *view) advisoryRelease(l heldLock, c *advisoryCount) {
 	if *c == (advisoryCount{}) {
 		delete(s.advisory.held, l)
-		s.locks.gave(keyLock(l.key, !l.shared))
+		s.locks.gave(l)
 		s.backend.UnlockKey(uint64(s.pid), l.key, !l.shared)
 	}
 }

@@ -52,6 +52,17 @@ type Backend interface {
 	LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (bool, error)
 	// UnlockKey gives a lock on a key back.
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
+	// LocksRows tells whether the three methods that follow can be used: all members of the cluster know them.
+	LocksRows() bool
+	// LockRows gives owner's transaction a lock on a table, a row or a unique key, waiting as LockKey does.
+	// Then Contents has what earlier holders have committed; after the lock of a table, all that CatchUp
+	// would bring. If locks are lost, a later call or Commit fails with 40001.
+	LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (bool, error)
+	// RowNumbers returns the first of n numbers for new rows of a table that the transaction has locked.
+	RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error)
+	// UnlockRows gives back what LockRows has given, but for the first locks. Every transaction that has
+	// called LockRows ends with a call that keeps none.
+	UnlockRows(owner uint64, kept int)
 	// Locks returns the locks that sessions of all nodes hold and wait for. Only the leader knows
 	// them: other nodes return none. Owners above 32 bits are sessions of other nodes.
 	Locks() []engine.LockState

@@ -46,7 +46,6 @@ func (s *Session) copyTo(c *parser.CopyStmt, src *copySource, copied []string) (
 			return done, err
 		}
 	} else {
-		s.tx.queried = true
 		if rows, err = s.openPlan(stmt, nil); err != nil {
 			return result{}, err
 		}
@@ -75,11 +74,8 @@ func (s *Session) copiedQuery(c *parser.CopyStmt, copied []string) (*prepared, e
 		return s.analyze(q, "", nil)
 	}
 	switch q := c.Query.(type) {
-	case *parser.UnservedStmt:
-		if q.Tag == "MERGE" {
-			return nil, copyUnsupported("MERGE not supported in COPY")
-		}
-		return nil, s.refuse(q)
+	case *parser.MergeStmt:
+		return nil, copyUnsupported("MERGE not supported in COPY")
 	case *parser.SelectStmt:
 		if q.Into != nil {
 			return nil, copyUnsupported("COPY (SELECT INTO) is not supported")

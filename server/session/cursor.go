@@ -76,7 +76,6 @@ func (s *Session) declare(p *portal, d *parser.DeclareCursorStmt) (string, error
 	if err := s.revalidate(inner); err != nil {
 		return "", err
 	}
-	s.tx.queried = true
 	rows, err := s.openPlan(inner, p.args)
 	if err != nil {
 		return "", err

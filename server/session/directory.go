@@ -46,7 +46,7 @@ type Directory struct {
 	occupants map[engine.OID]int // how many sessions are in each database
 	// snapshots are those that running transactions have exported, with their databases. exported
 	// counts all that there ever were.
-	snapshots map[string]engine.OID
+	snapshots map[string]exported
 	exported  uint32
 	stop      chan struct{}                           // closed to end run; nil: it does not run
 	errors    map[string]uint64                       // how many errors clients were told, by class of SQLSTATE

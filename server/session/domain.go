@@ -221,7 +221,7 @@ func (s *view) checkDomain(t *engine.Type, asks *engine.Domain) error {
 			if engine.DefinedType(c.Domain) != c.Domain {
 				return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, table.Name, c.Name)
 			}
-			if _, err := ev.Change(table.OID); err != nil {
+			if _, err := ev.LockTable(table.OID, engine.ShareRowExclusive); err != nil {
 				return err
 			}
 			if err := query.CheckDomain(ev, table, int16(i+1), only); err != nil {

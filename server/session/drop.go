@@ -121,7 +121,7 @@ func (s *view) dropAll(roots []engine.Ref, behavior parser.DropBehavior) error {
 					return err
 				}
 			}
-			if err := s.lockRows(x.OID, true); err != nil {
+			if err := s.lockTable(x.OID, engine.AccessExclusive); err != nil {
 				return err
 			}
 		}

@@ -119,7 +119,6 @@ func (s *Session) runExplained(p *portal, stmt parser.Statement, plan *prepared,
 	if plan.plan == nil {
 		return nil
 	}
-	s.tx.queried = true
 	began := time.Now()
 	rows, err := s.explainedRows(&portal{stmt: plan, args: p.args})
 	if rows == nil || err != nil {

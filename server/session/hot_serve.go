@@ -174,7 +174,7 @@ func (s *Session) hotStart(u *hotUnit) {
 		s.start()
 	}
 	if s.tx.state != txNone {
-		s.tx.queried = true
+		s.beginDraw()
 	}
 }
 

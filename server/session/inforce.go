@@ -19,6 +19,7 @@ type inForce struct {
 	maxStaleness      time.Duration // negative: no limit
 	valuesPerSecond   int64         // 0: no limit
 	readOnly          bool
+	isolation         isolation
 	bounded           bool // lockTimeout or valuesPerSecond is set
 	loading           bool // see load.go
 	logged            statementLog
@@ -73,6 +74,7 @@ func (s *view) readSettings() {
 		maxStaleness:      timeout("seqd.max_staleness"),
 		valuesPerSecond:   int64(s.settings.Number("seqd.max_values_per_second")),
 		readOnly:          s.transactionSetting("transaction_read_only") == "on",
+		isolation:         isolations[s.transactionSetting("transaction_isolation")],
 		loading:           checkBodies == "off",
 		searchPath:        path,
 		resolution:        path + "\x00" + role,

@@ -149,7 +149,7 @@ func (s *view) bookmark() (undo func()) {
 
 // leaveOutStatement answers a statement that seqd does not serve.
 func (s *view) leaveOutStatement(u *parser.UnservedStmt) (string, error) {
-	return skipped, s.leaveOut(omitStatement, s.refuse(u))
+	return skipped, s.leaveOut(omitStatement, unserved(u.Tag))
 }
 
 // logOmissions tells the log how much a load has left out.

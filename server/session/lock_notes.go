@@ -13,8 +13,9 @@ import (
 type lockNotes struct {
 	mu        sync.Mutex
 	relations map[relationHold]struct{}
-	keys      map[query.Lock]struct{}
+	keys      map[heldLock]struct{}
 	nameLocks []engine.LockKey // names that the transaction has claimed
+	rows      *rowLocks        // nil: the transaction has asked for none
 	wanted    *lockRequest     // nil: it waits for none
 }
 
@@ -28,7 +29,8 @@ type relationHold struct {
 // lockRequest is a lock that a session waits for.
 type lockRequest struct {
 	query.Lock
-	name  engine.LockKey // the name, if the lock is on one
+	key   engine.LockKey // zero if the lock is on a sequence
+	modes engine.LockModes
 	since time.Time
 }
 
@@ -37,30 +39,27 @@ func (s *view) relationLock(oid engine.OID, mode string) query.Lock {
 	return query.Lock{Type: "relation", Database: s.database, Relation: oid, Mode: mode}
 }
 
-// keyLock returns a lock on a key, as pg_locks shows it. A session that wants a name waits for the
-// transaction that has claimed it, as with PostgreSQL.
-func keyLock(key engine.LockKey, exclusive bool) query.Lock {
-	l := query.Lock{Type: "advisory", Database: key.Database, Class: uint32(key.Number >> 32), Object: uint32(key.Number), Sub: 1, Mode: "ShareLock"}
-	if exclusive {
-		l.Mode = "ExclusiveLock"
-	}
+// keyLock returns a lock on a key, as pg_locks shows it. A session that wants a name or a row waits
+// for the transaction that has it, as with PostgreSQL.
+func keyLock(key engine.LockKey, modes engine.LockModes) query.Lock {
+	l := query.Lock{Type: "advisory", Database: key.Database, Class: uint32(key.Number >> 32), Object: uint32(key.Number), Sub: 1, Mode: modes.String()}
 	switch key.Class {
 	case engine.LockAdvisoryPair:
 		l.Sub = 2
-	case engine.LockRows:
+	case engine.LockTable:
 		return query.Lock{Type: "relation", Database: key.Database, Relation: engine.OID(key.Number), Mode: l.Mode}
-	case engine.LockName:
+	case engine.LockName, engine.LockRow, engine.LockUnique, engine.LockSerializable:
 		return query.Lock{Type: "transactionid", Mode: "ShareLock"}
 	}
 	return l
 }
 
-// asks notes that the session asks for a lock. The caller then calls got, with whether the session
-// has got it.
-func (n *lockNotes) asks(l query.Lock, name engine.LockKey) (got func(bool)) {
+// asks notes that the session asks for a lock. The caller then calls got, with whether the lock
+// is to be noted as held.
+func (n *lockNotes) asks(l query.Lock, key engine.LockKey, modes engine.LockModes) (got func(bool)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.wanted = &lockRequest{l, name, time.Now()}
+	n.wanted = &lockRequest{l, key, modes, time.Now()}
 	return func(ok bool) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -68,7 +67,7 @@ func (n *lockNotes) asks(l query.Lock, name engine.LockKey) (got func(bool)) {
 		switch {
 		case !ok:
 		case l.Type == "transactionid":
-			n.nameLocks = append(n.nameLocks, name)
+			n.nameLocks = append(n.nameLocks, key)
 		case l.Type == "relation":
 			if n.relations == nil {
 				n.relations = map[relationHold]struct{}{}
@@ -76,15 +75,15 @@ func (n *lockNotes) asks(l query.Lock, name engine.LockKey) (got func(bool)) {
 			n.relations[relationHold{l.Relation, l.Mode}] = struct{}{}
 		default:
 			if n.keys == nil {
-				n.keys = map[query.Lock]struct{}{}
+				n.keys = map[heldLock]struct{}{}
 			}
-			n.keys[l] = struct{}{}
+			n.keys[heldLock{key, modes == engine.Share}] = struct{}{}
 		}
 	}
 }
 
 // gave notes that the session has given a key back.
-func (n *lockNotes) gave(l query.Lock) {
+func (n *lockNotes) gave(l heldLock) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.keys, l)
@@ -110,6 +109,6 @@ func (s *view) asksElsewhere(oid engine.OID) (done func()) {
 	if s.backend.Leads() {
 		return func() {}
 	}
-	noted := s.locks.asks(s.relationLock(oid, rowExclusive), engine.LockKey{})
+	noted := s.locks.asks(s.relationLock(oid, rowExclusive), engine.LockKey{}, 0)
 	return func() { noted(false) }
 }

@@ -8,9 +8,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// lockTable is LOCK TABLE. The modes that keep others from changing rows do so. No mode keeps anybody
-// from reading.
-func (s *view) lockTable(l *parser.LockStmt) (string, error) {
+// lockStmt is LOCK TABLE. A statement that only reads takes no lock, so no mode keeps it waiting.
+func (s *view) lockStmt(l *parser.LockStmt) (string, error) {
 	if !s.tx.inBlock() {
 		return "", sqlstate.New(sqlstate.NoActiveSQLTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
@@ -43,13 +42,14 @@ func (s *view) lockTable(l *parser.LockStmt) (string, error) {
 	return "LOCK TABLE", nil
 }
 
+var tableModes = map[string]engine.LockModes{
+	"ACCESS SHARE": engine.AccessShare, "ROW SHARE": engine.RowShare, "ROW EXCLUSIVE": engine.RowExclusive,
+	"SHARE UPDATE EXCLUSIVE": engine.ShareUpdateExclusive, "SHARE": engine.Share, "SHARE ROW EXCLUSIVE": engine.ShareRowExclusive,
+	"EXCLUSIVE": engine.Exclusive, "ACCESS EXCLUSIVE": engine.AccessExclusive,
+}
+
 func (s *view) lockTableRows(t *engine.Table, l *parser.LockStmt) error {
-	exclusive := l.Mode != "SHARE"
-	switch l.Mode {
-	case "ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE":
-		return nil
-	}
-	got, err := s.tryRows(t.OID, exclusive, l.NoWait)
+	got, err := s.tryTable(t.OID, tableModes[l.Mode], l.NoWait)
 	if err == nil && !got {
 		err = sqlstate.Errorf(sqlstate.LockNotAvailable, "could not obtain lock on relation \"%s\"", t.Name)
 	}

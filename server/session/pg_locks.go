@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"seqd/engine"
 	"seqd/engine/query"
 	"slices"
@@ -64,7 +63,7 @@ type lockList struct {
 func (l *lockList) lockOf(k engine.LockState) query.Lock {
 	lock := query.Lock{Type: "relation", Database: k.Sequence.Database, Relation: k.Sequence.Sequence, Mode: k.Mode}
 	if k.Sequence == (engine.SequenceID{}) {
-		lock = keyLock(k.Key, k.Exclusive)
+		lock = keyLock(k.Key, engine.LockModeNamed(k.Mode))
 	}
 	lock.PID = int32(uint32(k.Owner))
 	if lock.Granted = k.Granted; !k.Granted {
@@ -80,7 +79,7 @@ func (l *lockList) foreign(k engine.LockState) {
 		if k.Granted {
 			return
 		}
-		lock.TransactionID = l.nameHolder(k.Key)
+		l.blocked(&lock, k.Key, 0, k.Blockers)
 	}
 	lock.Owner = fmt.Sprintf("%d/0", lock.PID)
 	l.locks = append(l.locks, lock)
@@ -113,7 +112,7 @@ func (l *lockList) session(owner uint64, s *Session) {
 		lock := wanted.Lock
 		lock.PID, lock.Owner = a.PID, who
 		if lock.WaitStart = wanted.since.UnixMicro(); lock.Type == "transactionid" {
-			lock.TransactionID = l.nameHolder(wanted.name)
+			l.blocked(&lock, wanted.key, wanted.modes, wait.Blockers)
 		}
 		if known {
 			l.locks = append(l.locks, lock)
@@ -127,9 +126,19 @@ func (l *lockList) session(owner uint64, s *Session) {
 
 // heldLocks returns the session's locks on relations and keys. The caller holds locks.mu.
 func (s *view) heldLocks() []query.Lock {
-	list := slices.AppendSeq(make([]query.Lock, 0, len(s.locks.keys)+len(s.locks.relations)), maps.Keys(s.locks.keys))
+	list := make([]query.Lock, 0, len(s.locks.keys)+len(s.locks.relations))
+	for k := range s.locks.keys {
+		list = append(list, keyLock(k.key, engine.KeyMode(!k.shared)))
+	}
 	for r := range s.locks.relations {
 		list = append(list, s.relationLock(r.oid, r.mode))
+	}
+	if rows := s.locks.rows; rows != nil {
+		for table := range rows.tables {
+			for _, mode := range rows.held[engine.TableKey(s.database, table)].Each {
+				list = append(list, s.relationLock(table, mode.String()))
+			}
+		}
 	}
 	return list
 }
@@ -140,22 +149,30 @@ func (s *view) heldLocks() []query.Lock {
 func (l *lockList) guess() {
 	for _, lock := range l.asked {
 		stopped := slices.ContainsFunc(l.locks, func(o query.Lock) bool { return o.PID != lock.PID && o.Stops(lock) })
-		if stopped || lock.Mode != rowExclusive && l.now.UnixMicro()-lock.WaitStart > slowAsk.Microseconds() {
+		if stopped || lock.Blockers != nil || lock.Mode != rowExclusive && l.now.UnixMicro()-lock.WaitStart > slowAsk.Microseconds() {
 			l.locks = append(l.locks, lock)
 		}
 	}
 }
 
-// nameHolder returns the ID of the transaction that has claimed a name, or 0 if that runs on
-// another node.
-func (l *lockList) nameHolder(name engine.LockKey) uint64 {
-	for _, s := range l.sessions {
-		s.locks.mu.Lock()
-		has := slices.Contains(s.locks.nameLocks, name)
-		s.locks.mu.Unlock()
-		if has {
-			return s.activity.show().TransactionID
+// blocked says which transactions a lock waits for that is on a name, a row or a unique key. owners are
+// those that the leader names; without any it looks at the sessions of this node. Only these have an ID here.
+func (l *lockList) blocked(lock *query.Lock, key engine.LockKey, modes engine.LockModes, owners []uint64) {
+	if owners == nil {
+		for owner, s := range l.sessions {
+			s.locks.mu.Lock()
+			has := slices.Contains(s.locks.nameLocks, key) || s.locks.rows != nil && s.locks.rows.held[key]&modes.Conflicts() != 0
+			s.locks.mu.Unlock()
+			if has && int32(owner) != lock.PID {
+				owners = append(owners, owner)
+			}
+		}
+		slices.Sort(owners)
+	}
+	for _, owner := range owners {
+		lock.Blockers = append(lock.Blockers, int32(uint32(owner)))
+		if s := l.sessions[owner]; s != nil && lock.TransactionID == 0 {
+			lock.TransactionID = s.activity.show().TransactionID
 		}
 	}
-	return 0
 }

@@ -151,7 +151,11 @@ func (s *Session) startPortal(p *portal) error {
 		return err
 	}
 	if p.stmt.plan != nil && !p.stmt.plan.Changes() {
-		s.tx.queried = true
+		if p.stmt.plan.Nextvals() != nil || p.stmt.plan.NextvalSeries() != nil {
+			s.beginDraw()
+		} else if err := s.beginQuery(); err != nil {
+			return err
+		}
 		rows, err := s.openSelect(p)
 		if err != nil {
 			return s.explain(err)
@@ -208,7 +212,11 @@ type result struct {
 
 // run executes a statement that is no SELECT.
 func (s *Session) run(p *portal) (result, error) {
-	s.tx.queried = s.tx.queried || takesSnapshot(p.stmt.stmt)
+	if takesSnapshot(p.stmt.stmt) {
+		if err := s.beginQuery(); err != nil {
+			return result{}, err
+		}
+	}
 	switch stmt := p.stmt.stmt.(type) {
 	case *parser.VariableShowStmt:
 		return s.runShow(stmt)
@@ -228,7 +236,7 @@ func (s *Session) run(p *portal) (result, error) {
 			return s.createTableAs(p, tableOf(stmt))
 		}
 		return s.changeRows(p)
-	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt:
+	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt:
 		return s.changeRows(p)
 	case *parser.CreateTableAsStmt:
 		return s.createTableAs(p, stmt)
@@ -241,7 +249,7 @@ func (s *Session) run(p *portal) (result, error) {
 // (PostgreSQL's PlannedStmtRequiresSnapshot).
 func takesSnapshot(stmt parser.Statement) bool {
 	switch stmt.(type) {
-	case *parser.TransactionStmt, *parser.LockStmt, *parser.VariableSetStmt, *parser.VariableShowStmt,
+	case *parser.TransactionStmt, *parser.LockStmt, *parser.VariableSetStmt, *parser.VariableShowStmt, *parser.ConstraintsSetStmt,
 		*parser.FetchStmt, *parser.ListenStmt, *parser.NotifyStmt, *parser.UnlistenStmt, *parser.CheckpointStmt:
 		return false
 	}
@@ -266,7 +274,7 @@ func (s *Session) runUtility(stmt parser.Statement) (string, error) {
 	case *parser.CloseStmt:
 		return s.closeCursor(stmt.Name)
 	case *parser.LockStmt:
-		return s.lockTable(stmt)
+		return s.lockStmt(stmt)
 	case *parser.VacuumStmt:
 		return s.vacuum(stmt)
 	case *parser.ListenStmt:

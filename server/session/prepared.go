@@ -74,6 +74,8 @@ func changeTag(stmt parser.Statement) string {
 		return "UPDATE"
 	case *parser.DeleteStmt:
 		return "DELETE"
+	case *parser.MergeStmt:
+		return "MERGE"
 	}
 	return ""
 }
@@ -133,7 +135,7 @@ func (s *Session) plan(p *prepared) error {
 		if p.columns == nil {
 			p.columns = []query.Column{} // rows without columns: SELECT FROM s
 		}
-	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt:
+	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt:
 		if err := s.planWith(p, func() (*query.Plan, error) { return query.AnalyzeChange(stmt, evaluator{s}, p.declared) }); err != nil {
 			p.stmt = &parser.UnservedStmt{Tag: changeTag(stmt)}
 			return s.leaveOut(omitRows, err)
@@ -145,7 +147,7 @@ func (s *Session) plan(p *prepared) error {
 		return s.planShow(p, stmt)
 	case *parser.UnservedStmt:
 		if !s.loading() {
-			return s.refuse(stmt)
+			return unserved(stmt.Tag)
 		}
 	case *parser.ExplainStmt:
 		p.columns = textColumn("QUERY PLAN")

@@ -129,7 +129,7 @@ func (s *view) lock(name parser.RangeVar, seq *engine.Sequence, mode string) (*e
 	}
 	s.tx.locks = true
 	defer s.limitLockWait()()
-	noted := s.locks.asks(s.relationLock(seq.OID, mode), engine.LockKey{})
+	noted := s.locks.asks(s.relationLock(seq.OID, mode), engine.LockKey{}, 0)
 	s.stepAside()
 	pos, err := s.backend.Lock(s.interrupt, uint64(s.pid), engine.SequenceID{Database: s.database, Sequence: seq.OID})
 	noted(err == nil)

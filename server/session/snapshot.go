@@ -8,14 +8,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A transaction can export a snapshot for other sessions of the same server: pg_dump -j does. seqd
-// only checks that the snapshot exists. It keeps no old state: PostgreSQL, too, reads
-// catalogs and sequences as they are now, and rows are the newest ones at any isolation level.
+// exported is a snapshot that a transaction has exported for other sessions of the same server, as
+// pg_dump -j does.
+type exported struct {
+	database engine.OID
+	contents *engine.Contents
+}
 
 // exportSnapshot is pg_export_snapshot. The snapshot is valid until the transaction ends.
 func (s *Session) exportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", sqlstate.New(sqlstate.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
+	}
+	contents, err := s.contents()
+	if err != nil {
+		return "", err
+	}
+	if s.tx.snapshot != nil {
+		contents = s.tx.snapshot.Contents
 	}
 	d := s.directory
 	d.mu.Lock()
@@ -23,9 +33,9 @@ func (s *Session) exportSnapshot() (string, error) {
 	d.exported++
 	id := fmt.Sprintf("%08X-%08X-%d", s.pid, d.exported, len(s.tx.exported)+1)
 	if d.snapshots == nil {
-		d.snapshots = map[string]engine.OID{}
+		d.snapshots = map[string]exported{}
 	}
-	d.snapshots[id] = s.database
+	d.snapshots[id] = exported{s.database, contents}
 	s.tx.exported = append(s.tx.exported, id)
 	return id, nil
 }
@@ -48,21 +58,20 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	if s.tx.queried {
 		return sqlstate.New(sqlstate.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
-	switch s.transactionSetting("transaction_isolation") {
-	case "serializable", "repeatable read":
-	default:
+	if s.inForce().isolation == readCommitted {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
 	id := v.Values[0].(*parser.Const).Text
 	s.directory.mu.Lock()
-	database, ok := s.directory.snapshots[id]
+	x, ok := s.directory.snapshots[id]
 	s.directory.mu.Unlock()
 	switch {
 	case !ok:
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", id)
-	case database != s.database:
+	case x.database != s.database:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot import a snapshot from a different database")
 	}
 	s.tx.queried = true // with a snapshot the isolation level is settled
+	s.keepSnapshot(x.contents)
 	return nil
 }

@@ -47,7 +47,7 @@ func kindOf(stmt parser.Statement) statementKind {
 		if stmt.Into == nil {
 			return logAll
 		}
-	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.TruncateStmt:
+	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt, *parser.TruncateStmt:
 		return logMod
 	case *parser.CopyStmt:
 		if stmt.From {

@@ -294,6 +294,10 @@ func (m *tableMaker) foreign(c *parser.Constraint, made *engine.Constraint) erro
 		if err := m.s.allow(target.OID, acl.References); err != nil {
 			return err
 		}
+		// A statement that is deleting rows there does not know of the new key.
+		if err := m.s.lockTable(target.OID, engine.ShareRowExclusive); err != nil {
+			return err
+		}
 	}
 	if made.Name == "" {
 		made.Name = m.constraintName(strings.Join(c.Columns, "_"), "fkey")

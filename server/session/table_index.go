@@ -255,7 +255,7 @@ func (s *view) truncate(c *parser.TruncateStmt) (string, error) {
 		if err := s.unused(t, "TRUNCATE"); err != nil {
 			return "", err
 		}
-		if err := s.lockRows(t.OID, true); err != nil {
+		if err := s.lockTable(t.OID, engine.AccessExclusive); err != nil {
 			return "", err
 		}
 		s.changes().Truncate(t.OID)

@@ -3,6 +3,7 @@ package session
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/engine"
@@ -15,6 +16,10 @@ import (
 type TableMemory struct {
 	limit int64
 	log   *slog.Logger
+
+	// open is how many bytes this node's transactions have written that have not ended, and ended how many
+	// transactions that had written some have.
+	open, ended atomic.Int64
 
 	mu     sync.Mutex
 	warned bool      // the rows have passed the share at which to warn, and not fallen below the other since
@@ -67,18 +72,32 @@ func (e evaluator) Grow(bytes int) error {
 	if s.tableMemory == nil {
 		return nil
 	}
-	limit := s.tableMemory.limit
-	if s.tx.room == 0 {
+	m, tx := s.tableMemory, &s.tx
+	limit := m.limit
+	tx.grown += int64(bytes)
+	open := m.open.Add(int64(bytes))
+	if ended := m.ended.Load(); tx.room == 0 || ended != tx.roomAt {
 		used, exact := s.backend.Contents().AtMost()
-		s.tx.room, s.tx.counted = limit-used, exact
+		tx.room, tx.roomAt, tx.counted = limit-used, ended, exact
 	}
-	s.tx.grown += int64(bytes)
-	if s.tx.grown > s.tx.room && !s.tx.counted { // look more closely, once
-		s.tx.room, s.tx.counted = limit-s.backend.Contents().Bytes(), true
+	if open > tx.room && !tx.counted { // look more closely, once
+		tx.room, tx.counted = limit-s.backend.Contents().Bytes(), true
 	}
-	if s.tx.grown > s.tx.room {
+	if open > tx.room {
+		s.shrinkTo(tx.grown - int64(bytes))
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "there is no room for more rows: all tables together may have %s", budget.Size(limit)).
 			WithHint("Tables are for the few rows that belong to sequences and tests. Keep data in your database, or raise --table-memory.")
 	}
 	return nil
+}
+
+// shrinkTo notes that the transaction has no more than so many bytes of rows that are not committed.
+func (s *view) shrinkTo(bytes int64) {
+	if m := s.tableMemory; bytes != s.tx.grown {
+		if bytes == 0 {
+			m.ended.Add(1)
+		}
+		m.open.Add(bytes - s.tx.grown)
+		s.tx.grown = bytes
+	}
 }

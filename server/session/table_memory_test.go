@@ -52,3 +52,17 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestOpenTransactionsShareTableMemory: each of two has room, but not both.
+func TestOpenTransactionsShareTableMemory(t *testing.T) {
+	m, bound := newMemory(), NewTableMemory(1000, slog.New(slog.DiscardHandler))
+	a, b := open(t, m, &script{}), open(t, m, &script{})
+	a.tableMemory, b.tableMemory = bound, bound
+	if first, second := (evaluator{a}).Grow(600), (evaluator{b}).Grow(600); first != nil || second == nil {
+		t.Errorf("%v, then %v", first, second)
+	}
+	a.abort()
+	if err := (evaluator{b}).Grow(600); err != nil {
+		t.Errorf("after the other has ended: %v", err)
+	}
+}

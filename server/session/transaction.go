@@ -41,18 +41,19 @@ type transaction struct {
 	ifNotExists *sqlstate.Error
 	id          uint64 // see transactionID; 0: none yet
 	audit       auditNotes
-	exported    []string // snapshots
-	rowLocks    rowLocks
+	exported    []string  // snapshots
+	snapshot    *snapshot // nil at READ COMMITTED, and before the first query
 	postponed   postponed
 	indexes     *query.Indexes // of what the transaction has changed; nil: none yet
 	grown       int64          // about how many bytes of rows it has written
 	room        int64          // how many there is room for; 0: not known yet
+	roomAt      int64          // what TableMemory.ended was then
 	counted     bool           // room is exact
 	async       asynchronous
 }
 
-// savepoint is what ROLLBACK TO goes back to. cursors, advisory and nameLocks are how many of each
-// the transaction had.
+// savepoint is what ROLLBACK TO goes back to. cursors, advisory, nameLocks and rowLocks are how many of
+// each the transaction had.
 type savepoint struct {
 	name      string
 	overlay   *engine.Savepoint // nil: nothing was changed yet
@@ -60,6 +61,8 @@ type savepoint struct {
 	cursors   int
 	advisory  int
 	nameLocks int
+	rowLocks  int
+	grown     int64
 	async     asyncSavepoint
 	readOnly  string // transaction_read_only, which RELEASE restores, too
 	postponed postponed
@@ -114,6 +117,8 @@ func (s *Session) releaseFailed() {
 		p := &s.tx.savepoints[n-1]
 		s.endAdvisory(p.advisory)
 		s.releaseNames(p.nameLocks)
+		s.releaseRows(p.rowLocks)
+		s.shrinkTo(p.grown)
 		s.settings.RollbackTo(p.settings)
 		return
 	}
@@ -124,7 +129,8 @@ func (s *Session) releaseFailed() {
 	}
 	s.endAdvisory(0)
 	s.releaseNames(0)
-	s.releaseRows()
+	s.releaseRows(0)
+	s.shrinkTo(0)
 	s.settings.Abort()
 }
 
@@ -172,7 +178,11 @@ func (s *Session) commitChanges() error {
 		return err
 	}
 	changes := o.Commit()
-	result, err := s.propose(changes)
+	propose := s.propose
+	if then := s.tx.snapshot; then != nil && then.reads != nil && changes != nil && len(changes.Rows) > 0 {
+		propose = s.proposeSerializable
+	}
+	result, err := propose(changes)
 	s.auditCommit(o.Base(), o.Catalog(), changes, err)
 	if err == nil {
 		o.KeepTemp()
@@ -226,7 +236,8 @@ func (s *Session) reset() {
 	}
 	s.endAdvisory(0)
 	s.releaseNames(0)
-	s.releaseRows()
+	s.releaseRows(0)
+	s.shrinkTo(0)
 	s.forgetSnapshots()
 	s.tx = transaction{}
 	for name, p := range s.portals {

@@ -151,6 +151,7 @@ func (s *Session) savepointStmt(name string) error {
 			WithHint("RELEASE savepoints that are no longer needed.")
 	}
 	p := savepoint{name: name, settings: s.settings.Savepoint(), cursors: s.tx.cursors, advisory: len(s.advisory.byTransaction), nameLocks: len(s.tx.nameLocks),
+		rowLocks: s.locks.rows.count(), grown: s.tx.grown,
 		async: s.tx.async.savepoint(), readOnly: s.transactionSetting("transaction_read_only"), postponed: s.tx.postponed.savepoint()}
 	if s.tx.overlay != nil {
 		p.overlay = s.tx.overlay.Savepoint()
@@ -204,6 +205,8 @@ func (s *Session) rollbackToStmt(name string) error {
 	s.rollbackCursors(p.cursors)
 	s.endAdvisory(p.advisory)
 	s.releaseNames(p.nameLocks)
+	s.releaseRows(p.rowLocks)
+	s.shrinkTo(p.grown)
 	s.tx.async.rollbackTo(p.async)
 	s.tx.postponed = p.postponed
 	s.tx.savepoints = s.tx.savepoints[:i+1] // the savepoint itself stays

@@ -60,7 +60,7 @@ func TestClusterRows(t *testing.T) {
 	t.Parallel()
 	c := startVoters(t)
 	on := connectAll(t, c)
-	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int); CREATE TABLE u (id int)", "")
+	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int)", "")
 	// Who reads after another's commit sees it, wherever both are.
 	for n := range 30 {
 		expect(t, on[n%3], fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3), "")
@@ -79,15 +79,15 @@ func TestClusterRows(t *testing.T) {
 		answers(t, branch, "SELECT count(*) FROM t", 30)
 		must(t, branch.Close(t.Context()))
 	}
-	// Writers wait for each other.
+	// Writers of one row wait for each other.
 	expect(t, on[1], "BEGIN; UPDATE t SET node = 9 WHERE id = 1", "")
 	expect(t, on[2], "BEGIN; SET LOCAL lock_timeout = '100ms'; DELETE FROM t", "55P03")
-	expect(t, on[2], "ROLLBACK; BEGIN; INSERT INTO u VALUES (1)", "")
+	expect(t, on[2], "ROLLBACK; BEGIN; DELETE FROM t WHERE id = 2", "")
 	var other string
 	var wait sync.WaitGroup
-	wait.Go(func() { other = codeOf(on[1], "INSERT INTO u VALUES (2)") })
+	wait.Go(func() { other = codeOf(on[1], "DELETE FROM t WHERE id = 2") })
 	time.Sleep(200 * time.Millisecond)
-	mine := codeOf(on[2], "DELETE FROM t WHERE id = 2")
+	mine := codeOf(on[2], "DELETE FROM t WHERE id = 1")
 	if mine == "40P01" {
 		expect(t, on[2], "ROLLBACK", "")
 	}

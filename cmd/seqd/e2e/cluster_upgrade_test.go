@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -93,7 +94,11 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
-			upgradeFrom(t, earlierRelease(t, r.commit, r.binary), r.format)
+			old := earlierRelease(t, r.commit, r.binary)
+			upgradeFrom(t, old, r.format)
+			if r.format == "4" {
+				upgradeWithRows(t, old)
+			}
 		})
 	}
 }
@@ -133,6 +138,26 @@ func upgradeFrom(t *testing.T, old, formatBefore string) {
 	defer conn.Close(context.Background())
 	_, err = conn.Exec(t.Context(), "SECURITY LABEL FOR seqd ON SEQUENCE one IS 'order=node'")
 	must(t, err)
+}
+
+// upgradeWithRows plays a rowGame while nodes that lock whole tables give way to those that lock rows.
+func upgradeWithRows(t *testing.T, old string) {
+	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir(), Binary: old})
+	g := newRowGame(t, c.DSN(0), c.DSN(1), c.DSN(2))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var all sync.WaitGroup
+	all.Go(func() { g.play(ctx, 0) })
+	for i := range c.Nodes {
+		g.await(t, 20)
+		c.UseBinary(i, "")
+		must(t, errors.Join(c.Stop(i), c.Restart(i), c.AwaitVoters()))
+	}
+	must(t, awaitFormat(c, formatNow))
+	g.await(t, 20)
+	cancel()
+	all.Wait()
+	g.judge(t)
 }
 
 func awaitFormat(c *seqdserver.Cluster, want string) error {

@@ -125,6 +125,8 @@ type Lock struct {
 	Mode          string
 	Granted       bool
 	WaitStart     int64
+	// Blockers are the processes that a lock on a transactionid waits for.
+	Blockers []int32
 }
 
 // PreparedStatement is a row of pg_prepared_statements.

@@ -3,6 +3,7 @@ package function
 import (
 	"slices"
 
+	"seqd/engine"
 	"seqd/protocol/pgtypes"
 )
 
@@ -45,45 +46,48 @@ func xidOrNull(id uint64) Value {
 	return pgtypes.NewInt(int64(uint32(id)))
 }
 
-// blockingPIDs is pg_blocking_pids: who holds what the process waits for in a mode that
-// conflicts, and who waited for it before.
+// blockingPIDs is pg_blocking_pids.
 func blockingPIDs(s Session, _ *Call, a []Value) (Value, error) {
-	pid := int32(a[0].Int())
-	list := s.Host().Locks()
 	var pids []Value
+	for _, pid := range blockers(s, int32(a[0].Int())) {
+		pids = append(pids, pgtypes.NewInt(int64(pid)))
+	}
+	return pgtypes.List(pgtypes.Int4, pids), nil
+}
+
+// sessionIsBlocked is pg_isolation_test_session_is_blocked: does a process wait for one of some others?
+func sessionIsBlocked(s Session, _ *Call, a []Value) (Value, error) {
+	pids := blockers(s, int32(a[0].Int()))
+	return pgtypes.NewBool(slices.ContainsFunc(a[1].Array().Elems, func(v Value) bool {
+		return !v.IsNull() && slices.Contains(pids, int32(v.Int()))
+	})), nil
+}
+
+// blockers returns who holds what a process waits for in a mode that conflicts, and who waited for it
+// before.
+func blockers(s Session, pid int32) (pids []int32) {
+	list := s.Host().Locks()
 	seen := map[int32]bool{pid: true}
 	for _, w := range list {
 		if w.PID != pid || w.Granted {
 			continue
 		}
+		if w.Blockers != nil {
+			return w.Blockers
+		}
 		for _, l := range list {
 			if !seen[l.PID] && l.Stops(w) {
 				seen[l.PID] = true
-				pids = append(pids, pgtypes.NewInt(int64(l.PID)))
+				pids = append(pids, l.PID)
 			}
 		}
 	}
-	return pgtypes.List(pgtypes.Int4, pids), nil
+	return pids
 }
 
 // Stops tells whether a lock keeps w waiting.
 func (l Lock) Stops(w Lock) bool {
 	same := l.Type == w.Type && l.Database == w.Database && l.Relation == w.Relation && l.TransactionID == w.TransactionID &&
 		l.Class == w.Class && l.Object == w.Object && l.Sub == w.Sub
-	return same && (l.Granted || l.WaitStart < w.WaitStart) && slices.Contains(conflicts[w.Mode], l.Mode)
+	return same && (l.Granted || l.WaitStart < w.WaitStart) && engine.LockModeNamed(w.Mode).Conflicts()&engine.LockModeNamed(l.Mode) != 0
 }
-
-// conflicts are PostgreSQL's LockConflicts.
-var conflicts = func() map[string][]string {
-	modes := []string{"AccessShareLock", "RowShareLock", "RowExclusiveLock", "ShareUpdateExclusiveLock", "ShareLock",
-		"ShareRowExclusiveLock", "ExclusiveLock", "AccessExclusiveLock"}
-	table := map[string][]string{}
-	for i, m := range modes {
-		table[m] = modes[7-i:]
-	}
-	// Three do not follow the triangle.
-	table["ShareUpdateExclusiveLock"] = modes[3:]
-	table["ShareLock"] = append([]string{modes[2], modes[3]}, modes[5:]...)
-	table["ShareRowExclusiveLock"] = modes[2:]
-	return table
-}()

@@ -35,8 +35,9 @@ func init() {
 		"inet_server_port": func(s Session, _ *Call, _ []Value) (Value, error) {
 			return portOrNull(s.ServerAddress()), nil
 		},
-		"pg_blocking_pids":               blockingPIDs,
-		"pg_safe_snapshot_blocking_pids": func(Session, *Call, []Value) (Value, error) { return pgtypes.List(pgtypes.Int4, nil), nil },
+		"pg_blocking_pids":                     blockingPIDs,
+		"pg_isolation_test_session_is_blocked": sessionIsBlocked,
+		"pg_safe_snapshot_blocking_pids":       func(Session, *Call, []Value) (Value, error) { return pgtypes.List(pgtypes.Int4, nil), nil },
 	})
 	registerSets(map[string]SetFunc{
 		"show_all_settings":      allSettings,

@@ -30,7 +30,7 @@ var compared = []struct {
 	{"bytea", pgtypes.Bytea}, {"char", pgtypes.Char}, {"bpchar", pgtypes.BPChar}, {"uuid_", pgtypes.UUID},
 	{"date_", pgtypes.Date}, {"time_", pgtypes.Time}, {"timetz_", pgtypes.Timetz},
 	{"timestamp_", pgtypes.Timestamp}, {"interval_", pgtypes.Interval},
-	{"array_", pgtypes.AnyArray}, {"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN},
+	{"array_", pgtypes.AnyArray}, {"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN}, {"tid", pgtypes.TID},
 	{"oidvector", pgtypes.OidVector}, {"cid", pgtypes.Oid}, {"network_", pgtypes.Inet}, {"bit", pgtypes.Varbit},
 	{"enum_", pgtypes.AnyEnum},
 }

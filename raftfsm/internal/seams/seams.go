@@ -53,6 +53,8 @@ type Mistakes struct {
 	OldMoves bool
 	// NoRecheck: a sequence is locked while other nodes may hand out cached values of it.
 	NoRecheck bool
+	// NoPin: a transaction commits although it has lost its locks on rows.
+	NoPin bool
 }
 
 // Disk keeps what outlives a node's process.

@@ -66,7 +66,7 @@ func (p Player) Play(spec *Spec) (*Result, error) {
 			}
 			for _, got := range outs {
 				r.add(&s, got)
-				if strings.Contains(got, "\nteardown failed: ") {
+				if strings.Contains(got, "\nteardown failed: ") || r.Refused != nil { // then the teardown may leave tables behind
 					break
 				}
 			}

@@ -29,7 +29,7 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 			continue
 		}
 		bad = true
-		for _, l := range diff(want, got) {
+		for _, l := range Diff(want, got) {
 			fmt.Fprintf(&b, "      %s\n", l)
 		}
 	}
@@ -49,8 +49,8 @@ func refused(out []string) bool {
 	})
 }
 
-// diff marks lines that are only in want with "-" and those only in got with "+".
-func diff(want, got []string) []string {
+// Diff marks lines that are only in want with "-" and those only in got with "+".
+func Diff(want, got []string) []string {
 	// Longest common subsequence; outputs are short.
 	n, m := len(want), len(got)
 	lcs := make([][]int, n+1)

@@ -126,7 +126,7 @@ func TestRender(t *testing.T) {
 		`ERROR: 42601: two\nlines`, `HINT: h`, `POSITION: 7`,
 		`(failed transaction)`,
 	}
-	if d := diff(want, got); len(d) != len(want) || strings.Join(want, "\n") != strings.Join(got, "\n") {
+	if d := Diff(want, got); len(d) != len(want) || strings.Join(want, "\n") != strings.Join(got, "\n") {
 		t.Errorf("rendered:\n%s", strings.Join(d, "\n"))
 	}
 }

@@ -1,0 +1,140 @@
+package query
+
+import (
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// rowLock is how a row is to be locked.
+type rowLock struct {
+	modes engine.LockModes
+	wait  waitPolicy
+	doing string // what an error says was done to the row; "": locking
+}
+
+// waitPolicy is what to do if another transaction has a row (LockWaitPolicy). Of two the later one counts.
+type waitPolicy byte
+
+const (
+	waitForRow waitPolicy = iota
+	skipLocked
+	noWait
+)
+
+// rowFate is what has become of a row since a statement saw it (TM_Result).
+type rowFate byte
+
+const (
+	rowSame         rowFate = iota
+	rowUpdated              // another transaction has committed a new version
+	rowGone                 // another transaction has deleted it, or has it locked and it is to be skipped
+	rowSelfModified         // the transaction itself has changed or deleted it
+)
+
+// versions finds the newest versions of rows that were seen at one moment.
+type versions struct {
+	rel  *heapRelation
+	seen Seen
+	// newer has the rows that others have written since, by their IDs, up to the state followed.
+	newer    map[uint64]engine.Row
+	followed *engine.Rows
+}
+
+// lock locks a row that was seen, and returns its newest version. The table must be locked.
+func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFate, error) {
+	row, _ := v.seen.Rows.Get(number)
+	if _, fate, err := v.fate(s, row, l.modes); err != nil || fate >= rowGone {
+		return row, fate, err
+	}
+	if l.modes&engine.ForUpdate == 0 && !v.seen.Committed.Has(row) {
+		return row, rowSame, nil // who has written a row has as much
+	}
+	before := s.LockCount()
+	if got, err := v.rel.lock(s, row, l); !got || err != nil {
+		return row, rowGone, err
+	}
+	newest, fate, err := v.fate(s, row, l.modes)
+	if fate == rowGone {
+		s.UnlockTo(before) // others wait for it in vain, too
+	}
+	return newest, fate, err
+}
+
+// lock locks a row in all its versions. It returns false if the row is to be skipped.
+func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) {
+	got, err := s.LockWithin(r.t.OID, engine.LockRow, row.ID(), l.modes, l.wait != waitForRow)
+	switch {
+	case err != nil:
+		e := *sqlstate.From(err)
+		if l.doing == "" {
+			l.doing = "locking"
+		}
+		e.Where = "while " + l.doing + " tuple " + placeOf(row.Number).Text() + " in relation \"" + r.t.Name + "\""
+		return false, &e
+	case !got && l.wait == noWait:
+		return false, sqlstate.Errorf(sqlstate.LockNotAvailable, "could not obtain lock on row in relation \"%s\"", r.t.Name)
+	}
+	return got, nil
+}
+
+// fate returns the newest version of a row, for one who wants it in some modes.
+func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engine.Row, rowFate, error) {
+	now, err := s.Newest(v.rel.t.OID)
+	switch {
+	case err != nil || now.Rows.Has(row):
+		return row, rowSame, err
+	case now.Committed.Has(row) || !v.seen.Committed.Has(row):
+		return row, rowSelfModified, nil
+	}
+	newest, there := v.successor(row, now.Committed)
+	if there && modes == engine.ForKeyShare && v.rel.sameKeys(row, newest) {
+		return row, rowSame, nil
+	}
+	switch repeatable, _ := s.Repeatable(); {
+	case repeatable && !there && modes&engine.Writing != 0:
+		return row, rowGone, errConcurrent("delete")
+	case repeatable:
+		return row, rowGone, errConcurrent("update")
+	case !there:
+		return row, rowGone, nil
+	case !now.Rows.Has(newest):
+		return row, rowSelfModified, nil
+	}
+	return newest, rowUpdated, nil
+}
+
+func errConcurrent(what string) error {
+	return sqlstate.Errorf(sqlstate.SerializationFailure, "could not serialize access due to concurrent %s", what)
+}
+
+// successor returns the version of a row among later committed ones, which do not have the row itself.
+func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool) {
+	if v.newer == nil {
+		v.newer, v.followed = map[uint64]engine.Row{}, v.seen.Committed
+	}
+	v.followed.Changes(now, func(gone engine.Row) {
+		if v.newer[gone.ID()] == gone {
+			delete(v.newer, gone.ID())
+		}
+	}, func(added engine.Row) { v.newer[added.ID()] = added })
+	v.followed = now
+	newest, there := v.newer[row.ID()]
+	return newest, there
+}
+
+// sameKeys tells whether two versions of a row are equal in all that a foreign key could refer to.
+func (r *heapRelation) sameKeys(a, b engine.Row) bool {
+	x, y := make([]value, len(r.columns)), make([]value, len(r.columns))
+	return r.decode(a, x) == nil && r.decode(b, y) == nil && sameColumns(r, r.keyColumns, x, y)
+}
+
+// deleting is the lock on a row that is to be deleted.
+var deleting = rowLock{modes: engine.ForUpdate | engine.Writing, doing: "deleting"}
+
+// updating returns the lock on a row that is to get other values.
+func (r *heapRelation) updating(old, next []value) rowLock {
+	if sameColumns(r, r.keyColumns, old, next) {
+		return rowLock{modes: engine.ForNoKeyUpdate | engine.Writing, doing: "updating"}
+	}
+	return rowLock{modes: engine.ForUpdate | engine.Writing, doing: "updating"}
+}

@@ -1,0 +1,87 @@
+package query
+
+import (
+	"slices"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// meets looks whether ON CONFLICT applies to the row in the table's frame, and does what it says.
+func (c *changer) meets() (bool, error) {
+	if err := c.t.check(c.t.f); err != nil {
+		return false, err
+	}
+	keys := c.onConflict.keys
+	if keys == nil {
+		keys = c.t.keys
+	}
+	before := c.LockCount()
+	for _, k := range keys {
+		if c.t.deferrable(k) {
+			return false, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
+		}
+		key, err := c.t.keyOf(k, c.t.f.row)
+		if err != nil {
+			return false, err
+		}
+		if key == nil {
+			continue
+		}
+		row, taken, err := c.claim(k, key, c.conflictLock())
+		if err != nil {
+			return false, err
+		}
+		if !taken {
+			continue
+		}
+		_, reads := c.Repeatable()
+		reads.note(c.t.rel.t.OID, k, key)
+		if err := c.mustSee(c.t.rel.t.OID, row); err != nil || !c.onConflict.update {
+			c.UnlockTo(before) // the row's other keys are not needed
+			return true, err
+		}
+		return true, c.updateExisting(row.Number)
+	}
+	return false, nil
+}
+
+// conflictLock returns how the row is locked that a new one meets (ExecUpdateLockMode).
+func (c *changer) conflictLock() engine.LockModes {
+	if !c.onConflict.update {
+		return engine.AwaitingWriter
+	}
+	for _, a := range c.onConflict.set {
+		if a.column != inCell && slices.Contains(c.t.rel.keyColumns, c.t.rel.columns[a.column].Attnum) {
+			return engine.ForUpdate | engine.Writing
+		}
+	}
+	return engine.ForNoKeyUpdate | engine.Writing
+}
+
+// updateExisting is DO UPDATE for the row that a new one meets.
+func (c *changer) updateExisting(number uint32) error {
+	on := c.onConflict
+	if c.touched[number] {
+		return sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
+			WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+	}
+	copy(c.f.row[on.excluded:], c.t.f.row)
+	if _, err := c.t.get(number); err != nil {
+		return err
+	}
+	c.see(number)
+	if on.where >= 0 {
+		if v, err := c.q.targets[on.where].eval(c.f); err != nil || !v.Bool() {
+			return err
+		}
+	}
+	c.met = true
+	defer func() { c.met = false }()
+	old := slices.Clone(c.t.f.row)
+	if err := c.assign(on.set); err != nil {
+		return err
+	}
+	return c.updateOne(number, old)
+}

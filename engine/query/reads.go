@@ -1,0 +1,96 @@
+package query
+
+import (
+	"maps"
+	"slices"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// Reads are what a serializable transaction has read of tables. A nil Reads notes nothing.
+type Reads struct {
+	tables map[engine.OID]*tableReads
+	bytes  int // of all keys
+}
+
+// tableReads are the keys that were looked up in a table, found or not, by index.
+type tableReads struct {
+	all  bool // it was read without an index
+	keys map[engine.OID]*keyReads
+}
+
+type keyReads struct {
+	index *indexKey
+	keys  map[string]bool
+}
+
+// readsMax is how many bytes of keys are kept. Beyond that a look-up counts as a look at all rows.
+const readsMax = 1 << 20
+
+// note notes that a key was looked up; if k is nil, that all rows were read.
+func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
+	if r == nil || engine.IsTemporary(table) {
+		return
+	}
+	t := r.tables[table]
+	if t == nil {
+		if r.tables == nil {
+			r.tables = map[engine.OID]*tableReads{}
+		}
+		t = &tableReads{keys: map[engine.OID]*keyReads{}}
+		r.tables[table] = t
+	}
+	if t.all = t.all || k == nil || r.bytes > readsMax; t.all {
+		return
+	}
+	x := t.keys[k.index.OID]
+	if x == nil {
+		x = &keyReads{k, map[string]bool{}}
+		t.keys[k.index.OID] = x
+	}
+	if t.all = !x.index.same(k); !x.keys[string(key)] {
+		x.keys[string(key)] = true
+		r.bytes += keySize + len(key)
+	}
+}
+
+// Tables returns the tables that were read.
+func (r *Reads) Tables() []engine.OID { return slices.Sorted(maps.Keys(r.tables)) }
+
+// Check fails with 40001 if the committed rows of a table were then, are now, and differ in what was read.
+func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error {
+	if r == nil || r.tables[table] == nil {
+		return nil
+	}
+	t, run := r.tables[table], newRun(s)
+	defer run.memory.Close()
+	hit := false
+	look := func(row engine.Row) {
+		hit = hit || t.all
+		for _, x := range t.keys {
+			hit = hit || x.has(run, row)
+		}
+	}
+	if then.Changes(now, look, look); !hit {
+		return nil
+	}
+	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
+		WithDetail("Reason code: Canceled on identification as a pivot, during commit attempt.").
+		WithHint("The transaction might succeed if retried.")
+}
+
+// has tells whether a row may have one of the keys.
+func (x *keyReads) has(r *run, row engine.Row) bool {
+	rel := x.index.rel
+	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
+		return true // the row may have other columns
+	}
+	r.cells = make([]value, x.index.cells)
+	f := &frame{run: r, row: make([]value, len(rel.columns))}
+	if rel.decode(row, f.row) != nil {
+		return true
+	}
+	key, _, _, err := x.index.of(f)
+	return err != nil || x.keys[string(key)]
+}

@@ -1,0 +1,68 @@
+package query
+
+import "seqd/engine"
+
+// snapshot is a session as a statement sees it that reads tables: their rows stay as they were when it
+// began.
+type snapshot struct {
+	Session
+	seen     map[engine.OID]Seen
+	indexes  *Indexes
+	versions map[engine.OID]*versions
+}
+
+// Rows implements Session.
+func (s *snapshot) Rows(table engine.OID) *engine.Rows {
+	if seen, ok := s.seen[table]; ok {
+		return seen.Rows
+	}
+	return s.Session.Rows(table)
+}
+
+// Indexes implements Session. These are about the rows of the snapshot, and those of the session about
+// rows that the statement may change.
+func (s *snapshot) Indexes() *Indexes { return s.indexes }
+
+// versionsOf returns the versions of the rows that the statement sees of one of its tables.
+func (r *run) versionsOf(rel *heapRelation) *versions {
+	s := r.Session.(*snapshot)
+	v := s.versions[rel.t.OID]
+	if v == nil {
+		if s.versions == nil {
+			s.versions = map[engine.OID]*versions{}
+		}
+		v = &versions{rel: rel, seen: s.seen[rel.t.OID]}
+		s.versions[rel.t.OID] = v
+	}
+	return v
+}
+
+// freeze locks the tables whose rows the plan changes or locks. It returns the session with the rows of
+// all tables that the plan reads, as they are then.
+func (p *Plan) freeze(s Session) (Session, error) {
+	if len(p.tables) == 0 {
+		return s, nil
+	}
+	if err := mayChange(&run{Session: s}, p.changes); err != nil {
+		return nil, err
+	}
+	for _, m := range p.modifications {
+		if _, err := s.LockTable(m.guard.rel.t.OID, engine.RowExclusive); err != nil {
+			return nil, err
+		}
+	}
+	for _, l := range p.locks {
+		if _, err := s.LockTable(l.table, engine.RowShare); err != nil {
+			return nil, err
+		}
+	}
+	seen, err := s.Snapshot(p.catalog, p.tables)
+	if err != nil {
+		return nil, err
+	}
+	indexes := s.Indexes()
+	if p.Changes() {
+		indexes = indexes.below(ofStatement)
+	}
+	return &snapshot{Session: s, seen: seen, indexes: indexes}, nil
+}

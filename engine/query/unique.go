@@ -1,0 +1,181 @@
+package query
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// Transactions don't see each other's new rows. So who adds a key to a unique index locks the key, and
+// then looks for it in the newest rows. Who finds it waits for a transaction that may be taking it away.
+
+// duplicate is a row that had the key of another one when it was written, in a unique constraint
+// that counts only later.
+type duplicate struct {
+	t      *changedTable
+	k      *indexKey
+	number uint32
+}
+
+// keyOf returns the key of a row in an index, nil if it can't be equal to that of another row.
+func (t *changedTable) keyOf(k *indexKey, row []value) ([]byte, error) {
+	if row == nil {
+		return nil, nil
+	}
+	key, null, out, err := k.of(&frame{run: t.f.run, row: row})
+	if err != nil || null || out {
+		return nil, err
+	}
+	return key, nil
+}
+
+func (t *changedTable) deferrable(k *indexKey) bool {
+	constraint := t.rel.t.ConstraintOf(k.index.OID)
+	return constraint != nil && constraint.Deferrable
+}
+
+// admit makes sure that the row in the table's frame can have its key in an index. old is the row that it
+// replaces, or nil. It returns true if another row has the key, and that counts only later.
+func (c *changes) admit(t *changedTable, k *indexKey, old []value) (later bool, err error) {
+	key, err := t.keyOf(k, t.f.row)
+	if key == nil {
+		return false, err
+	}
+	had, err := t.keyOf(k, old)
+	if err != nil {
+		return false, err
+	}
+	kept := bytes.Equal(key, had) // then the lock on the row keeps others from the key
+	if t.deferrable(k) {
+		if !kept {
+			if err := c.lockKey(k, key); err != nil {
+				return false, err
+			}
+		}
+		_, found, err := c.having(k, key)
+		return len(found) > 0, err
+	}
+	if kept {
+		return false, nil
+	}
+	_, taken, err := c.claim(k, key, engine.AwaitingWriter)
+	if taken {
+		err = c.violated(t, k, key)
+	}
+	return false, err
+}
+
+func (c *changes) lockKey(k *indexKey, key []byte) error {
+	h := fnv.New64a() // all nodes must compute the same
+	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
+	h.Write(key)
+	_, err := c.LockWithin(k.rel.t.OID, engine.LockUnique, h.Sum64(), engine.Exclusive, false)
+	return err
+}
+
+// having returns the newest rows of a table, and which of them have a key.
+func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
+	now, err := c.Newest(k.rel.t.OID)
+	if err != nil {
+		return now, nil, err
+	}
+	found, err := c.live.Indexes().find(c.live, k, now.Rows, key)
+	return now, found, err
+}
+
+// claim locks a key for a new row. If another row has the key, it returns that row instead, which it has
+// locked in some modes.
+func (c *changes) claim(k *indexKey, key []byte, modes engine.LockModes) (row engine.Row, taken bool, err error) {
+	before := c.LockCount()
+	hasKey, hasRow := false, uint64(0) // what is locked
+	for {
+		now, found, err := c.having(k, key)
+		if err != nil || len(found) == 0 && hasKey {
+			return row, false, err
+		}
+		if len(found) == 0 {
+			c.UnlockTo(before)
+			hasKey, hasRow, err = true, 0, c.lockKey(k, key)
+		} else {
+			if row, _ = now.Rows.Get(found[0]); row.ID() == hasRow || !now.Committed.Has(row) {
+				return row, true, nil
+			}
+			c.UnlockTo(before)
+			hasKey, hasRow = false, row.ID()
+			_, err = k.rel.lock(c, row, rowLock{modes: modes})
+		}
+		if err != nil {
+			return row, false, err
+		}
+	}
+}
+
+// violated is the error for the row in the table's frame, whose key another one has. A serializable
+// transaction may have looked for the key before, and not found it: then it is told to try again.
+func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
+	if _, reads := c.Repeatable(); reads != nil {
+		table := t.rel.t.OID
+		then, err := c.Visible(table)
+		if err != nil {
+			return err
+		}
+		now, found, err := c.having(k, key)
+		if err != nil {
+			return err
+		}
+		for _, number := range found {
+			if row, _ := now.Rows.Get(number); !then.Rows.Has(row) {
+				if err := reads.Check(c.live, table, then.Committed, now.Committed); err != nil {
+					return err
+				}
+			}
+		}
+		reads.note(table, k, key)
+	}
+	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
+	if k.readable(t.f.run) {
+		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
+	}
+	err.Constraint = k.index.Name
+	return t.of(t.f.Session, err)
+}
+
+// again looks whether a row still has the key of another one.
+func (c *changes) again(d duplicate) error {
+	if there, err := d.t.get(d.number); !there || err != nil {
+		return err
+	}
+	key, err := d.t.keyOf(d.k, d.t.f.row)
+	if key == nil {
+		return err
+	}
+	now, found, err := c.having(d.k, key)
+	for _, number := range found {
+		if row, _ := now.Rows.Get(number); err == nil && now.Committed.Has(row) {
+			_, err = d.t.rel.lock(c, row, rowLock{modes: engine.AwaitingWriter})
+		}
+	}
+	if err == nil {
+		_, found, err = c.having(d.k, key)
+	}
+	if err == nil && len(found) > 1 {
+		err = c.violated(d.t, d.k, key)
+	}
+	return err
+}
+
+// mustSee refuses, above READ COMMITTED, to go on from rows that the transaction's snapshot has not.
+func (c *changes) mustSee(table engine.OID, rows ...engine.Row) error {
+	if repeatable, _ := c.Repeatable(); !repeatable {
+		return nil
+	}
+	seen, err := c.Visible(table)
+	if err == nil && slices.ContainsFunc(rows, func(row engine.Row) bool { return !seen.Rows.Has(row) }) {
+		err = errConcurrent("update")
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package engine
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+// TestRowsBesideEachOther: transactions that change different rows commit in any order, also where numbers
+// begin at 1 again. One that meets another's row or number is refused, by Follow and by the log.
+func TestRowsBesideEachOther(t *testing.T) {
+	s, table := rowsStore(t)
+	newest := func() *Rows { return s.Contents().Rows(PostgresDatabase, table) }
+	s.Apply(3, &Commit{Database: PostgresDatabase, Rows: []ChangeRows{{Table: table, Touch: true,
+		Put: []Row{{Number: 1, Values: "a"}, {Number: math.MaxUint32 - 2, Values: "b"}}}}})
+	snapshot := newest()
+	replace := func(old, number uint32, values string) *Tx {
+		tx := Begin(s.Catalog(), PostgresDatabase, nil)
+		if err := tx.Follow(table, newest()); err != nil {
+			t.Fatal(err)
+		}
+		tx.Delete(table, old)
+		if _, ok := tx.Add(table, Row{Number: 1}); ok {
+			t.Fatal("a number was given that a committed row has")
+		}
+		tx.Add(table, Row{Number: number, Values: values})
+		return tx
+	}
+	early, late := replace(1, math.MaxUint32-1, "A"), replace(math.MaxUint32-2, 2, "B")
+	losers := []*Tx{replace(math.MaxUint32-2, 3, "the same row"), replace(1, 2, "the same number")}
+	if r := s.Apply(4, late.Commit()); r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	for i, tx := range losers {
+		if tx.Follow(table, newest()) == nil || s.Apply(5, tx.Commit()).Err == nil {
+			t.Errorf("loser %d goes on", i)
+		}
+	}
+	if err := early.Follow(table, newest()); err != nil {
+		t.Fatal(err)
+	}
+	if then, err := early.Over(table, snapshot); err != nil || !slices.Equal(valuesOf(then), []string{"b", "A"}) {
+		t.Errorf("in its snapshot the transaction sees %q, %v", valuesOf(then), err)
+	}
+	if r := s.Apply(6, early.Commit()); r.Err != nil || !slices.Equal(valuesOf(newest()), []string{"B", "A"}) || newest().NextNumber() != 3 {
+		t.Errorf("%q, next %d, %v", valuesOf(newest()), newest().NextNumber(), r.Err)
+	}
+	if _, ok := early.Add(table, Row{Number: math.MaxUint32}); ok {
+		t.Error("a scan would begin again behind this number")
+	}
+}

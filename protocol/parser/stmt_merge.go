@@ -1,0 +1,79 @@
+package parser
+
+// MergeStmt is MERGE.
+type MergeStmt struct {
+	With     *WithClause
+	Relation RangeVar
+	Source   TableRef
+	On       Expr
+	When     []MergeWhenClause
+	Pos      Pos
+}
+
+func (*MergeStmt) statement() {}
+
+// MergeWhenClause is WHEN [NOT] MATCHED. Without Set, Delete and Insert it is DO NOTHING.
+type MergeWhenClause struct {
+	Matched   bool
+	Condition Expr
+	Set       []SetClause
+	Delete    bool
+	Insert    *InsertStmt // without a Relation, and with one row of VALUES at most
+}
+
+// mergeStmt is MergeStmt.
+func (p *parser) mergeStmt(with *WithClause) Statement {
+	s := &MergeStmt{With: with, Pos: p.want(kwMerge)}
+	p.want(kwInto)
+	s.Relation = p.modifiedRelation()
+	p.want(kwUsing)
+	s.Source = p.tableRef()
+	p.want(kwOn)
+	s.On = p.expr()
+	for len(s.When) == 0 || p.tok.kind == kwWhen {
+		s.When = append(s.When, p.mergeWhen())
+	}
+	return s
+}
+
+// mergeWhen is merge_when_clause.
+func (p *parser) mergeWhen() (c MergeWhenClause) {
+	p.want(kwWhen)
+	c.Matched = !p.got(kwNot)
+	p.want(kwMatched)
+	if p.got(kwAnd) {
+		c.Condition = p.expr()
+	}
+	p.want(kwThen)
+	switch {
+	case p.got(kwDo):
+		p.want(kwNothing)
+	case !c.Matched:
+		c.Insert = p.mergeInsert()
+	case p.got(kwDelete):
+		c.Delete = true
+	default:
+		p.wants(kwUpdate, kwSet)
+		c.Set = p.setClauses()
+	}
+	return c
+}
+
+// mergeInsert is merge_insert.
+func (p *parser) mergeInsert() *InsertStmt {
+	s := &InsertStmt{Pos: p.want(kwInsert)}
+	if p.got(kwDefault) {
+		p.want(kwValues)
+		return s
+	}
+	if p.got('(') {
+		p.list(func() { s.Columns = append(s.Columns, p.assignTarget()) })
+		p.want(')')
+	}
+	s.Overriding = p.overriding()
+	s.Source = &SelectStmt{Pos: p.want(kwValues), Values: make([][]Expr, 1)}
+	p.want('(')
+	p.list(func() { s.Source.Values[0] = append(s.Source.Values[0], p.expr()) })
+	p.want(')')
+	return s
+}

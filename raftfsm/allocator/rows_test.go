@@ -1,0 +1,152 @@
+package allocator
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// emptyLog has no rows.
+type emptyLog struct{}
+
+func (emptyLog) Applied() uint64            { return 5 }
+func (emptyLog) Contents() *engine.Contents { return &engine.Contents{} }
+
+var someTable = engine.TableKey(engine.PostgresDatabase, 16400)
+
+func someRow(id uint64) engine.LockKey {
+	return engine.LockKey{Class: engine.LockRow, Database: engine.PostgresDatabase, Schema: 16400, Number: id}
+}
+
+// transaction asks for locks as a node does for one of its sessions.
+type transaction struct {
+	t           *testing.T
+	a           *Allocator
+	owner       uint64
+	ticket, top uint64
+}
+
+const someLease = 8 * time.Second
+
+func transactions(t *testing.T, play func(x, y, z *transaction)) {
+	synctest.Test(t, func(t *testing.T) {
+		a := startedForKeys()
+		defer a.Stop()
+		play(&transaction{t: t, a: a, owner: 1}, &transaction{t: t, a: a, owner: 2}, &transaction{t: t, a: a, owner: 3})
+		time.Sleep(4 * someLease)
+		a.locks.mu.Lock()
+		defer a.locks.mu.Unlock()
+		if l := &a.locks; len(l.keys)+len(l.stacks)+len(l.owned)+len(l.waits) > 0 {
+			t.Errorf("left behind: %v, %v, %v, %v", l.keys, l.stacks, l.owned, l.waits)
+		}
+	})
+}
+
+func (x *transaction) ask(do RowAction, key engine.LockKey, modes engine.LockModes) (RowAnswer, error) {
+	x.ticket++
+	r, err := x.a.LockRows(x.t.Context(), emptyLog{}, x.owner,
+		RowRequest{Do: do, Ticket: x.ticket, Top: x.top, Count: 10, Lease: someLease, Locks: []RowLock{{Key: key, Modes: modes, Ticket: x.top}}})
+	if r.Got {
+		x.top = x.ticket
+	}
+	return r, err
+}
+
+func (x *transaction) gets(key engine.LockKey, modes engine.LockModes, want bool) RowAnswer {
+	x.t.Helper()
+	r, err := x.ask(RowsTry, key, modes)
+	if err != nil || r.Lost || r.Got != want {
+		x.t.Fatalf("%d asks for %v: %+v, %v", x.owner, modes, r, err)
+	}
+	return r
+}
+
+func (x *transaction) awaits(key engine.LockKey, modes engine.LockModes) (done *bool, err *error) {
+	return later(func() error { _, err := x.ask(RowsLock, key, modes); return err })
+}
+
+func (x *transaction) pin() func(uint64) {
+	unpin, err := x.a.Pin(x.owner, &engine.Commit{Database: someTable.Database, Ticket: x.top, Rows: []engine.ChangeRows{{Table: 16400, Touch: true}}})
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	return unpin
+}
+
+func TestLocksStayWhileTheirCommitIsUnderWay(t *testing.T) {
+	transactions(t, func(x, y, _ *transaction) {
+		x.gets(someRow(1), engine.ForUpdate, true)
+		unpin := x.pin()
+		x.top = 0
+		_, _ = x.ask(RowsRelease, engine.LockKey{}, 0)
+		time.Sleep(2 * someLease)
+		y.gets(someRow(1), engine.ForKeyShare, false)
+		unpin(77)
+		if r := y.gets(someRow(1), engine.ForKeyShare, true); r.Seen != 77 {
+			x.t.Errorf("the next holder is to wait for entry %d", r.Seen)
+		}
+	})
+}
+
+func TestLostLocksCommitNothing(t *testing.T) {
+	transactions(t, func(x, y, z *transaction) {
+		x.gets(someTable, engine.RowExclusive, true)
+		if z.pin() != nil {
+			x.t.Error("a commit without locks has passed one that has some")
+		}
+		time.Sleep(2 * someLease)
+		y.gets(someTable, engine.Exclusive, true)
+		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); !r.Lost || x.pin() != nil {
+			x.t.Error("a lock that another has counts")
+		}
+		time.Sleep(2 * someLease)
+		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); r.Lost {
+			x.t.Fatal("a free lock can't be had again")
+		}
+		x.pin()(9)
+	})
+}
+
+func TestLostAnswersAndLateRequests(t *testing.T) {
+	transactions(t, func(x, y, _ *transaction) {
+		x.gets(someRow(1), engine.ForUpdate, true)
+		late := *x
+		x.gets(someRow(2), engine.ForUpdate, true)
+		x.top = late.top // the answer has not come
+		x.gets(someRow(3), engine.ForUpdate, true)
+		y.gets(someRow(2), engine.ForUpdate, true)
+		_, _ = late.ask(RowsRelease, engine.LockKey{}, 0)
+		_, _ = late.ask(RowsTry, someRow(4), engine.ForUpdate)
+		y.gets(someRow(3), engine.ForUpdate, false)
+		y.gets(someRow(4), engine.ForUpdate, true)
+	})
+}
+
+func TestCircleOfRows(t *testing.T) {
+	transactions(t, func(x, y, _ *transaction) {
+		x.gets(someRow(1), engine.ForShare, true)
+		y.gets(someRow(1), engine.ForShare, true)
+		x.awaits(someRow(1), engine.ForUpdate)
+		_, err := y.ask(RowsLock, someRow(1), engine.ForUpdate)
+		wantCode(x.t, err, sqlstate.DeadlockDetected, "deadlock detected")
+	})
+}
+
+// Who only waits for its place in the queue of a table goes first, rather than that anybody fails.
+func TestCircleThroughAQueue(t *testing.T) {
+	transactions(t, func(x, y, ddl *transaction) {
+		x.gets(someTable, engine.RowExclusive, true)
+		y.gets(someRow(1), engine.ForUpdate, true)
+		ddl.awaits(someTable, engine.AccessExclusive)
+		passed, err := y.awaits(someTable, engine.RowExclusive)
+		if *passed {
+			x.t.Fatal("a writer has passed DDL that waits")
+		}
+		if failed, _ := x.awaits(someRow(1), engine.ForUpdate); *failed || !*passed || *err != nil {
+			x.t.Errorf("failed %v, passed %v, %v", *failed, *passed, *err)
+		}
+	})
+}

@@ -1,0 +1,88 @@
+package simcluster
+
+import (
+	"errors"
+
+	"seqd/engine"
+)
+
+// Transactions that lock single rows and keys, as engine/query does. They run beside those that lock whole
+// tables, as they do while a cluster is upgraded.
+
+// newest returns the rows of a table, which it locks against those who want all of it.
+func (w *writer) newest(table engine.OID) ([]record, error) {
+	if has, _ := w.tx.Has(table); !has {
+		if _, err := w.on.LockRows(w.ctx, w.owner, engine.TableKey(engine.PostgresDatabase, table), engine.RowExclusive, false); err != nil {
+			return nil, err
+		}
+	}
+	err := w.tx.Follow(table, w.on.Contents().Rows(engine.PostgresDatabase, table))
+	rows, _ := w.tx.Rows(table)
+	return recordsOf(rows), err
+}
+
+// within locks a row or a key, and returns the rows of the table as they are then.
+func (w *writer) within(table engine.OID, class engine.LockClass, number uint64, modes engine.LockModes) ([]record, error) {
+	if _, err := w.newest(table); err != nil {
+		return nil, err
+	}
+	key := engine.LockKey{Class: class, Database: engine.PostgresDatabase, Schema: table, Number: number}
+	if _, err := w.on.LockRows(w.ctx, w.owner, key, modes, false); err != nil {
+		return nil, err
+	}
+	return w.newest(table)
+}
+
+// some locks a row, and returns its newest version.
+func (w *writer) some(table engine.OID, modes engine.LockModes) (*record, error) {
+	list, err := w.newest(table)
+	if err != nil || len(list) == 0 {
+		return nil, errors.Join(err, errViolation)
+	}
+	id := list[w.rng.IntN(len(list))].id
+	list, err = w.within(table, engine.LockRow, id, modes)
+	if r := find(list, func(r record) bool { return r.id == id }); r != nil && err == nil {
+		return r, nil
+	}
+	return nil, errors.Join(err, errViolation)
+}
+
+// add writes a row with a key that no other has. Mostly that is a new version of a row.
+func (w *writer) add(table engine.OID, r record) (old *record, err error) {
+	if w.rng.IntN(8) > 0 {
+		if old, err = w.some(table, engine.ForUpdate); err != nil {
+			return nil, err
+		}
+		w.tx.Delete(table, old.number)
+		r.id = old.id
+	}
+	r.key = 1 + w.rng.IntN(mostKeys)
+	if list, err := w.within(table, engine.LockUnique, uint64(r.key), engine.Exclusive); err != nil || find(list, keyIs(r.key)) != nil {
+		return nil, errors.Join(err, errViolation)
+	}
+	for added := false; !added; {
+		n := 1 + w.rng.Uint32N(50) // with the same number the log would refuse one who has lost its locks anyway
+		first, err := w.on.RowNumbers(w.ctx, w.owner, engine.TableKey(engine.PostgresDatabase, table), n)
+		if err != nil {
+			return nil, err
+		}
+		_, added = w.tx.Add(table, engine.Row{Number: first + n - 1, Origin: r.id, Values: r.text("")})
+	}
+	return old, nil
+}
+
+func (w *writer) writeParent(by int) error {
+	old, err := w.add(w.parents, record{by: by})
+	if old != nil && find(recordsOf(w.on.Contents().Rows(engine.PostgresDatabase, w.children)), parentIs(old.key)) != nil {
+		return errViolation
+	}
+	return err
+}
+
+func (w *writer) writeChild(by int) error {
+	parent, err := w.some(w.parents, engine.ForKeyShare)
+	if err == nil {
+		_, err = w.add(w.children, record{by: by, parent: parent.key})
+	}
+	return err
+}
