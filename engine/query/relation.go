@@ -214,7 +214,7 @@ func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation
 	if n.Schema != "" {
 		oid, ok := namespace.Schema(se, n.Schema)
 		if !ok {
-			return nil, nil, sqlstate.Errorf(sqlstate.UndefinedTable, `relation "%s.%s" does not exist`, n.Schema, n.Name).At(int(n.Pos))
+			return nil, nil, namespace.NoRelation(n.Schema, n.Name).At(int(n.Pos))
 		}
 		if !se.MayUse(oid) {
 			return nil, nil, namespace.DeniedSchema(n.Schema).At(int(n.Pos))

@@ -102,6 +102,10 @@ func (s *view) storeSetting(of engine.Setting, v *parser.VariableSetStmt) error 
 	if err != nil {
 		return err
 	}
+	if !v.Default && settings.Misspelt(name) {
+		s.notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\": it is kept, and changes nothing", name).
+			WithHint("pg_settings lists those that there are."))
+	}
 	i := slices.IndexFunc(of.Config, func(p engine.Parameter) bool { return strings.EqualFold(p.Name, name) })
 	switch {
 	case v.Default && i < 0:

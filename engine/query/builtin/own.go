@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/protocol/pgtypes"
@@ -26,6 +27,11 @@ func own() []*Function {
 		ownTable(9906, "who", "i sequence regclass, i value int8, o outcome text, o first int8, o last int8, o taken timestamptz, "+
 			"o until timestamptz, o role name, o application text, o address text, o node text, o pid int8"),
 	}
+}
+
+// IsOwnTable tells whether a name is that of a function of seqd's that returns rows.
+func IsOwnTable(schema, name string) bool {
+	return schema == ownSchema && slices.ContainsFunc(own(), func(f *Function) bool { return f.Set && f.Name == name })
 }
 
 var ownTypes = map[string]pgtypes.OID{"regclass": pgtypes.Regclass, "int8": pgtypes.Int8, "text": pgtypes.Text,

@@ -142,6 +142,9 @@ func splitRelationName(s Session, names []string) (schema, name string, err erro
 
 // NoRelation returns the error for a name that means nothing; schema is "" if none was given.
 func NoRelation(schema, name string) *sqlstate.Error {
+	if builtin.IsOwnTable(schema, name) {
+		return NoRelation("", schema+"."+name).WithHint("It is a function: write %s.%s().", schema, name)
+	}
 	if schema != "" {
 		name = schema + "." + name
 	}

@@ -25,6 +25,12 @@ func find(name string) (*parameter, error) {
 	return &parameter{key: key, Name: name, context: user}, nil
 }
 
+// Misspelt tells whether a name looks like one of seqd's own parameters, and is none.
+func Misspelt(name string) bool {
+	key := strings.ToLower(name)
+	return strings.HasPrefix(key, "seqd.") && parameters[key] == nil
+}
+
 // placeholder is PostgreSQL's valid_custom_variable_name.
 func placeholder(name string) bool {
 	start := true
