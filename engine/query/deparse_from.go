@@ -224,6 +224,10 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	}
 	for _, name := range using {
 		left, right := item.left.known(name), item.right.known(name)
+		if left == nil || right == nil {
+			w.unknown = true
+			continue
+		}
 		reserve(item.left.columns, left, name)
 		reserve(item.right.columns, right, name)
 		left.joined, right.joined = append(left.joined, right), append(right.joined, left)
@@ -247,17 +251,20 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 
 // merged returns the column that USING makes of two.
 func (w *viewWriter) merged(j *joinSource, left, right *writtenColumn) *writtenColumn {
+	either := func(e expr) bool {
+		c, ok := e.(*columnExpr)
+		return ok && (c.slot == left.slot || c.slot == right.slot)
+	}
 	for _, m := range j.merged {
-		if !anyExpr(m.left, func(e expr) bool { c, ok := e.(*columnExpr); return ok && c.slot == left.slot }) {
-			continue
+		if anyExpr(m.e, either) {
+			both := (&writtenItem{}).add(m.slot, left.name)
+			if c, ok := m.e.(*columnExpr); ok && c.slot == right.slot {
+				both.of = right.of
+			}
+			both.joined, left.joined = []*writtenColumn{left}, append(left.joined, both)
+			w.here().columns[m.slot] = both
+			return both
 		}
-		both := (&writtenItem{}).add(m.slot, left.name)
-		if _, unconverted := m.right.(*columnExpr); unconverted && j.kind == parser.JoinInner {
-			both.of = right.of
-		}
-		both.joined, left.joined = []*writtenColumn{left}, append(left.joined, both)
-		w.here().columns[m.slot] = both
-		return both
 	}
 	if j.kind == parser.JoinRight {
 		return right

@@ -12,17 +12,12 @@ import (
 // which they were written, and then of each column that a primary key determines.
 func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	written := groupLeaves(nil, stmt.GroupBy)
-	for _, e := range g.keys[min(len(written), len(g.keys)):] {
-		if c, ok := e.(*columnExpr); ok {
-			w.needKey(engine.OID(c.tableOID))
-		}
-	}
 	plain := !slices.ContainsFunc(stmt.GroupBy, func(x parser.Expr) bool { _, ok := x.(*parser.GroupingSet); return ok })
 	w.putIf(stmt.GroupByAll, "DISTINCT ")
 	switch {
 	case plain:
-		w.commas(min(len(written), len(g.keys)), func(i int) { w.key(g.keys[i]) })
-	case len(written) <= len(g.keys):
+		w.commas(len(g.targets), func(i int) { w.key(g.keys[i]) })
+	case len(written) == len(g.targets):
 		w.groupItems(stmt.GroupBy, false, func(x parser.Expr) { w.key(g.keys[indexOfSyntax(written, x)]) })
 	default: // a key was written in two ways, so only the sets tell which is which
 		w.put("GROUPING SETS (")
@@ -35,10 +30,28 @@ func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	}
 }
 
-// needKey makes a new view depend on the primary key of a table.
-func (w *viewWriter) needKey(table engine.OID) {
+// groupsBy tells whether GROUP BY has an expression, or what it stands for.
+func (l *writtenLevel) groupsBy(e expr) bool {
+	if n, ok := e.(*groupExpr); ok {
+		e = n.orig
+	}
+	g := l.q.group
+	return g != nil && slices.ContainsFunc(g.keys[:len(g.targets)], func(key expr) bool { return sameExpr(key, e) })
+}
+
+// overRows notes that what is written reads rows and not groups, until its result is called.
+func (l *writtenLevel) overRows() (done func()) {
+	l.perRow++
+	return func() { l.perRow-- }
+}
+
+// needKeyFor makes a new view depend on a primary key, if it reads a column of a group that only this key determines.
+func (w *viewWriter) needKeyFor(e *columnExpr) {
+	l, table := w.levels[len(w.levels)-1-e.level], engine.OID(e.tableOID)
+	own := *e
+	own.level = 0
 	t, ok := w.s.Database().TableByOID(table)
-	if !ok {
+	if !ok || l.q.group == nil || l.perRow > 0 || l.groupsBy(&own) {
 		return
 	}
 	for i := range t.Constraints {
@@ -91,6 +104,7 @@ func (w *viewWriter) groupItems(items []parser.Expr, sets bool, key func(parser.
 }
 
 func (w *viewWriter) aggregate(n *aggExpr) {
+	defer w.here().overRows()()
 	w.put(parser.QuoteIdent(n.fn.Name), "(")
 	if c := w.calls[writtenCall{n.at, n.fn.Name}]; c != nil && c.WithinGroup {
 		w.list("", n.direct, ") WITHIN GROUP (")
@@ -100,16 +114,8 @@ func (w *viewWriter) aggregate(n *aggExpr) {
 		w.list("", n.args, "")
 		w.putIf(len(n.orderBy) > 0, " ")
 	}
-	keys := slices.Clone(n.orderBy)
-	for i := range keys { // a key that is an argument, too, is converted with it
-		for _, given := range n.args {
-			if arg, implicit := castOf(given); implicit && sameExpr(arg, keys[i].e) {
-				keys[i].e = given
-			}
-		}
-	}
-	if len(keys) > 0 {
-		w.order(keys)
+	if len(n.orderBy) > 0 {
+		w.order(n.orderBy)
 	}
 	w.filter(n.filter)
 }

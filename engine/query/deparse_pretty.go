@@ -8,7 +8,7 @@ func (d *deparser) simple(e, parent expr) bool {
 		e = d.view.meant(e)
 	}
 	switch n := e.(type) {
-	case *aggExpr, *windowExpr, *groupingExpr, *rowExpr, *subscriptExpr, *fieldExpr:
+	case *aggExpr, *outerAggExpr, *windowExpr, *groupingExpr, *rowExpr, *subscriptExpr, *fieldExpr:
 		return true
 	case *caseExpr:
 		return d.view == nil || d.view.collated[n.at] == ""

@@ -37,6 +37,7 @@ type writtenLevel struct {
 	relations []*writtenItem         // all that have a name
 	columns   map[int]*writtenColumn // by slot
 	windows   map[string]*windowSpec // the named ones that were used; nil behind the WINDOW clause
+	perRow    int                    // see overRows
 }
 
 // heading says what the result columns of a query are called.
@@ -203,9 +204,48 @@ func (w *viewWriter) with(with *parser.WithClause, q *query) {
 		item := q.ctes[slices.IndexFunc(q.ctes, func(item *cte) bool { return item.name == c.Name })]
 		w.query(c.Query.(*parser.SelectStmt), item.q, heading{})
 		w.line(")")
+		if item.trail != nil {
+			w.trail(item.trail)
+		}
 	})
 	w.indent -= queryIndent
 	w.line("")
+}
+
+// trail writes SEARCH and CYCLE.
+func (w *viewWriter) trail(t *trail) {
+	if c := t.search; c != nil {
+		first := map[bool]string{false: "DEPTH", true: "BREADTH"}[c.BreadthFirst]
+		w.put(" SEARCH ", first, " FIRST BY ", quotedNames(c.Columns), " SET ", parser.QuoteIdent(c.Sequence))
+	}
+	c := t.cycle
+	if c == nil {
+		return
+	}
+	w.put(" CYCLE ", quotedNames(c.Columns), " SET ", parser.QuoteIdent(c.Mark))
+	if mark, ok := t.marks[0].(*constExpr); !ok || mark.t != pgtypes.Bool || !mark.v.Bool() {
+		for i, word := range []string{" TO ", " DEFAULT "} {
+			w.put(word)
+			anyExpr(t.marks[i], func(e expr) bool {
+				mark, ok := e.(*constExpr)
+				if ok { // no cast may stand here
+					w.putIf(category(mark.t) != 'N' && mark.t != pgtypes.Bool && !mark.v.IsNull(), pgtypes.FormatTypmod(mark.t, -1), " ")
+					w.constant(mark, false)
+				}
+				return ok
+			})
+		}
+	}
+	w.put(" USING ", parser.QuoteIdent(c.Path))
+}
+
+// withoutTrail returns a WHERE without the condition that SEARCH and CYCLE add.
+func withoutTrail(where expr) expr {
+	all := conjuncts(where)
+	if i := slices.IndexFunc(all, func(e expr) bool { _, ok := e.(*goesOnExpr); return ok }); i >= 0 {
+		return conjunction(all[:i])
+	}
+	return where
 }
 
 func quotedNames(names []string) string {
@@ -296,19 +336,20 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 		w.put(")")
 	}
 	w.targets(q, h)
+	done := l.overRows()
 	if len(l.from) > 0 {
 		w.clause("   FROM ")
 		w.lines(len(l.from), func(i int) { w.fromItem(l.from[i]) })
 	}
-	if q.where != nil {
+	if stmt.Where != nil {
 		w.clause("  WHERE ")
-		w.expr(q.where, false)
+		w.expr(withoutTrail(q.where), false)
 	}
 	if len(stmt.GroupBy) > 0 {
 		w.clause("  GROUP BY ")
 		w.groupBy(stmt, q.group)
 	}
-	if stmt.Having != nil {
+	if done(); stmt.Having != nil {
 		w.clause(" HAVING ")
 		w.expr(q.group.having, false)
 	}
@@ -327,6 +368,9 @@ func (w *viewWriter) targets(q *query, h heading) {
 	w.putIf(len(q.cols) > 0, " ")
 	w.lines(len(q.cols), func(i int) {
 		e, name, implied := w.meant(q.targets[i]), q.cols[i].Name, ""
+		if w.here().groupsBy(q.targets[i]) {
+			defer w.here().overRows()()
+		}
 		if h.names != nil {
 			name = h.names[i]
 		}

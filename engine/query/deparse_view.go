@@ -12,12 +12,16 @@ import (
 // node writes the expressions that only the query of a view has, or that it has in another form than an expression of
 // a table. It returns false for all others.
 func (w *viewWriter) node(e expr, implicit bool) bool {
+	if w.here().groupsBy(e) {
+		defer w.here().overRows()()
+	}
 	if meant := w.meant(e); meant != e {
 		w.expr(meant, implicit)
 		return true
 	}
 	switch n := e.(type) {
 	case *columnExpr:
+		w.needKeyFor(n)
 		c := w.column(n)
 		w.putIf(c.of.name != "", parser.QuoteIdent(c.of.name), ".")
 		w.put(parser.QuoteIdent(c.name))
@@ -25,9 +29,15 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 		return w.callAsWritten(n, implicit)
 	case *aggExpr:
 		w.aggregate(n)
+	case *outerAggExpr:
+		all := w.levels
+		w.levels = slices.Clone(all[:len(all)-n.level])
+		w.expr(n.agg, implicit)
+		w.levels = all
 	case *windowExpr:
 		w.windowCall(n)
 	case *groupingExpr:
+		defer w.levels[len(w.levels)-1-n.level].overRows()()
 		w.list("GROUPING(", n.args, ")")
 	case *sublinkExpr:
 		w.sublink(n)
@@ -65,7 +75,7 @@ func (w *viewWriter) meant(e expr) expr {
 	case *groupExpr:
 		return w.meant(n.orig)
 	case *srfExpr:
-		return w.here().q.srfs[n.slot]
+		return n.call
 	case *letExpr:
 		w.cells[n.cell.slot] = n.arg
 		return w.meant(n.body)
@@ -105,8 +115,11 @@ func operands(calls []*callExpr, side int) (list []expr) {
 // wholeOf returns the name of the relation whose whole row an expression is, or "".
 func (w *viewWriter) wholeOf(e expr) string {
 	if row, ok := e.(*rowExpr); ok && row.names != nil {
-		if c, ok := w.meant(row.args[0]).(*columnExpr); ok && len(w.column(c).of.columns) >= len(row.args) {
-			return w.column(c).of.name
+		if c, ok := w.meant(row.args[0]).(*columnExpr); ok {
+			// The row of USING (…) AS x has only some columns of a relation.
+			if of := w.column(c).of; c.rel == nil || !c.rel.join || of.then == c.rel.name {
+				return of.name
+			}
 		}
 	}
 	return ""

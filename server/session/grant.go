@@ -162,7 +162,7 @@ func (s *view) grantTargetsIn(g *parser.GrantStmt) (list []grantTarget, err erro
 			return nil, err
 		}
 		s.db().RelationsIn(schema.OID, func(r engine.Relation) bool {
-			if isOf(r, g.Object) {
+			if isOf(r, g.Object) || r.Kind() == engine.KindView && g.Object == parser.ObjectTable {
 				t, _ := relationTarget(r, g.Object) // it fails only for another kind
 				list = long.Append(list, t)
 			}

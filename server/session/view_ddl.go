@@ -153,6 +153,7 @@ func (s *view) replaceView(found engine.Relation, t *engine.Table) error {
 		case was.Name != is.Name:
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
+		case is.Domain == 0 && was.Type == is.Type && was.Typmod == is.Typmod: // most expressions forget their domain
 		case shownType(was) != shownType(is):
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",
 				was.Name, shownType(was), shownType(is))

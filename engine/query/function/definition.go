@@ -51,7 +51,7 @@ func init() {
 		"PG_encoding_to_char":                 encodingName,
 		"PG_char_to_encoding":                 encodingNumber,
 		"pg_collation_for":                    collationFor,
-		"pg_relation_filenode":                func(_ Session, _ *Call, a []Value) (Value, error) { return a[0], nil },
+		"pg_relation_filenode":                fileNode,
 		"pg_partition_root":                   noText,
 	})
 	registerSets(map[string]SetFunc{

@@ -53,3 +53,11 @@ func columnUpdatable(s Session, _ *Call, a []Value) (Value, error) {
 	}
 	return pgtypes.NewBool(a[1].Int() > 0 && relationKind(s, engine.OID(a[0].OID())) == "table"), nil
 }
+
+// fileNode is pg_relation_filenode. A view has no file.
+func fileNode(s Session, _ *Call, a []Value) (Value, error) {
+	if relationKind(s, engine.OID(a[0].OID())) == "view" {
+		return Value{}, nil
+	}
+	return a[0], nil
+}
