@@ -78,6 +78,8 @@ type Indexes struct {
 	level  indexLevel
 	mu     sync.Mutex
 	list   map[indexID]*tableIndex
+	// making is held while much of an index is made. Who needs it, too, waits instead of making a copy.
+	making sync.Mutex
 }
 
 // indexLevel tells whose Indexes are.
@@ -134,10 +136,22 @@ type tableIndex struct {
 	tree btree.Set[string]
 }
 
-func (x *Indexes) known(id indexID) *tableIndex {
+// manyRows are so many that an index takes a millisecond to follow them.
+const manyRows = 1000
+
+// farBehind tells whether many rows were written since the index was made. t may be nil.
+func (t *tableIndex) farBehind(rows *engine.Rows) bool {
+	return rows.Len() > manyRows && (t == nil || int32(rows.NextNumber()-t.rows.NextNumber()) > manyRows)
+}
+
+// known returns the last state of an index, nil if there is none or the table has been altered since.
+func (x *Indexes) known(id indexID, k *indexKey) *tableIndex {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.list[id]
+	if t := x.list[id]; t != nil && t.key.same(k) {
+		return t
+	}
+	return nil
 }
 
 func (x *Indexes) keep(id indexID, t *tableIndex) {
@@ -155,18 +169,24 @@ func (x *Indexes) keep(id indexID, t *tableIndex) {
 // of returns an index of rows. It begins with the last state that is known, be it of a branch.
 func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
-	have := x.known(id)
-	if have != nil && !have.key.same(k) {
-		have = nil // the table has been altered
+	have := x.known(id, k)
+	if x.level == ofServer && have.farBehind(rows) {
+		s.Turn().Leave() // who is making one may need the place
+		x.making.Lock()
+		defer x.making.Unlock()
+		have = x.known(id, k)
 	}
 	if have == nil {
 		var err error
 		if have, err = x.above(s, k, rows); err != nil {
 			return nil, err
 		}
+		if repeatable, _ := s.Repeatable(); repeatable && have != nil && x.level == ofTransaction {
+			x.keep(id, have) // or the server's would go back to the snapshot for each statement
+		}
 	}
 	if have == nil {
-		have = &tableIndex{}
+		have = &tableIndex{key: k}
 	}
 	if have.rows == rows {
 		return have, nil

@@ -2,6 +2,7 @@ package session
 
 import (
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 )
 
 // rowLocks are the locks that a transaction has on tables, rows and unique keys. pg_locks reads the two
@@ -174,7 +175,9 @@ func (e evaluator) LockWithin(table engine.OID, class engine.LockClass, number u
 	}
 	whole := engine.TableKey(s.database, table)
 	if n := l.tables[table].locks; n > 0 && n%escalateAt == 0 {
-		if _, err := s.takeLock(whole, engine.Exclusive, n < escalateBy); err != nil {
+		// Of two that want the table one waits, and the other goes on row by row.
+		_, err := s.takeLock(whole, engine.Exclusive, n < escalateBy)
+		if err != nil && sqlstate.CodeOf(err) != sqlstate.DeadlockDetected {
 			return false, err
 		}
 	}

@@ -28,7 +28,7 @@ func (s *view) ownRows(table engine.OID) (*engine.Rows, bool) {
 	return s.temp.Rows(table)
 }
 
-// Indexes implements query.Session. What the transaction has changed has indexes of its own.
+// Indexes implements query.Session. What the transaction has changed, and its snapshot, have indexes of its own.
 func (e evaluator) Indexes() *query.Indexes {
 	s := e.s
 	all := s.cache.indexes
@@ -38,7 +38,7 @@ func (e evaluator) Indexes() *query.Indexes {
 		}
 		all = s.indexes
 	}
-	if s.tx.overlay == nil {
+	if s.tx.overlay == nil && s.tx.snapshot == nil {
 		return all
 	}
 	if s.tx.indexes == nil {
