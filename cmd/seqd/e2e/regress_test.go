@@ -77,13 +77,13 @@ func allScripts(t *testing.T, dir string) (names []string) {
 // regressFloor is the number of equal statements reached so far, by script. Those in another
 // order count, too: the order is a matter of the plan.
 var regressFloor = map[string]int{
-	"advisory_lock": 19, "aggregates": 263, "alter_table": 985, "arrays": 380, "case": 49, "constraints": 230,
-	"copy": 42, "copy2": 81, "create_role": 93, "create_schema": 21, "create_table": 69,
-	"create_table_like": 123, "delete": 10, "dependency": 55, "domain": 232, "drop_if_exists": 142,
-	"enum": 151, "foreign_key": 629, "groupingsets": 107, "guc": 184, "identity": 162, "insert": 69,
-	"insert_conflict": 156, "int8": 137, "join": 433, "limit": 67, "namespace": 18, "prepare": 28,
-	"prepared_xacts": 66, "privileges": 707, "regproc": 81, "returning": 39, "roleattributes": 80,
-	"select": 69, "select_distinct": 52, "select_distinct_on": 3, "select_having": 22, "select_implicit": 44,
-	"select_into": 37, "sequence": 260, "subselect": 156, "temp": 113, "transactions": 348, "truncate": 125,
-	"tsrf": 46, "union": 133, "update": 72, "window": 199, "with": 176, "xid": 56,
+	"advisory_lock": 18, "aggregates": 279, "alter_table": 1035, "arrays": 380, "case": 49,
+	"constraints": 230, "copy": 42, "copy2": 81, "create_role": 97, "create_schema": 24, "create_table": 69,
+	"create_table_like": 127, "delete": 10, "dependency": 55, "domain": 238, "drop_if_exists": 143,
+	"enum": 151, "foreign_key": 629, "groupingsets": 129, "guc": 184, "identity": 177, "insert": 69,
+	"insert_conflict": 163, "int8": 137, "join": 441, "limit": 71, "namespace": 28, "prepare": 28,
+	"prepared_xacts": 66, "privileges": 731, "regproc": 81, "returning": 54, "roleattributes": 80,
+	"select": 69, "select_distinct": 52, "select_distinct_on": 4, "select_having": 23, "select_implicit": 44,
+	"select_into": 40, "sequence": 260, "subselect": 167, "temp": 115, "transactions": 348, "truncate": 125,
+	"tsrf": 60, "union": 133, "update": 72, "window": 260, "with": 251, "xid": 56,
 }
