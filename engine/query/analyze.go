@@ -300,6 +300,8 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 	if q.limit, err = one(stmt.Limit, kindLimit, "LIMIT"); err != nil {
 		return err
 	}
-	q.withTies = stmt.WithTies
+	if q.withTies = stmt.WithTies; q.withTies && isNullConst(stmt.Limit) {
+		return sqlstate.New(sqlstate.InvalidRowCountInLimit, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
+	}
 	return nil
 }

@@ -89,8 +89,6 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 			return 0, 0, sqlstate.New(sqlstate.InvalidRowCountInLimit, "LIMIT must not be negative")
 		case !v.IsNull():
 			count = v.Int()
-		case q.withTies:
-			return 0, 0, sqlstate.New(sqlstate.InvalidRowCountInLimit, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
 		}
 	}
 	return skip, count, nil

@@ -30,7 +30,7 @@ var compared = []struct {
 	{"bytea", pgtypes.Bytea}, {"char", pgtypes.Char}, {"bpchar", pgtypes.BPChar}, {"uuid_", pgtypes.UUID},
 	{"date_", pgtypes.Date}, {"time_", pgtypes.Time}, {"timetz_", pgtypes.Timetz},
 	{"timestamp_", pgtypes.Timestamp}, {"interval_", pgtypes.Interval},
-	{"array_", pgtypes.AnyArray}, {"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN}, {"tid", pgtypes.TID},
+	{"xid", pgtypes.Oid}, {"xid8", pgtypes.XID8}, {"pg_lsn_", pgtypes.PgLSN}, {"tid", pgtypes.TID},
 	{"oidvector", pgtypes.OidVector}, {"cid", pgtypes.Oid}, {"network_", pgtypes.Inet}, {"bit", pgtypes.Varbit},
 	{"enum_", pgtypes.AnyEnum},
 }
@@ -46,6 +46,7 @@ func init() {
 			"name" + name + "text": comparison(pgtypes.Text, test),
 			"text" + name + "name": comparison(pgtypes.Text, test),
 			"record_" + name:       recordComparison(test),
+			"array_" + name:        arrayComparison(test),
 			// Dates become timestamps at midnight.
 			"date_" + name + "_timestamp": mixed(test, true, false),
 			"timestamp_" + name + "_date": mixed(test, false, true),
@@ -69,6 +70,26 @@ func recordComparison(test func(int) bool) Func {
 	return func(a []Value) (Value, error) {
 		order, err := compareFields(a[0].Record(), a[1].Record())
 		return pgtypes.NewBool(test(order)), err
+	}
+}
+
+// arrayComparison compares arrays. Rows in them are checked as those that stand alone.
+func arrayComparison(test func(int) bool) Func {
+	return func(a []Value) (Value, error) {
+		x, y := a[0].Array(), a[1].Array()
+		for i := 0; x.Elem == pgtypes.Record && i < min(len(x.Elems), len(y.Elems)); i++ {
+			l, r := x.Elems[i], y.Elems[i]
+			if l.IsNull() != r.IsNull() {
+				break
+			}
+			if l.IsNull() {
+				continue
+			}
+			if order, err := compareFields(l.Record(), r.Record()); order != 0 || err != nil {
+				return pgtypes.NewBool(test(order)), err
+			}
+		}
+		return boolean(test(pgtypes.Compare(pgtypes.AnyArray, a[0], a[1])))
 	}
 }
 
