@@ -81,9 +81,9 @@ var regressFloor = map[string]int{
 	"constraints": 230, "copy": 42, "copy2": 81, "create_role": 97, "create_schema": 24, "create_table": 69,
 	"create_table_like": 127, "delete": 10, "dependency": 55, "domain": 238, "drop_if_exists": 143,
 	"enum": 151, "foreign_key": 629, "groupingsets": 129, "guc": 184, "identity": 177, "insert": 69,
-	"insert_conflict": 163, "int8": 137, "join": 441, "limit": 71, "namespace": 28, "prepare": 28,
+	"insert_conflict": 163, "int8": 137, "join": 443, "limit": 73, "namespace": 28, "prepare": 28,
 	"prepared_xacts": 66, "privileges": 731, "regproc": 81, "returning": 54, "roleattributes": 80,
 	"select": 69, "select_distinct": 52, "select_distinct_on": 4, "select_having": 23, "select_implicit": 44,
 	"select_into": 40, "sequence": 260, "subselect": 167, "temp": 115, "transactions": 348, "truncate": 125,
-	"tsrf": 60, "union": 133, "update": 72, "window": 260, "with": 251, "xid": 56,
+	"tsrf": 60, "union": 133, "update": 72, "window": 260, "with": 257, "xid": 56,
 }
