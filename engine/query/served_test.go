@@ -14,7 +14,7 @@ import (
 // unservedFunctions is how many functions of pg_proc that a user can call answer 0A000.
 // It may only fall: lower it when a function is added. What they are about is in
 // docs/differences.md.
-const unservedFunctions = 920
+const unservedFunctions = 912
 
 // slack is how many may be added before the bound must follow.
 const slack = 25
