@@ -422,6 +422,9 @@ func (d *deparser) constant(c *constExpr, label bool) {
 			return
 		}
 	}
+	if d.view != nil && c.t == pgtypes.Regrole {
+		d.view.regrole = true
+	}
 	text := d.s.Style().TextOf(c.t, c.v)
 	plain := false
 	switch c.t {

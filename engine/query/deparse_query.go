@@ -22,6 +22,9 @@ type viewWriter struct {
 	levels   []*writtenLevel // the query that is being written is the last
 	calls    map[writtenCall]*parser.FuncCall
 	collated map[parser.Pos]string // see markCollations
+	fields   map[*string]string    // the names in the text of the fields of whole rows, by rowField.origin
+	early    bool                  // a field was written before its row, so its name is missing
+	regrole  bool                  // a constant names a role
 }
 
 type writtenCall struct {
@@ -51,7 +54,7 @@ type heading struct {
 const queryIndent = 8
 
 func newViewWriter(v *viewSession, pretty bool, width int) *viewWriter {
-	w := &viewWriter{v: v, width: width, calls: map[writtenCall]*parser.FuncCall{}}
+	w := &viewWriter{v: v, width: width, calls: map[writtenCall]*parser.FuncCall{}, fields: map[*string]string{}}
 	w.deparser = deparser{s: v.Session, pretty: pretty, cells: map[int]expr{}, view: w}
 	eachSyntax(reflect.ValueOf(v.stmt), func(x parser.Expr) {
 		if c, ok := x.(*parser.FuncCall); ok {
@@ -71,9 +74,8 @@ func (r *run) ViewText(t *engine.Table, pretty bool, width int) (string, error) 
 }
 
 func viewText(s Session, t *engine.Table, pretty bool, width int, collations bool) (string, error) {
-	asWritten := " " + t.View.Query + ";"
-	if !s.Database().HasAll(t.View) {
-		return asWritten, nil
+	if !s.Database().HasAll(t.View) { // such a view is temporary, and so in no dump
+		return " " + t.View.Query + ";", nil
 	}
 	v, err := openView(s, t, nil)
 	if err != nil {
@@ -91,10 +93,27 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 	for i := range t.Columns {
 		h.names = append(h.names, t.Columns[i].Name)
 	}
-	if w.query(v.stmt, q, h); w.unknown {
-		return asWritten, nil
+	if err := w.write(q, h); err != nil {
+		return "", err
 	}
 	return namespace.NameTypes(s, w.b.String()) + ";", nil
+}
+
+// write writes the whole query, or fails. The text as it was typed is no substitute: its names may mean
+// something else by now.
+func (w *viewWriter) write(q *query, h heading) error {
+	if w.query(w.v.stmt, q, h); w.early {
+		w.b.Reset()
+		w.early = false
+		w.query(w.v.stmt, q, h)
+	}
+	switch {
+	case w.b.Len() > longestText:
+		return sqlstate.New(sqlstate.ProgramLimitExceeded, "the definition of the view is too long")
+	case w.unknown || w.early:
+		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd cannot write this query as the definition of a view")
+	}
+	return nil
 }
 
 // markCollations puts a CASE below each COLLATE. The analysis leaves no trace of a COLLATE, since all collations

@@ -53,7 +53,7 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 	case *subscriptExpr:
 		w.subscript(n)
 	case *fieldExpr:
-		w.list("(", []expr{n.arg}, ")."+parser.QuoteIdent((&scope{}).rowFields(w.meant(n.arg))[n.index].name))
+		w.field(n)
 	case *caseExpr:
 		collation, ok := w.collated[n.at]
 		if ok {
@@ -112,6 +112,17 @@ func operands(calls []*callExpr, side int) (list []expr) {
 	return list
 }
 
+// field writes (row).name. The field of a whole row has the name that the text gives to its column.
+func (w *viewWriter) field(n *fieldExpr) {
+	w.list("(", []expr{n.arg}, ").")
+	f := (&scope{}).rowFields(w.meant(n.arg))[n.index]
+	if f.origin != nil {
+		f.name = w.fields[f.origin]
+		w.early = w.early || f.name == ""
+	}
+	w.put(parser.QuoteIdent(f.name))
+}
+
 // wholeOf returns the name of the relation whose whole row an expression is, or "".
 func (w *viewWriter) wholeOf(e expr) string {
 	if row, ok := e.(*rowExpr); ok && row.names != nil {
@@ -127,15 +138,19 @@ func (w *viewWriter) wholeOf(e expr) string {
 
 // single writes an expression of a list in which t.* would stand for several.
 func (w *viewWriter) single(e expr, implicit bool) {
-	if name := w.wholeOf(e); name != "" {
-		w.put(parser.QuoteIdent(name), ".*::record")
-		return
-	}
 	w.expr(e, implicit)
+	w.putIf(w.wholeOf(w.meant(e)) != "", "::record")
 }
 
 func (w *viewWriter) row(n *rowExpr) {
-	if name := w.wholeOf(n); name != "" {
+	name := w.wholeOf(n)
+	for i := range n.names {
+		w.fields[&n.names[i]] = "f" + itoa(i+1)
+		if c, ok := w.meant(n.args[i]).(*columnExpr); ok && name != "" {
+			w.fields[&n.names[i]] = w.column(c).name
+		}
+	}
+	if name != "" {
 		w.put(parser.QuoteIdent(name), ".*")
 		return
 	}

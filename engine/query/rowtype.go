@@ -12,6 +12,8 @@ type rowField struct {
 	name   string
 	typ    pgtypes.OID
 	typmod int32
+	// origin is the field's entry in the names of the whole row that it comes from, or nil.
+	origin *string
 }
 
 // rowFields returns the fields of an expression that is a row, nil if it is none or
@@ -21,9 +23,9 @@ func (s *scope) rowFields(e expr) []rowField {
 	case *rowExpr:
 		out := make([]rowField, len(n.args))
 		for i, a := range n.args {
-			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod()}
+			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), nil}
 			if n.names != nil {
-				out[i].name = n.names[i]
+				out[i].name, out[i].origin = n.names[i], &n.names[i]
 			}
 		}
 		return out
@@ -51,7 +53,7 @@ func outShape(out []builtin.OutArg) []rowField {
 	}
 	var fields []rowField
 	for _, o := range out {
-		fields = append(fields, rowField{o.Name, o.Type, -1})
+		fields = append(fields, rowField{o.Name, o.Type, -1, nil})
 	}
 	return fields
 }
@@ -68,7 +70,7 @@ func compositeFields(typ pgtypes.OID) []rowField {
 	}
 	out := make([]rowField, len(r.Columns))
 	for i, c := range r.Columns {
-		out[i] = rowField{c.Name, c.Type, c.Typmod}
+		out[i] = rowField{c.Name, c.Type, c.Typmod, nil}
 	}
 	return out
 }
@@ -82,11 +84,14 @@ func isRow(typ pgtypes.OID) bool {
 	return ok && t.Kind == 'c'
 }
 
-// field is (row).name.
+// field is (row).name. Of the whole row of a relation it is the column itself.
 func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) {
 	fields := s.rowFields(e)
 	for i, f := range fields {
 		if f.name == name {
+			if row, ok := e.(*rowExpr); ok && row.names != nil {
+				return row.args[i], nil
+			}
 			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}, nil
 		}
 	}

@@ -288,7 +288,14 @@ func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine
 	for _, r := range a.reads {
 		v.dependOn(r)
 	}
-	newViewWriter(v, false, 0).query(stmt, q, heading{}) // it meets the keys and the extensions that the query needs
+	// Writing the query shows that it can be dumped, and meets the keys and the extensions that it needs.
+	w := newViewWriter(v, false, 0)
+	if err := w.write(q, heading{}); err != nil {
+		return nil, err
+	}
+	if w.regrole { // nothing would keep the role from being dropped
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here")
+	}
 	columns := make([]engine.Column, len(q.cols))
 	for i, c := range q.cols {
 		columns[i] = engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod, Collation: syscat.TypeCollation(c.Type)}
