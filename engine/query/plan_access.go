@@ -56,6 +56,15 @@ func allowAs(s function.Session, role, relation engine.OID, p acl.Privileges) er
 	return function.AllowRelation(s, cmp.Or(role, function.CurrentRole(s)), relation, p)
 }
 
+// Allowed refuses a plan for which the current user lacks a privilege, and does not run it.
+func (p *Plan) Allowed(s Session) error {
+	r := &run{Session: s}
+	if err := mayChange(r, p.changes); err != nil {
+		return err
+	}
+	return p.mayStart(r)
+}
+
 // mayRead refuses relations that the current user may not read, pg_authid
 // with its passwords above all.
 func mayRead(s function.Session, reads []readRelation) error {

@@ -93,6 +93,9 @@ func (s *Session) runExplain(p *portal, stmt *parser.ExplainStmt) (result, error
 	}
 	x := &explained{planning: millis(time.Since(began))}
 	if plan.plan != nil {
+		if err := plan.plan.Allowed(evaluator{s}); err != nil {
+			return result{}, err
+		}
 		x.node = plan.plan.Explain(evaluator{s})
 	}
 	if options.analyze {
