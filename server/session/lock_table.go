@@ -5,6 +5,7 @@ import (
 	"seqd/engine/acl"
 	"seqd/engine/query"
 	"seqd/protocol/parser"
+	"seqd/protocol/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -20,10 +21,7 @@ func (s *view) lockStmt(l *parser.LockStmt) (string, error) {
 		found, err := s.findRelation(name, false)
 		switch found := found.(type) {
 		case *engine.Table:
-			if err := s.allow(found.OID, lockPrivileges(l.Mode)); err != nil {
-				return "", err
-			}
-			if err := s.lockTableRows(found, l); err != nil {
+			if err := s.lockAs(s.currentRole().OID, found, l, map[engine.OID]bool{}); err != nil {
 				return "", err
 			}
 			continue
@@ -40,6 +38,33 @@ func (s *view) lockStmt(l *parser.LockStmt) (string, error) {
 		return "", sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", qualified(name))
 	}
 	return "LOCK TABLE", nil
+}
+
+// lockAs locks a table or view with the privileges of a role. With a view go the tables and views that its
+// query names, with the privileges of who reads for it.
+func (s *view) lockAs(role engine.OID, t *engine.Table, l *parser.LockStmt, locked map[engine.OID]bool) error {
+	if s.authority().Has(role, acl.Relation, t.Owner, t.ACL, lockPrivileges(l.Mode)) == 0 {
+		return denied("permission denied for %s %s", kindName(t.Kind()), t.Name)
+	}
+	if locked[t.OID] {
+		return nil
+	}
+	locked[t.OID] = true
+	if err := s.lockTableRows(t, l); err != nil || t.View == nil {
+		return err
+	}
+	reader := t.Owner
+	if invoker, _ := pgtypes.ParseBoolText(t.View.Option("security_invoker")); invoker {
+		reader = s.currentRole().OID
+	}
+	for _, x := range t.View.Bindings {
+		if below, ok := s.db().TableByOID(x.OID); ok && x.Kind == engine.BindRelation {
+			if err := s.lockAs(reader, below, l, locked); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 var tableModes = map[string]engine.LockModes{
