@@ -376,7 +376,12 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 		if err != nil {
 			return err
 		}
-		return k.s.changes().DropSequence(locked)
+		free := *locked // of its column, so that only what depends on it stands in the way
+		free.OwnedBy = engine.OwnedBy{}
+		if err := k.s.changes().ReplaceSequence(locked, free); err != nil {
+			return err
+		}
+		return k.s.dropAll([]engine.Ref{engine.TableRef(seq.OID, 0)}, parser.Restrict)
 	}
 	if len(c.Options) == 0 {
 		return nil
