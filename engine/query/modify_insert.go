@@ -353,9 +353,13 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 // arbiters finds the unique indexes that ON CONFLICT means (infer_arbiter_indexes).
 func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflictClause) ([]*indexKey, error) {
 	if c.Constraint != "" {
-		constraint := rel.t.Constraint(c.Constraint)
+		named := rel.t
+		if s.through != nil {
+			named = s.through.stack[0].t
+		}
+		constraint := named.Constraint(c.Constraint)
 		if constraint == nil {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, rel.t.Name)
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, named.Name)
 		}
 		for _, k := range m.guard.keys {
 			if k.index.OID == constraint.Index && constraint.Kind != engine.ConstraintForeign {

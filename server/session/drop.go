@@ -107,9 +107,7 @@ func (s *view) dropAll(roots []engine.Ref, behavior parser.DropBehavior) error {
 	}
 	plan, required := s.db().DropPlan(roots)
 	if required != nil {
-		owner := s.objectName(required.Owner)
-		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop %s because %s requires it", s.objectName(required.Part), owner).
-			WithHint("You can drop %s instead.", owner)
+		return errRequired(s.objectName(required.Part), s.objectName(required.Owner))
 	}
 	if err := s.reportDependents(roots, plan, behavior); err != nil {
 		return err
@@ -132,6 +130,11 @@ func (s *view) dropAll(roots []engine.Ref, behavior parser.DropBehavior) error {
 		}
 	}
 	return s.changes().DropAll(plan)
+}
+
+func errRequired(part, owner string) error {
+	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop %s because %s requires it", part, owner).
+		WithHint("You can drop %s instead.", owner)
 }
 
 // maxReported is how many dependent objects a message lists (PostgreSQL's MAX_REPORTED_DEPS).

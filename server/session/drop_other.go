@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/engine"
 	"seqd/engine/query"
 	"seqd/engine/query/builtin"
 	"seqd/protocol/parser"
@@ -120,13 +121,33 @@ func (s *view) missingType(d *parser.DropOtherStmt, t *parser.DropTarget) (*sqls
 	typ := &t.Types[0]
 	oid, _, err := query.ResolveType(typ, s.session.evaluator())
 	if err != nil {
-		return sqlstate.Errorf(sqlstate.UndefinedObject, "type \"%s\" does not exist", typ), nil
+		return sqlstate.Errorf(sqlstate.UndefinedObject, "type \"%s\" does not exist", typ), s.refuseRowType(d, typ)
 	}
 	known, _ := pgtypes.TypeByOID(oid)
 	if d.Kind == "domain" && known != nil && known.Kind != 'd' {
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a domain", typ)
 	}
 	return nil, requiredBySystem("type " + pgtypes.Format(oid))
+}
+
+// refuseRowType refuses to drop a type that is the row of a table or view.
+func (s *view) refuseRowType(d *parser.DropOtherStmt, typ *parser.TypeName) error {
+	name := parser.RangeVar{Name: typ.Names[len(typ.Names)-1]}
+	if len(typ.Names) > 1 {
+		name.Schema = typ.Names[len(typ.Names)-2]
+	}
+	found, _ := s.lookUpRelation(name)
+	t, ok := found.(*engine.Table)
+	switch {
+	case !ok || typ.ArrayDims > 0:
+		return nil
+	case d.Kind == "domain":
+		return sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a domain", typ)
+	}
+	if err := s.mustOwn(t.Owner, "type", s.shownName(t)); err != nil {
+		return err
+	}
+	return errRequired("type "+s.shownName(t), s.objectName(engine.TableRef(t.OID, 0)))
 }
 
 func requiredBySystem(object string) error {

@@ -56,7 +56,7 @@ func columnUpdatable(s Session, _ *Call, a []Value) (Value, error) {
 
 // fileNode is pg_relation_filenode. A view has no file.
 func fileNode(s Session, _ *Call, a []Value) (Value, error) {
-	if relationKind(s, engine.OID(a[0].OID())) == "view" {
+	if kind := relationKind(s, engine.OID(a[0].OID())); kind == "view" || kind == "" {
 		return Value{}, nil
 	}
 	return a[0], nil
