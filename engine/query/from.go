@@ -141,7 +141,7 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	}
 	r.name = s.figureName(n.Functions[0])
 	// A function that gives one unnamed column names it as its alias.
-	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 && len(n.Alias.Columns) == 0 {
+	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 && len(n.Alias.Columns) == 0 && src.funcs[0].outName() == "" {
 		r.columns[0].name = n.Alias.Name
 	}
 	if !n.Ordinality && len(r.columns) == 1 && len(src.funcs[0].out) == 0 {
@@ -203,8 +203,8 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 		return f, sqlstate.New(sqlstate.SyntaxError, `a column definition list is required for functions returning "record"`).At(int(x.Location()))
 	}
 	name := s.figureName(x)
-	if f.call != nil && len(f.call.Fn.Out) == 1 && f.call.Fn.Out[0].Name != "" {
-		name = f.call.Fn.Out[0].Name
+	if out := f.outName(); out != "" {
+		name = out
 	}
 	f.slot = s.newSlots(1)
 	r.columns = append(r.columns, relColumn{name: name, typ: e.typ(), typmod: e.typmod(), slot: f.slot})

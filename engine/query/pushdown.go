@@ -26,13 +26,39 @@ func (src *subquerySource) inner(c expr) expr {
 		n, ok := e.(*columnExpr)
 		return ok && n.level == 0 && n.slot == int(src.there)-1
 	}
-	if !src.q.takesConditions() || anyExpr(c, there) {
+	if !src.q.takesConditions() || anyExpr(c, there) || src.growth(c) > growthMax {
 		return nil
 	}
 	return translate(c, src.q, func(n *columnExpr) (int, bool) {
 		i := n.slot - src.slot
 		return i, n.level == 0 && i >= 0 && i < len(src.q.cols)
 	})
+}
+
+// growthMax is by how many nodes a condition may grow when it moves into a subquery. It could double with
+// each one.
+const growthMax = 1000
+
+// growth returns how many nodes more a condition has within the subquery, or some number above growthMax.
+func (src *subquerySource) growth(c expr) (more int) {
+	anyExpr(c, func(e expr) bool {
+		if n, ok := e.(*columnExpr); ok && n.level == 0 && n.slot >= src.slot && n.slot < src.slot+len(src.q.cols) {
+			more += src.q.nodesOf(n.slot-src.slot) - 1
+		}
+		return more > growthMax
+	})
+	return more
+}
+
+// nodesOf returns the size of the largest expression that stands behind a column.
+func (q *query) nodesOf(column int) (n int) {
+	if q.op != parser.SetOpNone {
+		return max(q.left.nodesOf(column), q.right.nodesOf(column))
+	}
+	if e := q.movable(column); e != nil {
+		anyExpr(e, func(expr) bool { n++; return false })
+	}
+	return n
 }
 
 // translate copies a condition for a query one level further in: what column takes

@@ -146,6 +146,14 @@ type fromFunction struct {
 
 func (fn *fromFunction) width() int { return max(1, len(fn.out)) }
 
+// outName returns the name of the function's one OUT parameter, "" if it has none or several.
+func (fn *fromFunction) outName() string {
+	if fn.call == nil || len(fn.call.Fn.Out) != 1 {
+		return ""
+	}
+	return fn.call.Fn.Out[0].Name
+}
+
 // functionSource yields the rows of functions in FROM, side by side.
 type functionSource struct {
 	funcs       []fromFunction

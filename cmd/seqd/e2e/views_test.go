@@ -65,6 +65,7 @@ func TestViewsAreBounded(t *testing.T) {
 		{"SELECT a, b + 1 AS b FROM %s", "TABLE v101", "ERROR:  54001"},
 		{"SELECT a, b + 1 AS b FROM %s", "DELETE FROM v101", "ERROR:  54001"},
 		{"TABLE %s UNION ALL TABLE %[1]s", "TABLE v60", "ERROR:  53200"},
+		{"SELECT a, b + b AS b FROM %s", "SELECT count(*) FROM v40 WHERE b = 1", "0"},
 		{"SELECT a, b + b AS b FROM %s", "DELETE FROM v60 RETURNING b", "ERROR:  53200"},
 	} {
 		script := "BEGIN; CREATE TABLE v0 (a int, b int DEFAULT 0);"

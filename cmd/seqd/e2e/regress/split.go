@@ -98,7 +98,9 @@ func (s *splitter) end() {
 	s.out = append(s.out, Statement{SQL: sql, Line: s.begun})
 	if copyStdin.MatchString(sql) {
 		s.skip(until(s.rest, "\n", 0))
-		s.out[len(s.out)-1].Rows = s.skip(until(s.rest, "\\.\n", 0))
+		if !strings.HasPrefix(s.rest, "\n") { // a COPY that is meant to fail has no rows
+			s.out[len(s.out)-1].Rows = s.skip(until(s.rest, "\\.\n", 0))
+		}
 	}
 }
 
