@@ -211,7 +211,7 @@ func (n *node[V]) all(yield func(OID, V) bool) bool {
 // differences compares two tables. It calls before with the entries that only a has, and now
 // with those that only b has. Two values under one OID are equal if same says so, and always
 // different if same is nil. Nodes that both tables share are skipped, so the time depends on
-// what differs.
+// what differs. For one OID before is called first: indexes of rows rely on it.
 func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	switch {
 	case a == b:
@@ -222,9 +222,9 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	case a.first == b.first && a.level == b.level:
 		sameRange(a, b, same, before, now)
 	case a.level > b.level && a.covers(b.first):
-		apart(a, b, same, before, now)
+		apart(a, b, func(x, y *node[V]) { differences(x, y, same, before, now) })
 	case b.level > a.level && b.covers(a.first):
-		apart(b, a, same, now, before)
+		apart(b, a, func(y, x *node[V]) { differences(x, y, same, before, now) })
 	default:
 		differences(a, nil, same, before, now)
 		differences(nil, b, same, before, now)
@@ -260,16 +260,16 @@ func sameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) 
 }
 
 // apart does the work of differences for two nodes if the range of inner is a part of outer's.
-func apart[V any](outer, inner *node[V], same func(V, V) bool, ofOuter, ofInner func(V)) {
+func apart[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
 	at, _, found := outer.at(inner.first)
 	for i, c := range outer.below {
 		if found && i == at {
-			differences(c, inner, same, ofOuter, ofInner)
+			compare(c, inner)
 		} else {
-			differences(c, nil, same, ofOuter, ofInner)
+			compare(c, nil)
 		}
 	}
 	if !found {
-		differences(nil, inner, same, ofOuter, ofInner)
+		compare(nil, inner)
 	}
 }

@@ -2,6 +2,7 @@ package query
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 
@@ -80,6 +81,7 @@ type Indexes struct {
 	list   map[indexID]*tableIndex
 	// making is held while much of an index is made. Who needs it, too, waits instead of making a copy.
 	making sync.Mutex
+	added  int64 // bytes of the rows that new indexes were made of, since sweep has looked
 }
 
 // indexLevel tells whose Indexes are.
@@ -166,6 +168,28 @@ func (x *Indexes) keep(id indexID, t *tableIndex) {
 	x.list[id] = t
 }
 
+// sweepEvery is after how many bytes of rows with new indexes the old ones are looked at.
+const sweepEvery = 1 << 20
+
+// sweep is called for each new index. Now and then it forgets those of tables that are gone, since they keep
+// the rows in memory.
+func (x *Indexes) sweep(c *engine.Catalog, bytes int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.added += bytes; x.added < sweepEvery {
+		return
+	}
+	x.added = 0
+	maps.DeleteFunc(x.list, func(id indexID, _ *tableIndex) bool {
+		for d := range c.Databases {
+			if _, there := d.TableByOID(id.table); there {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 // of returns an index of rows. It begins with the last state that is known, be it of a branch.
 func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
@@ -187,6 +211,9 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 	}
 	if have == nil {
 		have = &tableIndex{key: k}
+		if x.level == ofServer && rows != nil {
+			x.sweep(s.Catalog(), rows.Bytes)
+		}
 	}
 	if have.rows == rows {
 		return have, nil
