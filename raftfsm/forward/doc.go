@@ -96,6 +96,8 @@ type Node interface {
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
 	UnlockKeys(owner uint64)
 	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
+	// Announce has followers apply the log up to an index soon.
+	Announce(index uint64)
 	Locks() []engine.LockState
 	// Grant allows a gateway to hand out values that it has kept (see lease.Grants). The
 	// permission begins when the gateway has applied index, covers the epochs that it knows then,

@@ -322,6 +322,7 @@ func (n *fakeNode) LockKey(ctx context.Context, owner uint64, key engine.LockKey
 func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
+func (n *fakeNode) Announce(uint64) {}
 func (n *fakeNode) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }

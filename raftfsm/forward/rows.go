@@ -293,6 +293,9 @@ func errLocksLost() *sqlstate.Error {
 func (s *Server) lockRows(ctx context.Context, q *request) ([]byte, error) {
 	q.rows.Lease = keyLease
 	r, err := s.node.LockRows(ctx, s.gateways.owner(q.gateway, q.owner), q.rows)
+	if r.Seen > q.applied {
+		s.node.Announce(r.Seen)
+	}
 	b := binary.AppendUvarint(appendBool(appendBool(nil, r.Lost), r.Got), uint64(r.First))
 	return binary.AppendUvarint(binary.AppendUvarint(b, r.Sure), r.Seen), err
 }

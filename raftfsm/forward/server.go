@@ -276,6 +276,9 @@ func (s *Server) setVal(ctx context.Context, q *request) ([]byte, error) {
 
 func (s *Server) commit(ctx context.Context, q *request) ([]byte, error) {
 	return execute(q, func(r codec.Request, c *engine.Commit) (engine.Result, error) {
+		if c.Ticket != 0 {
+			defer func() { s.node.Announce(s.node.Applied()) }()
+		}
 		return s.node.CommitWith(ctx, s.gateways.owner(q.gateway, q.owner), r, c)
 	})
 }

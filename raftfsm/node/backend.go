@@ -268,3 +268,11 @@ func (n *Node) Status() Status {
 func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
+
+// Announce has followers hear soon that the log is committed up to an index. Raft tells them with the next
+// entry, or after Timing.Commit. A session there that has a row locked would keep all others waiting so long.
+func (n *Node) Announce(index uint64) {
+	if told := n.announced.Load(); index > told && n.announced.CompareAndSwap(told, index) {
+		go n.raft.Barrier(n.timing.Commit) // an entry without content, for which nobody waits
+	}
+}

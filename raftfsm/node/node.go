@@ -142,6 +142,7 @@ type Node struct {
 	workers   *workers.Pools
 	disk      *diskGuard // nil if ephemeral
 	trans     *transport
+	announced atomic.Uint64 // see Announce
 
 	timing   Timing
 	clock    func() time.Duration
