@@ -49,11 +49,26 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 	if l.modes&engine.ForUpdate == 0 && !v.seen.Committed.Has(row) {
 		return row, rowSame, nil // who has written a row has as much
 	}
+	if l.modes == engine.ForKeyShare && l.wait == waitForRow {
+		// Who has waited for a row goes on with its newest version, even if the key is the same.
+		got, err := v.rel.lock(s, row, rowLock{modes: l.modes, wait: skipLocked})
+		if err != nil {
+			return row, rowGone, err
+		}
+		if !got {
+			return v.take(s, row, l, engine.ForShare)
+		}
+	}
+	return v.take(s, row, l, l.modes)
+}
+
+// take locks a row, and returns what one who wants it in some modes makes of its newest version.
+func (v *versions) take(s Session, row engine.Row, l rowLock, modes engine.LockModes) (engine.Row, rowFate, error) {
 	before := s.LockCount()
 	if got, err := v.rel.lock(s, row, l); !got || err != nil {
 		return row, rowGone, err
 	}
-	newest, fate, err := v.fate(s, row, l.modes)
+	newest, fate, err := v.fate(s, row, modes)
 	if fate == rowGone {
 		s.UnlockTo(before) // others wait for it in vain, too
 	}

@@ -52,12 +52,16 @@ func (c *changer) conflictLock() engine.LockModes {
 	if !c.onConflict.update {
 		return engine.AwaitingWriter
 	}
+	writing := engine.Writing
+	if c.onConflict.where >= 0 {
+		writing = 0 // the row may only be locked
+	}
 	for _, a := range c.onConflict.set {
 		if a.column != inCell && slices.Contains(c.t.rel.keyColumns, c.t.rel.columns[a.column].Attnum) {
-			return engine.ForUpdate | engine.Writing
+			return engine.ForUpdate | writing
 		}
 	}
-	return engine.ForNoKeyUpdate | engine.Writing
+	return engine.ForNoKeyUpdate | writing
 }
 
 // updateExisting is DO UPDATE for the row that a new one meets.

@@ -57,7 +57,7 @@ func (l *locks) noteWait(w wait) error {
 // letPass breaks a circle in which somebody waits for a table only because others have asked before: it
 // gives that one the lock, and returns its wait. It returns nil if there is none.
 func (l *locks) letPass(circle []link) wait {
-	for _, step := range circle {
+	for _, step := range slices.Backward(circle) { // the newest wait is the first, and the last to pass
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
 			w.leave()
 			delete(l.waits, w.owner)

@@ -35,7 +35,11 @@ func (s *view) altered(object parser.ObjectType, name parser.RangeVar, ifExists 
 		object == parser.ObjectView && found.Kind() != engine.KindView:
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a %s", shown, object)
 	}
-	return found, nil
+	again, err := s.lockFound(found, engine.AccessExclusive)
+	if again {
+		return s.altered(object, name, ifExists)
+	}
+	return found, err
 }
 
 // toAlter begins an ALTER. It returns the command tag and the relation. That is nil if it is

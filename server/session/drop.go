@@ -46,6 +46,11 @@ func (s *view) drop(d *parser.DropStmt) (string, error) {
 		if err := s.mayDropRelation(found); err != nil {
 			return "", err
 		}
+		if again, err := s.lockFound(found, engine.AccessExclusive); err != nil {
+			return "", err
+		} else if again {
+			return s.drop(d)
+		}
 		if seq, ok := found.(*engine.Sequence); ok {
 			_, _, err := s.lock(name, seq, accessExclusive)
 			if sqlstate.CodeOf(err) == sqlstate.UndefinedTable { // dropped while we waited

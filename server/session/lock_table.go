@@ -24,6 +24,9 @@ func (s *view) lockStmt(l *parser.LockStmt) (string, error) {
 			if err := s.lockAs(s.currentRole().OID, found, l, map[engine.OID]bool{}); err != nil {
 				return "", err
 			}
+			if s.outdated(found) {
+				return s.lockStmt(l)
+			}
 			continue
 		case *engine.Sequence:
 			return "", sqlstate.Errorf(sqlstate.WrongObjectType, "cannot lock relation \"%s\"", found.Name).

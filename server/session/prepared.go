@@ -23,6 +23,7 @@ type prepared struct {
 
 	made    int64 // when it was stored
 	fromSQL bool  // by PREPARE
+	simple  bool  // of a simple query: the client hears of its columns when it has been started
 
 	catalog    *engine.Catalog // that plan was made against
 	resolution string
@@ -86,7 +87,7 @@ func (s *Session) replan(p *prepared) error {
 		*p = old
 		return err
 	}
-	if !sameColumns(old.columns, p.columns) {
+	if !p.simple && !sameColumns(old.columns, p.columns) {
 		*p = old
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
 	}

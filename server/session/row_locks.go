@@ -137,6 +137,25 @@ func (s *view) lockTable(table engine.OID, mode engine.LockModes) error {
 	return err
 }
 
+// lockFound locks a relation that DDL has looked up, if it is a table. If who had the lock has changed, renamed
+// or dropped it, the caller has to look it up again (RangeVarGetRelidExtended).
+func (s *view) lockFound(found engine.Relation, mode engine.LockModes) (again bool, err error) {
+	t, ok := tableWithRows(found)
+	if !ok || !s.othersKnow(t.OID) {
+		return false, nil
+	}
+	if err := s.lockTable(t.OID, mode); err != nil {
+		return false, err
+	}
+	return s.outdated(t), nil
+}
+
+// outdated tells whether another session has changed a table since it was looked up.
+func (s *view) outdated(t *engine.Table) bool {
+	now, ok := s.db().TableByOID(t.OID)
+	return !ok || now.Version != t.Version
+}
+
 // tryTable is lockTable. With try it does not wait, and returns false if it would have to.
 func (s *view) tryTable(table engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	if !s.othersKnow(table) {

@@ -61,6 +61,7 @@ func (s *Session) simpleStatement(raw *parser.RawStmt, alone, last bool, sql str
 	if err != nil {
 		return err
 	}
+	stmt.simple = true
 	p := &portal{stmt: stmt}
 	defer p.close()
 	if stmt.columns == nil {

@@ -215,7 +215,11 @@ func (s *view) indexedTable(name parser.RangeVar) (*engine.Table, error) {
 	if err := s.mayCreateIn(t.Schema); err != nil {
 		return nil, err
 	}
-	return t, nil
+	again, err := s.lockFound(t, engine.ShareRowExclusive)
+	if again {
+		return s.indexedTable(name)
+	}
+	return t, err
 }
 
 // truncate is TRUNCATE. RESTART IDENTITY also sets the tables' sequences back. A rollback undoes
@@ -245,6 +249,11 @@ func (s *view) truncate(c *parser.TruncateStmt) (string, error) {
 		}
 		if err := s.unused(t, "TRUNCATE"); err != nil {
 			return "", err
+		}
+		if again, err := s.lockFound(t, engine.AccessExclusive); err != nil {
+			return "", err
+		} else if again {
+			return s.truncate(c)
 		}
 		tables = append(tables, t)
 	}
