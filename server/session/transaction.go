@@ -41,8 +41,9 @@ type transaction struct {
 	ifNotExists *sqlstate.Error
 	id          uint64 // see transactionID; 0: none yet
 	audit       auditNotes
-	exported    []string  // snapshots
-	snapshot    *snapshot // nil at READ COMMITTED, and before the first query
+	exported    []string          // snapshots
+	snapshot    *snapshot         // nil at READ COMMITTED, and before the first query
+	chained     map[string]string // what AND CHAIN has taken over of transactionSettings; an error leaves it
 	postponed   postponed
 	indexes     *query.Indexes // of what the transaction has changed; nil: none yet
 	grown       int64          // about how many bytes of rows it has written

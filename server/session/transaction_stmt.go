@@ -1,6 +1,7 @@
 package session
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -117,12 +118,15 @@ func (s *Session) endBlock(tag string, chain bool, end func() error) (string, er
 		for _, name := range transactionSettings {
 			keep[name] = s.transactionSetting(name)
 		}
+		if s.tx.state == txFailed && len(s.tx.savepoints) == 0 {
+			maps.Copy(keep, s.tx.chained)
+		}
 	}
 	if err := end(); err != nil {
 		return "", err
 	}
 	if chain {
-		s.tx.state = txBlock
+		s.tx.state, s.tx.chained = txBlock, keep
 		for name, value := range keep {
 			if _, err := s.settings.Assign(name, value, true); err != nil {
 				return "", err
