@@ -141,10 +141,8 @@ func TestCircleThroughAQueue(t *testing.T) {
 		x.gets(someTable, engine.RowExclusive, true)
 		y.gets(someRow(1), engine.ForUpdate, true)
 		ddl.awaits(someTable, engine.AccessExclusive)
+		y.gets(someTable, engine.RowExclusive, false)
 		passed, err := y.awaits(someTable, engine.RowExclusive)
-		if *passed {
-			x.t.Fatal("a writer has passed DDL that waits")
-		}
 		if failed, _ := x.awaits(someRow(1), engine.ForUpdate); *failed || !*passed || *err != nil {
 			x.t.Errorf("failed %v, passed %v, %v", *failed, *passed, *err)
 		}
