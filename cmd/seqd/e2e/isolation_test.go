@@ -95,24 +95,24 @@ func isolationSpecs(t *testing.T, dir string) []string {
 // isolationFloor is the number of equal permutations reached so far, by spec.
 var isolationFloor = map[string]int{
 	// Row locks.
-	"aborted-keyrevoke": 0, "delete-abort-savept": 0, "delete-abort-savept-2": 0, "eval-plan-qual": 0,
-	"lock-committed-keyupdate": 0, "lock-committed-update": 0, "lock-update-delete": 0,
-	"lock-update-traversal": 0, "multixact-no-deadlock": 0, "multixact-no-forget": 0, "nowait": 0,
-	"nowait-2": 0, "nowait-3": 0, "nowait-4": 0, "nowait-5": 0, "propagate-lock-delete": 0, "skip-locked": 0,
-	"skip-locked-2": 0, "skip-locked-3": 0, "skip-locked-4": 0, "tuplelock-conflict": 0,
-	"tuplelock-update": 0, "tuplelock-upgrade-no-deadlock": 0, "update-locked-tuple": 0,
+	"aborted-keyrevoke": 14, "delete-abort-savept": 7, "delete-abort-savept-2": 4, "eval-plan-qual": 29,
+	"lock-committed-keyupdate": 18, "lock-committed-update": 24, "lock-update-delete": 12,
+	"lock-update-traversal": 3, "multixact-no-deadlock": 1, "multixact-no-forget": 10, "nowait": 6,
+	"nowait-2": 3, "nowait-3": 1, "nowait-4": 1, "nowait-5": 1, "propagate-lock-delete": 8, "skip-locked": 20,
+	"skip-locked-2": 3, "skip-locked-3": 1, "skip-locked-4": 1, "tuplelock-conflict": 32,
+	"tuplelock-update": 1, "tuplelock-upgrade-no-deadlock": 9, "update-locked-tuple": 6,
 	// ON CONFLICT and MERGE.
-	"insert-conflict-do-nothing": 0, "insert-conflict-do-nothing-2": 0, "insert-conflict-do-update": 0,
-	"insert-conflict-do-update-2": 0, "insert-conflict-do-update-3": 0, "merge-delete": 0,
-	"merge-insert-update": 0, "merge-join": 0, "merge-match-recheck": 0, "merge-update": 0,
+	"insert-conflict-do-nothing": 2, "insert-conflict-do-nothing-2": 8, "insert-conflict-do-update": 2,
+	"insert-conflict-do-update-2": 2, "insert-conflict-do-update-3": 1, "merge-delete": 7,
+	"merge-insert-update": 8, "merge-join": 1, "merge-match-recheck": 9, "merge-update": 7,
 	// Foreign keys.
-	"fk-contention": 0, "fk-deadlock": 0, "fk-deadlock2": 0, "fk-snapshot": 0,
+	"fk-contention": 3, "fk-deadlock": 14, "fk-deadlock2": 11, "fk-snapshot": 1,
 	// Deadlocks and timeouts.
-	"deadlock-hard": 0, "deadlock-simple": 0, "deadlock-soft": 0, "deadlock-soft-2": 0, "timeouts": 0,
+	"deadlock-hard": 1, "deadlock-simple": 1, "deadlock-soft": 0, "deadlock-soft-2": 1, "timeouts": 4,
 	// SERIALIZABLE.
-	"classroom-scheduling": 0, "partial-index": 0, "predicate-lock-hot-tuple": 0, "project-manager": 0,
-	"read-only-anomaly": 0, "read-only-anomaly-2": 0, "read-only-anomaly-3": 0, "read-write-unique": 0,
-	"read-write-unique-2": 0, "read-write-unique-4": 0, "receipt-report": 0, "referential-integrity": 0,
-	"simple-write-skew": 0, "temporal-range-integrity": 0, "total-cash": 0, "two-ids": 0,
+	"classroom-scheduling": 14, "partial-index": 14, "predicate-lock-hot-tuple": 1, "project-manager": 14,
+	"read-only-anomaly": 1, "read-only-anomaly-2": 0, "read-only-anomaly-3": 0, "read-write-unique": 2,
+	"read-write-unique-2": 2, "read-write-unique-4": 2, "receipt-report": 144, "referential-integrity": 22,
+	"simple-write-skew": 6, "temporal-range-integrity": 14, "total-cash": 14, "two-ids": 76,
 	"update-conflict-out": 0,
 }
