@@ -108,7 +108,7 @@ var isolationFloor = map[string]int{
 	// Foreign keys.
 	"fk-contention": 3, "fk-deadlock": 14, "fk-deadlock2": 11, "fk-snapshot": 1,
 	// Deadlocks and timeouts.
-	"deadlock-hard": 1, "deadlock-simple": 1, "deadlock-soft": 0, "deadlock-soft-2": 1, "timeouts": 4,
+	"deadlock-hard": 1, "deadlock-simple": 1, "deadlock-soft": 1, "deadlock-soft-2": 1, "timeouts": 4,
 	// SERIALIZABLE.
 	"classroom-scheduling": 14, "partial-index": 14, "predicate-lock-hot-tuple": 1, "project-manager": 14,
 	"read-only-anomaly": 1, "read-only-anomaly-2": 0, "read-only-anomaly-3": 0, "read-write-unique": 2,

@@ -86,5 +86,5 @@ var regressFloor = map[string]int{
 	"select": 69, "select_distinct": 52, "select_distinct_on": 4, "select_having": 23, "select_implicit": 44,
 	"select_into": 40, "sequence": 260, "subselect": 167, "temp": 115, "transactions": 348, "truncate": 125,
 	"tsrf": 60, "union": 133, "update": 72, "window": 260, "with": 257, "xid": 56,
-	"create_view": 262, "generated": 104, "merge": 394, "select_views": 26, "updatable_views": 768,
+	"create_view": 262, "generated": 256, "merge": 406, "select_views": 26, "updatable_views": 768,
 }
