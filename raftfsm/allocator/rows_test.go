@@ -143,8 +143,14 @@ func TestCircleThroughAQueue(t *testing.T) {
 		ddl.awaits(someTable, engine.AccessExclusive)
 		y.gets(someTable, engine.RowExclusive, false)
 		passed, err := y.awaits(someTable, engine.RowExclusive)
-		if failed, _ := x.awaits(someRow(1), engine.ForUpdate); *failed || !*passed || *err != nil {
-			x.t.Errorf("failed %v, passed %v, %v", *failed, *passed, *err)
+		done, failed := x.awaits(someRow(1), engine.ForUpdate)
+		if !*passed || *err != nil {
+			x.t.Fatalf("passed %v, %v", *passed, *err)
+		}
+		y.top = 0
+		_, _ = y.ask(RowsRelease, someTable, 0)
+		if synctest.Wait(); !*done || *failed != nil {
+			x.t.Errorf("done %v, %v", *done, *failed)
 		}
 	})
 }
