@@ -69,6 +69,7 @@ type fakeNode struct {
 	allocator *allocator.Allocator
 	server    *Server
 	backend   *Backend
+	lingers   atomic.Int64 // for how long it keeps the answer to the next request for a lock to itself
 
 	mu        sync.Mutex
 	knows     int // the leader
@@ -295,6 +296,7 @@ func (n *fakeNode) AllocateOID(context.Context) (engine.OID, error) {
 	return engine.OID(20000 + n.c.oid.Add(1)), nil
 }
 func (n *fakeNode) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
+	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
 	return n.allocator.Lock(ctx, owner, id)
 }
 func (n *fakeNode) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
@@ -317,6 +319,7 @@ func (n *fakeNode) Locks() []engine.LockState {
 }
 func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 func (n *fakeNode) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error) {
+	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
 	return n.allocator.LockKey(ctx, owner, key, r)
 }
 func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {

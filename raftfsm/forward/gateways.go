@@ -1,8 +1,11 @@
 package forward
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"seqd/raftfsm/allocator"
 )
 
 // A gateway that holds a lock has to attach within lockGrace, since its call may still be on the
@@ -14,9 +17,10 @@ const lockGrace = 5 * time.Second
 type gateways struct {
 	node Node
 
-	mu   sync.Mutex
-	own  uint64 // the ID of this node's own gateway; 0: none
-	byID map[uint64]*gateway
+	mu     sync.Mutex
+	own    uint64 // the ID of this node's own gateway; 0: none
+	byID   map[uint64]*gateway
+	asking map[uint64]chan struct{} // by owner; closed when its request for a lock has ended
 }
 
 // gateway is one run of another node's process.
@@ -33,7 +37,9 @@ type gateway struct {
 	lease     *time.Timer
 }
 
-func (g *gateways) init(n Node) { g.node, g.byID = n, map[uint64]*gateway{} }
+func (g *gateways) init(n Node) {
+	g.node, g.byID, g.asking = n, map[uint64]*gateway{}, map[uint64]chan struct{}{}
+}
 
 // get returns a gateway; mu is held. It is remembered for good, for 100 bytes: its
 // number must not become another one's while sessions may be using it.
@@ -54,6 +60,50 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 		return uint64(session)
 	}
 	return g.get(id).number<<32 | uint64(session)
+}
+
+// asks waits until no other request of a session for a lock or a key is under way here. A request that the
+// session has given up may still be, and gives back what it got. Server.lock and Server.lockKey rely on this
+// order: otherwise it could give back what the session has got since.
+func (g *gateways) asks(ctx context.Context, owner uint64) (done func(), err error) {
+	for {
+		g.mu.Lock()
+		if ctx.Err() != nil {
+			g.mu.Unlock()
+			return nil, allocator.Canceled(ctx)
+		}
+		other := g.asking[owner]
+		if other == nil {
+			break
+		}
+		g.mu.Unlock()
+		select {
+		case <-other:
+		case <-ctx.Done():
+		}
+	}
+	defer g.mu.Unlock()
+	g.asking[owner] = make(chan struct{})
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		close(g.asking[owner])
+		delete(g.asking, owner)
+	}, nil
+}
+
+// mayHold sees to a lock that a failed request may have left, and of which its session does not know. If the
+// session holds others, it goes with them. If not, the session's unlock may have come already, so it goes now.
+func (g *gateways) mayHold(id, owner uint64) {
+	g.mu.Lock()
+	others := id == g.own // sessions of this node give their locks back themselves
+	if !others {
+		_, others = g.get(id).owners[owner]
+	}
+	g.mu.Unlock()
+	if !others {
+		g.node.Unlock(owner)
+	}
 }
 
 // holds notes that a session got a lock.

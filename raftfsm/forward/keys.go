@@ -278,6 +278,11 @@ func (r *reader) keys() []ownedKey {
 func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	owner := s.gateways.owner(q.gateway, k.owner)
+	done, err := s.gateways.asks(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	got, err := s.node.LockKey(ctx, owner, k.key, allocator.KeyRequest{Exclusive: k.exclusive, Try: q.try})
 	if err != nil {
 		return nil, err

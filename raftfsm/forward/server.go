@@ -347,15 +347,18 @@ func (s *Server) allocateOIDs(ctx context.Context, q *request) ([]byte, error) {
 
 func (s *Server) lock(ctx context.Context, q *request) ([]byte, error) {
 	owner := s.gateways.owner(q.gateway, q.owner)
-	p, err := s.node.Lock(ctx, owner, q.id)
+	done, err := s.gateways.asks(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
-	if ctx.Err() != nil {
-		// The caller has given up and does not know that it has the lock. Its unlock may have come
-		// already.
-		s.node.Unlock(owner)
-		return nil, allocator.Canceled(ctx)
+	defer done()
+	p, err := s.node.Lock(ctx, owner, q.id)
+	if err == nil && ctx.Err() != nil {
+		err = allocator.Canceled(ctx)
+	}
+	if err != nil {
+		s.gateways.mayHold(q.gateway, owner)
+		return nil, err
 	}
 	s.gateways.holds(q.gateway, owner)
 	return appendPosition(nil, p), nil

@@ -1,0 +1,74 @@
+package forward
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"seqd/engine"
+)
+
+// giveUp makes a request for a lock that the leader grants at once, but does not answer in time.
+func giveUp(t *testing.T, leader *fakeNode, ask func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	leader.lingers.Store(int64(time.Second))
+	if ask(ctx) == nil {
+		t.Fatal("the request was answered in time")
+	}
+}
+
+// A request that was given up takes no other lock of its session with it: neither one of the next
+// transaction, nor one from before a savepoint.
+func TestGivenUpLock(t *testing.T) {
+	for _, when := range []string{"later", "earlier"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, &faults{delay: time.Millisecond})
+			c.lead(0)
+			leader, b := c.nodes[0], c.nodes[1].backend
+			slow, kept := c.nodes[1].create(t, "slow", nil).at(t, leader), c.nodes[1].create(t, "kept", nil).at(t, leader)
+			lock := func() {
+				if _, err := b.Lock(t.Context(), 7, kept.id); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if when == "earlier" {
+				lock()
+			}
+			giveUp(t, leader, func(ctx context.Context) error { _, err := b.Lock(ctx, 7, slow.id); return err })
+			if when == "later" {
+				b.Unlock(7)
+				lock()
+			}
+			if time.Sleep(2 * time.Second); kept.Free(8) {
+				t.Errorf("the %s lock is lost", when)
+			}
+			b.Unlock(7)
+			if time.Sleep(time.Second); !kept.Free(8) || !slow.Free(8) {
+				t.Errorf("%s: a lock is left behind", when)
+			}
+		})
+	}
+}
+
+func TestGivenUpKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, &faults{delay: time.Millisecond})
+		c.lead(0)
+		key := engine.LockKey{Class: engine.LockAdvisory, Number: 1}
+		try := func(ctx context.Context, node int) (bool, error) {
+			return c.nodes[node].backend.LockKey(ctx, 7, key, true, true, func() {})
+		}
+		time.Sleep(2 * keyLease)
+		giveUp(t, c.nodes[0], func(ctx context.Context) error { _, err := try(ctx, 1); return err })
+		if got, err := try(t.Context(), 1); !got {
+			t.Fatal("the second attempt failed: ", err)
+		}
+		time.Sleep(time.Second)
+		if got, err := try(t.Context(), 2); got || err != nil {
+			t.Errorf("a second session asks for the key: %v, %v", got, err)
+		}
+	})
+}
