@@ -20,6 +20,7 @@ type Sequence struct {
 	// lockedBy has the value of locker, for readers that don't hold mu.
 	lockedBy atomic.Uint64
 	ones     atomic.Bool // see Ones
+	cycles   atomic.Bool
 
 	mu      sync.Mutex
 	def     *engine.Sequence
@@ -257,7 +258,11 @@ func (s *Sequence) define(def *engine.Sequence) {
 	}
 	s.perNode.Store(cache)
 	s.ones.Store(def.Order != engine.OrderNode && def.Params.Cache == 1)
+	s.cycles.Store(def.Params.Cycle)
 }
+
+// Cycles tells whether the sequence begins again at its limit.
+func (s *Sequence) Cycles() bool { return s.cycles.Load() }
 
 // Ones tells whether each fetch is a single value, which the leader alone hands out.
 func (s *Sequence) Ones() bool { return s.ones.Load() }

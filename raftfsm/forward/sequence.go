@@ -123,6 +123,13 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 	if s.local.Ones() {
 		want = int(min(n, runMax))
 	}
+	if want > 1 && s.local.Cycles() { // single fetches could reach into the next lap, where they would be skipped
+		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
+		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // a leader of 0.1.0 knows no ranges
+			return block, epoch, err
+		}
+		want = 1
+	}
 	f := s.join(ctx, owner, want)
 	if f.Err == allocator.ErrBlocked {
 		f = s.nextAlone(ctx, owner)
