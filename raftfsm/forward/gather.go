@@ -22,7 +22,7 @@ type gather struct {
 
 const (
 	// A request is held back for at most gatherMax, nor longer than gatherTrips requests take.
-	gatherMax   = 500 * time.Microsecond
+	gatherMax   = 2 * time.Millisecond
 	gatherMin   = 20 * time.Microsecond
 	gatherTrips = 3
 	// missedMax bounds the requests that are not held back after a miss, to 1 << missedMax.
