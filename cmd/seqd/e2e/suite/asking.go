@@ -8,7 +8,7 @@ import (
 // Clients that don't prepare their statements, and those that ask for many sequences.
 const askedSequences = 100
 
-// asking compares other ways to ask for one value, of the servers that know sequences.
+// asking compares other ways to ask for one value. The null server shows what the round trips alone allow.
 func (s *suite) asking() error {
 	const clients = 32
 	names := []string{seqdDisk, before, postgres}
@@ -30,7 +30,7 @@ func (s *suite) asking() error {
 			fmt.Sprintf("values/s, one of %d sequences by name (-M simple), 32 clients", askedSequences), nil},
 		{"Transaction32", "prepared", "BEGIN;\nSELECT nextval('s');\nCOMMIT;\n", "values/s, each in a transaction (BEGIN, COMMIT; -M prepared), 32 clients", []any{atLeast(3, postgres)}},
 	} {
-		m, err := s.inTurn(way.bench, names, func(v *server) (map[string]float64, error) {
+		m, err := s.inTurn(way.bench, append(names, nullRaw), func(v *server) (map[string]float64, error) {
 			return s.script(v, clients, way.protocol, way.script, 1)
 		})
 		if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -58,7 +59,7 @@ func openOne(addr string) (net.Conn, error) {
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	for _, message := range [][]byte{hello, query} {
 		if _, err = c.Write(message); err == nil {
-			err = untilReady(c)
+			err = untilReady(bufio.NewReader(c))
 		}
 		if err != nil {
 			return c, err
@@ -68,21 +69,19 @@ func openOne(addr string) (net.Conn, error) {
 }
 
 // untilReady reads up to ReadyForQuery.
-func untilReady(r io.Reader) error {
+func untilReady(r *bufio.Reader) error {
 	var head [5]byte
 	for {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return err
 		}
 		size := int64(head[1])<<24 | int64(head[2])<<16 | int64(head[3])<<8 | int64(head[4])
-		body, err := io.ReadAll(io.LimitReader(r, size-4))
-		switch {
-		case err != nil:
-			return err
-		case head[0] == 'E':
+		if head[0] == 'E' {
+			body, _ := io.ReadAll(io.LimitReader(r, size-4))
 			return fmt.Errorf("the server says %q", body)
-		case head[0] == 'Z':
-			return nil
+		}
+		if _, err := r.Discard(int(size - 4)); err != nil || head[0] == 'Z' {
+			return err
 		}
 	}
 }

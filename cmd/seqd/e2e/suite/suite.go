@@ -38,6 +38,7 @@ var allParts = []part{
 	{"lean", "pipelines of 100, 8 connections of the lean client", (*suite).lean},
 	{"series", "generate_series(1, 1000), 8 connections of the lean client", (*suite).series},
 	{"latency", "one connection, server and client on one core", (*suite).latency},
+	{"beside", "a light client beside one that could hold it up", (*suite).beside},
 	{"idle", "memory of idle connections", (*suite).idle},
 	{"connect", "log in, draw one value, leave", (*suite).connect},
 	{"asking", "other ways to ask for a value, 32 clients, pgbench", (*suite).asking},
