@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"seqd/protocol/eventloop"
 	"seqd/protocol/wire"
 )
 
@@ -26,12 +27,10 @@ func (s *Server) Serve(ln net.Listener) error {
 	defer s.removeListener(ln)
 	var delay time.Duration
 	for {
-		conn, err := ln.Accept()
-		if err == nil {
+		err := eventloop.AcceptAll(ln, func(conn net.Conn) {
 			delay = 0
-			s.start(conn)
-			continue
-		}
+			s.start(conn, nil)
+		})
 		if s.isClosing() {
 			return ErrServerClosed
 		}
@@ -51,26 +50,31 @@ func (s *Server) Serve(ln net.Listener) error {
 // ServeConn serves one connection, and returns when that is over. Tests use it for connections
 // without a socket.
 func (s *Server) ServeConn(conn net.Conn) {
-	if !s.enter() {
-		_ = conn.Close()
-		return
+	if ended := make(chan struct{}); s.start(conn, ended) {
+		<-ended
 	}
-	c := s.connection(conn)
-	c.ended = make(chan struct{})
-	c.open()
-	<-c.ended
 }
 
-func (s *Server) start(conn net.Conn) {
+// start has a connection served when its client speaks, and does not wait. If it returns true, ended
+// is closed in the end, unless it is nil.
+func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
+	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
 	if !s.enter() {
-		_ = conn.Close()
-		return
+		_ = c.conn.Hangup()
+		return false
 	}
-	go s.connection(conn).open()
-}
-
-func (s *Server) connection(conn net.Conn) *connection {
-	return &connection{Server: s, conn: wire.New(conn, s.cfg.Wire)}
+	l := s.pending.add(c.conn)
+	if l == nil {
+		c.over(net.ErrClosed)
+		return true
+	}
+	l.deadline = time.Now().Add(s.cfg.AuthTimeout)
+	silent := time.AfterFunc(s.cfg.AuthTimeout, c.conn.Interrupt)
+	c.conn.First(func() {
+		silent.Stop()
+		c.open(l)
+	})
+	return true
 }
 
 // enter counts a connection, or refuses it because the server is closing.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/rand"
 	"sync"
 	"time"
@@ -13,7 +12,8 @@ import (
 // Client is one connection whose start-up packet has been read.
 type Client struct {
 	Conn    *wire.Conn
-	Startup *wire.Startup
+	Startup *wire.Startup // nil after Handler.Begin
+	user    string
 	// PID and Secret are for BackendKeyData. PID is 0 during authentication.
 	PID    uint32
 	Secret []byte
@@ -26,14 +26,13 @@ type Client struct {
 	mu          sync.Mutex
 	onCancel    func()
 	onTerminate func(cause *sqlstate.Error)
-	cause       *sqlstate.Error         // why the client was terminated; nil: it was not
-	endContext  context.CancelCauseFunc // ends the context that Handler.Begin gets
+	cause       *sqlstate.Error // why the client was terminated; nil: it was not
 }
 
 func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 	secret := make([]byte, startup.SecretLen())
 	rand.Read(secret) // never fails
-	return &Client{Conn: conn, Startup: startup, Secret: secret}
+	return &Client{Conn: conn, Startup: startup, user: startup.User, Secret: secret}
 }
 
 // Turn waits until it is the client's turn to prove who it is. Only some clients do so at a time,
@@ -53,7 +52,7 @@ func (c *Client) OnCancel(f func()) {
 	c.onCancel = f
 }
 
-// OnTerminate sets a func that is called when the session has to end, before its context ends. If
+// OnTerminate sets a func that is called when the session has to end. If
 // the client is terminated already, f is called at once. It must not wait. Afterwards Receive fails
 // with a timeout instead of waiting (wire.Conn.Interrupt).
 func (c *Client) OnTerminate(f func(cause *sqlstate.Error)) {
@@ -83,25 +82,10 @@ func (c *Client) terminate(cause *sqlstate.Error) {
 		return
 	}
 	c.cause = cause
-	f, endContext := c.onTerminate, c.endContext
+	f := c.onTerminate
 	c.mu.Unlock()
 	if f != nil {
 		f(cause)
 	}
-	if endContext != nil {
-		endContext(cause)
-	}
 	c.Conn.Interrupt()
-}
-
-// context makes the context for Handler.Begin.
-func (c *Client) context() (context.Context, context.CancelCauseFunc) {
-	ctx, end := context.WithCancelCause(context.Background())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.endContext = end
-	if c.cause != nil {
-		end(c.cause)
-	}
-	return ctx, end
 }

@@ -18,16 +18,15 @@ import (
 type connection struct {
 	*Server
 	conn    *wire.Conn
-	client  *Client // nil until the client is authenticated
-	session Session // nil until the session has begun
-	end     context.CancelCauseFunc
+	client  *Client       // nil until the client is authenticated
+	session Session       // nil until the session has begun
 	ended   chan struct{} // closed when the connection is over; nil: nobody waits for that
 	again   func()        // serve, made only once because a func costs an allocation
 }
 
 // open serves the client from the beginning.
-func (c *connection) open() {
-	if err := c.begin(); c.session == nil {
+func (c *connection) open(l *login) {
+	if err := c.begin(l); c.session == nil {
 		c.over(err)
 		return
 	}
@@ -53,23 +52,21 @@ func (c *connection) serve() {
 	}
 }
 
-func (c *connection) begin() (err error) {
+func (c *connection) begin(l *login) (err error) {
 	defer c.rescue(c.conn, &err)
-	if c.client, err = c.welcome(c.conn); c.client == nil || err != nil {
+	if c.client, err = c.welcome(l); c.client == nil || err != nil {
 		return err
 	}
-	ctx, end := c.client.context()
-	c.end = end
 	c.log.Debug("session begins", "client", origin(c.conn), "pid", c.client.PID,
 		"user", c.client.Startup.User, "database", c.client.Startup.Database)
 	c.settling.count(1)
 	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	session, err := c.cfg.Handler.Begin(ctx, c.client)
+	session, err := c.cfg.Handler.Begin(c.client)
 	if err == nil {
 		c.session = session
-		c.client.Startup.Parameters, c.client.Startup.Options = nil, "" // the session has them
+		c.client.Startup = nil // the session has what it needs of it
 	}
 	return err
 }
@@ -89,11 +86,8 @@ func (c *connection) runSession() (waits bool, err error) {
 }
 
 func (c *connection) over(err error) {
-	if c.end != nil {
-		c.end(context.Canceled)
-		c.log.Debug("session ended", "pid", c.client.PID, "error", err)
-	}
 	if c.client != nil {
+		c.log.Debug("session ended", "pid", c.client.PID, "error", err)
 		c.registry.remove(c.client)
 	}
 	c.farewell(c.conn, err)

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/protocol/eventloop"
+	"seqd/protocol/sqlstate"
 )
 
 // patience is how long a test waits for what must happen.
@@ -18,7 +21,9 @@ const patience = 20 * time.Second
 // handlerFunc is a Handler.
 type handlerFunc func(ctx context.Context, c *Client) error
 
-func (f handlerFunc) Begin(ctx context.Context, c *Client) (Session, error) {
+func (f handlerFunc) Begin(c *Client) (Session, error) {
+	ctx, end := context.WithCancelCause(context.Background())
+	c.OnTerminate(func(cause *sqlstate.Error) { end(cause) })
 	return sessionFunc(func() (bool, error) { return false, f(ctx, c) }), nil
 }
 
@@ -75,7 +80,7 @@ func start(t testing.TB, cfg Config) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startOn(t, cfg, ln)
+	return startOn(t, cfg, eventloop.Listen(ln))
 }
 
 func startOn(t testing.TB, cfg Config, ln net.Listener) *running {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"seqd/protocol/eventloop"
 )
 
 // Listeners are all that one server listens on.
@@ -20,7 +22,9 @@ func Listen(addresses []string) (Listeners, error) {
 		if err != nil {
 			return nil, errors.Join(err, all.Close())
 		}
-		all = append(all, more...)
+		for _, l := range more {
+			all = append(all, eventloop.Listen(l))
+		}
 	}
 	return all, nil
 }

@@ -30,7 +30,8 @@ type pending struct {
 
 // login is a connection that is not authenticated yet.
 type login struct {
-	conn *wire.Conn
+	conn     *wire.Conn
+	deadline time.Time // for the start-up packet
 	// Guarded by pending.mu.
 	spoke  int             // index in pending.silent: 0 until the client has sent something, then 1
 	silent *list.Element   // in pending.silent; nil: the connection does not wait for its client

@@ -51,8 +51,8 @@ func (r *registry) add(c *Client) (int, error) {
 	}
 	c.PID = r.nextPID()
 	r.clients[c.PID] = c
-	r.users[c.Startup.User]++
-	return r.users[c.Startup.User], nil
+	r.users[c.user]++
+	return r.users[c.user], nil
 }
 
 // nextPID returns a free process ID. It is positive as an int4, because clients read it as one.
@@ -69,7 +69,7 @@ func (r *registry) remove(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.clients, c.PID)
-	if user := c.Startup.User; r.users[user] > 1 {
+	if user := c.user; r.users[user] > 1 {
 		r.users[user]--
 	} else {
 		delete(r.users, user)

@@ -22,10 +22,9 @@ var ErrServerClosed = errors.New("server closed")
 
 // Handler makes sessions.
 type Handler interface {
-	// Begin makes the session of a client that has logged in. ctx ends when the client is
-	// terminated. Its cause is then the *sqlstate.Error that the client must be told. Errors of
-	// Begin are treated as those of Session.Run.
-	Begin(ctx context.Context, c *Client) (Session, error)
+	// Begin makes the session of a client that has logged in. The session learns by Client.OnTerminate when it
+	// has to end. Errors of Begin are treated as those of Session.Run.
+	Begin(c *Client) (Session, error)
 }
 
 // Session serves one client.
@@ -46,7 +45,8 @@ type Session interface {
 type Authenticator interface {
 	// Authenticate returns nil if the client is who it says. The server then sends
 	// AuthenticationOk. ctx, and reading from c.Conn, end after AuthTimeout; a call of Client.Turn
-	// starts that time again. Authenticate has to log refusals itself.
+	// starts that time again. Authenticate has to log refusals itself, and to call
+	// c.Conn.PassOn before it waits for anything but the client or ctx.
 	Authenticate(ctx context.Context, c *Client) error
 	// Admit may refuse a client that Authenticate has accepted, for example because its user has
 	// too many sessions. sessions counts those of the user, this one included. AuthenticationOk is

@@ -184,7 +184,7 @@ func TestShutdown(t *testing.T) {
 	const message = "terminating connection due to administrator command"
 	inStatement := make(chan struct{})
 	s := start(t, Config{Handler: handlerFunc(func(ctx context.Context, c *Client) error {
-		if c.Startup.ProtocolVersion == v30 {
+		if len(c.Secret) == 4 { // protocol 3.0
 			return nullSession(ctx, c)
 		}
 		greet(c)
@@ -255,7 +255,9 @@ func TestShutdownForces(t *testing.T) {
 func TestTerminate(t *testing.T) {
 	causes := make(chan *sqlstate.Error, 2)
 	s := start(t, Config{Handler: handlerFunc(func(ctx context.Context, c *Client) error {
-		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause })
+		ctx, end := context.WithCancelCause(ctx)
+		defer end(nil)
+		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause; end(cause) })
 		err := nullSession(ctx, c)
 		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // late, and still told
 		return err

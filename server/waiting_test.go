@@ -45,7 +45,7 @@ func (s *lazySession) Run() (idle bool, err error) {
 
 type lazyHandler struct{ runs chan int }
 
-func (h lazyHandler) Begin(_ context.Context, c *Client) (Session, error) {
+func (h lazyHandler) Begin(c *Client) (Session, error) {
 	return &lazySession{Client: c, runs: h.runs}, nil
 }
 
@@ -78,6 +78,17 @@ func TestWaitingSessions(t *testing.T) {
 		t.Fatal(err)
 	}
 	last.expectFatal("57P01", "terminating connection due to administrator command")
+}
+
+// A client that has connected and says nothing has no goroutine either.
+func TestSilentClients(t *testing.T) {
+	s := start(t, Config{})
+	const silent = 50
+	for range silent {
+		s.dial()
+	}
+	eventually(t, "all are accepted", func() bool { return s.Stats().Pending == silent })
+	eventually(t, "no goroutine of theirs", func() bool { return !strings.Contains(goroutines(), "(*connection).open") })
 }
 
 func goroutines() string {

@@ -2,21 +2,15 @@ package server
 
 import (
 	"context"
-	"net"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
-
-	"seqd/protocol/wire"
 )
 
 // welcome reads the start-up packets and authenticates the client. It returns neither a client nor
 // an error if the connection was only for a CancelRequest, which is done then.
-func (s *Server) welcome(conn *wire.Conn) (*Client, error) {
-	l := s.pending.add(conn)
-	if l == nil {
-		return nil, net.ErrClosed
-	}
+func (s *Server) welcome(l *login) (*Client, error) {
 	client, err := s.identify(l)
 	if cause := s.pending.remove(l); cause != nil {
 		return nil, cause
@@ -28,7 +22,7 @@ func (s *Server) welcome(conn *wire.Conn) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn.Send(&pgproto3.AuthenticationOk{})
+	l.conn.Send(&pgproto3.AuthenticationOk{})
 	if err := s.cfg.Authenticator.Admit(client, sessions); err != nil {
 		s.registry.remove(client)
 		return nil, &refusal{err}
@@ -38,7 +32,7 @@ func (s *Server) welcome(conn *wire.Conn) (*Client, error) {
 
 // identify reads the start-up packets, and lets the Authenticator check who the client is.
 func (s *Server) identify(l *login) (*Client, error) {
-	if err := l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout)); err != nil {
+	if err := l.conn.SetReadDeadline(l.deadline); err != nil {
 		return nil, err
 	}
 	l.conn.BeforeTLS(func() { s.pending.spoke(l) }, func() (func(), error) { return s.turn(l, s.handshakes, answerTime) })
@@ -71,10 +65,23 @@ func (s *Server) authenticate(l *login, client *Client) error {
 		defer timeout.Reset(s.cfg.AuthTimeout)
 		return s.turn(l, s.proofs, answerTime+min(perProcessor*cost, maxPatience))
 	}
-	if err := s.cfg.Authenticator.Authenticate(ctx, client); err != nil {
+	if err := s.cfg.Authenticator.Authenticate(&passing{Context: ctx, client: client}, client); err != nil {
 		return &refusal{err}
 	}
 	return nil
+}
+
+// passing is the context of an authentication. Who asks for Done is about to wait, so it passes the event loop on.
+type passing struct {
+	context.Context
+	client *Client
+	once   sync.Once // derived contexts ask again later, from other goroutines
+}
+
+// Done implements context.Context.
+func (p *passing) Done() <-chan struct{} {
+	p.once.Do(p.client.Conn.PassOn)
+	return p.Context.Done()
 }
 
 const (
@@ -88,6 +95,7 @@ const (
 // turn makes a client wait in a line. While the client waits and while it has its turn, its
 // connection is not closed to make room for others. Afterwards the whole AuthTimeout is left.
 func (s *Server) turn(l *login, in *line, patience time.Duration) (done func(), err error) {
+	l.conn.PassOn()
 	s.pending.works(l)
 	from := Network(Address(l.conn.RemoteAddr()))
 	t, err := in.enter(s.ctx, from, patience)

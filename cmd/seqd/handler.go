@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"log/slog"
 
 	"seqd/engine/query"
@@ -25,7 +24,7 @@ type handler struct {
 }
 
 // Begin implements server.Handler.
-func (h *handler) Begin(_ context.Context, c *server.Client) (server.Session, error) {
+func (h *handler) Begin(c *server.Client) (server.Session, error) {
 	parameters := make([]settings.Parameter, len(c.Startup.Parameters))
 	for i, p := range c.Startup.Parameters {
 		parameters[i] = settings.Parameter(p)

@@ -58,7 +58,9 @@ func TestIdleConnections(t *testing.T) {
 	}
 	shed(t, directory.ShedIdle)
 	compare("a silent", silentBytes)
+	remembered := encode(t, &pgproto3.Query{String: "SELECT currval('s'), lastval()"})
 	for _, c := range conns {
+		askIdle(t, c, remembered)
 		askIdle(t, c, query)
 	}
 }

@@ -31,13 +31,14 @@ type Conn struct {
 	leads     *leader       // the leader that the owner is; nil: an ordinary goroutine
 	turn      uint64        // of the leader, for this connection
 	serve     func()        // what Back was given
+	unsent    string        // see Unsent
+	patience  time.Duration // see SetPatience
 	drained   bool          // the last read has left nothing behind
 	impatient bool          // see Impatient
-	patience  time.Duration // see SetPatience
 
 	mu                      sync.Mutex
 	closed, released        bool
-	readUntil, writtenUntil time.Time
+	readUntil, writtenUntil deadline
 }
 
 // These are the values of Conn.state.
@@ -57,39 +58,47 @@ func (errNothing) Temporary() bool { return true }
 // ErrNothing is what Read returns instead of waiting, see Impatient.
 var ErrNothing net.Error = errNothing{}
 
-// Adopt takes a connection over: the caller owns the Conn, and conn is closed. It returns nil if
+// Adopt takes a connection over: the caller owns the Conn, and must not use conn any more. It returns nil if
 // conn is no socket, or the system refuses.
 func Adopt(conn net.Conn) *Conn {
-	var raw syscall.RawConn
-	var err error
 	switch conn := conn.(type) {
-	case *net.TCPConn:
-		raw, err = conn.SyscallConn()
-	case *net.UnixConn:
-		raw, err = conn.SyscallConn()
-	default:
-		return nil
+	case *Conn:
+		return conn
+	case *net.TCPConn, *net.UnixConn:
+		if c := adopt(conn.(syscall.Conn), conn.LocalAddr(), conn.RemoteAddr()); c != nil {
+			_ = conn.Close() // the socket stays open by the other descriptor
+			return c
+		}
 	}
+	return nil
+}
+
+// adopt registers a second descriptor for a socket, since the first can't leave Go's poller.
+func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
+	raw, err := socket.SyscallConn()
 	if err != nil || !start() {
 		return nil
 	}
-	c := &Conn{fd: -1, local: conn.LocalAddr(), remote: conn.RemoteAddr()}
-	// A descriptor can't leave Go's poller, but a second one for the same socket was never in it.
-	err = raw.Control(func(fd uintptr) { c.fd, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
-	if err != nil || c.fd < 0 {
+	second := -1
+	err = raw.Control(func(fd uintptr) { second, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
+	if err != nil || second < 0 {
 		return nil
 	}
-	if !conns.add(c) {
-		_ = unix.Close(c.fd)
-		return nil
-	}
-	if c.control(unix.EPOLL_CTL_ADD, input) != nil {
+	return register(second, local, remote)
+}
+
+// register has the events of a descriptor go to the leaders. If the system refuses, it closes the descriptor
+// and returns nil.
+func register(fd int, local, remote net.Addr) *Conn {
+	c := &Conn{fd: fd, local: local, remote: remote, drained: true} // input that is there already makes an event
+	if conns.add(c) {
+		if c.control(unix.EPOLL_CTL_ADD, input) == nil {
+			return c
+		}
 		conns.remove(c)
-		_ = unix.Close(c.fd)
-		return nil
 	}
-	_ = conn.Close() // the socket stays open by the other descriptor
-	return c
+	_ = unix.Close(fd)
+	return nil
 }
 
 // input are the events that a connection is always registered for. Output is added only while
@@ -208,7 +217,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			}
 		}
 		if c.look(); !c.drained {
-			switch n, errno := transfer(unix.SYS_READ, c.fd, b); {
+			switch n, errno := transfer(unix.SYS_RECVFROM, c.fd, b); {
 			case errno == unix.EAGAIN:
 				c.drained = true
 			case errno != 0:
@@ -239,7 +248,7 @@ func (c *Conn) Await() error {
 
 // Send writes as much as the socket takes without waiting, and returns the rest.
 func (c *Conn) Send(b []byte) (rest []byte, err error) {
-	n, errno := transfer(unix.SYS_WRITE, c.fd, b)
+	n, errno := transfer(unix.SYS_SENDTO, c.fd, b)
 	if errno != 0 && errno != unix.EAGAIN {
 		return b, os.NewSyscallError("write", errno)
 	}
@@ -271,13 +280,13 @@ func (c *Conn) Hurry() {
 }
 
 // transfer reads or writes once. The socket never blocks, so Go's scheduler need not know of the
-// system call, which saves a good part of its time.
+// system call, which saves a good part of its time. The calls for sockets are shorter than read and write.
 func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	if len(b) == 0 {
 		return 0, 0
 	}
 	for {
-		n, _, errno := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+		n, _, errno := syscall.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_NOSIGNAL, 0, 0)
 		switch errno {
 		case 0:
 			return int(n), 0
@@ -289,7 +298,7 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 }
 
 // await waits until there is what the owner waits for, which stir announces, or until the deadline.
-func (c *Conn) await(until *time.Time, there func() bool) error {
+func (c *Conn) await(until *deadline, there func() bool) error {
 	c.PassOn()
 	w := c.waiter.Load()
 	if w == nil {
@@ -299,16 +308,16 @@ func (c *Conn) await(until *time.Time, there func() bool) error {
 	}
 	for !there() { // the look comes after waiter is set: stir does it the other way round
 		c.mu.Lock()
-		closed, deadline := c.closed, *until
+		closed, end := c.closed, *until
 		c.mu.Unlock()
 		if closed {
 			return net.ErrClosed
 		}
-		if deadline.IsZero() {
+		if end == 0 {
 			<-*w
 			continue
 		}
-		left := time.Until(deadline)
+		left := end.left()
 		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
@@ -323,13 +332,13 @@ func (c *Conn) await(until *time.Time, there func() bool) error {
 }
 
 // over tells why reading or writing has ended, nil if it has not.
-func (c *Conn) over(until *time.Time) error {
+func (c *Conn) over(until *deadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
 		return net.ErrClosed
-	case !until.IsZero() && !time.Now().Before(*until):
+	case *until != 0 && until.left() <= 0:
 		return os.ErrDeadlineExceeded
 	}
 	return nil
@@ -339,7 +348,7 @@ func (c *Conn) over(until *time.Time) error {
 // a connection without an owner.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
-	c.readUntil = t
+	c.readUntil = deadlineAt(t)
 	c.bounded.Store(!t.IsZero() || c.closed)
 	c.mu.Unlock()
 	if !t.IsZero() {
@@ -351,7 +360,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline implements net.Conn. Only the owner may call it.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
-	c.writtenUntil = t
+	c.writtenUntil = deadlineAt(t)
 	c.mu.Unlock()
 	return nil
 }

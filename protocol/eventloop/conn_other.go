@@ -17,6 +17,11 @@ var ErrNothing = errors.ErrUnsupported
 // Adopt returns nil.
 func Adopt(net.Conn) *Conn { return nil }
 
+// Listen returns l.
+func Listen(l net.Listener) net.Listener { return l }
+
+func (*Conn) SendBack([]byte, func()) bool           { return false }
+func (*Conn) Unsent() []byte                         { return nil }
 func (*Conn) Back(func()) bool                       { return false }
 func (*Conn) Borrow(func()) bool                     { return false }
 func (*Conn) SetPatience(time.Duration)              {}

@@ -34,9 +34,7 @@ func start() bool {
 		for range Processors() {
 			leaders = append(leaders, new(leader))
 		}
-		leaders[0].wanted.Store(true)
-		leaders[0].running.Store(true)
-		go leaders[0].lead(0)
+		leaders[0].call()
 		begun = true
 	})
 	return begun
@@ -53,15 +51,19 @@ type leader struct {
 	idle    atomic.Bool // it waits for events
 	wanted  atomic.Bool // it is to go on when it has nothing to do
 	running atomic.Bool
+	yield   atomic.Bool // the watch asks it to, see wait
 
 	// These fields belong to the goroutine that leads.
 	events  [eventsMax]unix.EpollEvent
-	next, n int  // events[next:n] are to be looked at
-	crowded bool // the last look has found several events
+	next, n int      // events[next:n] are to be looked at
+	crowded bool     // the last look has found several events
+	answers []answer // see SendBack
+	output  []byte
 }
 
 // lead serves connections until another goroutine takes the place, or it is not wanted any more.
-func (l *leader) lead(turn uint64) {
+func (l *leader) lead() {
+	turn := l.turn.Load()
 	for {
 		for l.next < l.n {
 			e := &l.events[l.next]
@@ -79,6 +81,7 @@ func (l *leader) lead(turn uint64) {
 			}
 			turn++
 		}
+		l.send()
 		if !l.wanted.Load() && l.rest() {
 			return
 		}
@@ -89,7 +92,7 @@ func (l *leader) lead(turn uint64) {
 // replace has another goroutine lead, if the turn is still that one.
 func (l *leader) replace(turn uint64) {
 	if l.turn.CompareAndSwap(turn, turn+1) {
-		go l.lead(turn + 1)
+		l.fill()
 	}
 }
 
@@ -103,13 +106,19 @@ func (l *leader) rest() bool {
 func (l *leader) call() {
 	l.wanted.Store(true)
 	if l.running.CompareAndSwap(false, true) {
-		go l.lead(l.turn.Load())
+		l.fill()
 	}
 }
 
 // wait returns the number of new events. While there is much to do, the next event is often there
 // already, and a look at it costs less than a wait.
 func (l *leader) wait() int {
+	// Go's monitor interrupts a goroutine that has not yielded for 10 ms, and then looks every 20 µs for a
+	// while. To yield before that costs much less.
+	if l.yield.Load() {
+		l.yield.Store(false)
+		runtime.Gosched()
+	}
 	if l.crowded {
 		n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&l.events[0])), eventsMax, 0, 0, 0)
 		if errno == 0 && n > 0 {

@@ -23,7 +23,7 @@ func (c *Conn) awaitOutput() error {
 	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // can't fail after the first call
 	there := func() bool { return c.writable.Load() || c.hurried.Load() }
 	var err error
-	if c.patience > 0 && c.writtenUntil.IsZero() {
+	if c.patience > 0 && c.writtenUntil == 0 {
 		err = c.awaitReader(there)
 	} else {
 		err = c.await(&c.writtenUntil, there)
@@ -44,7 +44,7 @@ func (c *Conn) awaitReader(there func() bool) error {
 		}
 	}
 	for {
-		until := time.Now().Add(c.patience / 4)
+		until := deadlineAt(time.Now().Add(c.patience / 4))
 		if err := c.await(&until, there); !errors.Is(err, os.ErrDeadlineExceeded) || c.vanished() {
 			return err
 		}

@@ -40,6 +40,7 @@ func look() {
 				l.replace(turn)
 			}
 			last[i] = turn
+			l.yield.Store(true)
 		}
 		for i := range working() + 1 {
 			busy[i]++
@@ -49,6 +50,7 @@ func look() {
 		}
 		if !adapt(busy) {
 			watched.Store(false)
+			dismiss()
 			// A leader that went to work just before has relied on this watch.
 			if working() == 0 || !watched.CompareAndSwap(false, true) {
 				return

@@ -23,7 +23,7 @@ type Conn struct {
 	// loop is net if event loops wait for its client; nil: a goroutine does.
 	loop *eventloop.Conn
 	cfg  Config
-	in   *input
+	in   input
 	out  output
 	tls  *TLS // nil: the connection is not encrypted
 

@@ -40,8 +40,8 @@ type input struct {
 }
 
 // newInput returns an input that reads from src.
-func newInput(src io.Reader, loop *eventloop.Conn) *input {
-	in := &input{src: src, loop: loop}
+func newInput(src io.Reader, loop *eventloop.Conn) input {
+	in := input{src: src, loop: loop}
 	if loop == nil {
 		in.small = make([]byte, smallBuffer)
 		in.buf = in.small

@@ -8,6 +8,14 @@ import (
 	"seqd/protocol/eventloop"
 )
 
+// First has serve called when a new client has sent something or has left, or after Interrupt. Without event
+// loops that is at once, in a new goroutine. The caller must not use the connection any more.
+func (c *Conn) First(serve func()) {
+	if c.loop == nil || !c.loop.Back(serve) {
+		go serve()
+	}
+}
+
 // Next waits until the session has something to do: the client has sent something or has left, or
 // Wake was called. If that is not so yet, and the connection belongs to the event loops, Next returns
 // false at once, and serve is called later. It must call Next again. Until then nobody may use the
@@ -24,6 +32,17 @@ func (c *Conn) Next(serve func()) bool {
 		return c.stay()
 	}
 	c.in.bare()
+	if c.out.due && !c.woken.Load() && c.sendBack(serve) {
+		return false
+	}
+	if rest := c.loop.Unsent(); rest != nil {
+		c.out.buf, c.out.due = rest, true
+	}
+	if c.out.due {
+		if c.in.failed = c.Flush(); c.in.failed != nil {
+			return true
+		}
+	}
 	for !c.woken.Load() || !c.woken.Swap(false) {
 		if c.tls == nil && c.loop.Back(serve) {
 			return false
@@ -37,6 +56,21 @@ func (c *Conn) Next(serve func()) bool {
 		case c.tls != nil && c.loop.Back(serve):
 			return false
 		}
+	}
+	return true
+}
+
+// sendBack gives the connection back together with its output, if an event loop takes both.
+func (c *Conn) sendBack(serve func()) bool {
+	o := &c.out
+	buf, lent, from := o.buf, o.lent, o.from
+	o.buf, o.lent, o.due = nil, nil, false // before, since c may have another owner afterwards
+	if !c.loop.SendBack(buf, serve) {
+		o.buf, o.lent, o.due = buf, lent, true
+		return false
+	}
+	if lent != nil {
+		from.Put(lent)
 	}
 	return true
 }

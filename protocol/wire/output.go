@@ -32,6 +32,7 @@ type output struct {
 	lent *[]byte         // the borrowed buffer
 	err  error           // the first error; nothing is sent after it
 
+	due      bool // see FlushSoon
 	farewell bool // a FATAL error was sent
 
 	onWait   func()        // see OnWait; may be nil
@@ -171,7 +172,18 @@ func (c *Conn) SendError(e *sqlstate.Error) error {
 func (c *Conn) Flush() error {
 	err := c.out.flush()
 	c.out.giveBack()
+	c.out.due = false
 	return err
+}
+
+// FlushSoon is Flush for the end of an answer. If no more input is there, the caller must call Next before it
+// waits for anything, and the write may be left to that: see eventloop.Conn.SendBack.
+func (c *Conn) FlushSoon() error {
+	if c.out.loop == nil || c.out.err != nil || c.Ready() {
+		return c.Flush()
+	}
+	c.out.due = true
+	return nil
 }
 
 // OnWait sets a func that is called before a write may have to wait for the client.

@@ -126,10 +126,10 @@ type sslOf struct {
 	seen chan server.SSL
 }
 
-func (h sslOf) Begin(ctx context.Context, c *server.Client) (server.Session, error) {
+func (h sslOf) Begin(c *server.Client) (server.Session, error) {
 	facts, _ := c.SSL()
 	h.seen <- facts
-	return h.idle.Begin(ctx, c)
+	return h.idle.Begin(c)
 }
 
 // TestSSLFacts: what pg_stat_ssl shows.

@@ -85,7 +85,7 @@ func (r *running) logged() string {
 
 type idle struct{}
 
-func (idle) Begin(_ context.Context, c *server.Client) (server.Session, error) {
+func (idle) Begin(c *server.Client) (server.Session, error) {
 	return idleSession{c}, nil
 }
 

@@ -37,7 +37,7 @@ func (m *memory) UnlockKey(_ uint64, key engine.LockKey, exclusive bool) {
 // between: by hand, at the end of a transaction, at a savepoint.
 func TestAdvisoryLocksAreCounted(t *testing.T) {
 	m := newMemory()
-	s := &view{backend: m, interrupt: newInterrupt(), settings: settings.New(), user: &engine.Role{}}
+	s := &view{tx: new(transaction), backend: m, interrupt: new(interrupt), settings: settings.New(), user: &engine.Role{}}
 	key := engine.LockKey{Class: engine.LockAdvisory, Number: 1}
 	held := func(want int) {
 		t.Helper()

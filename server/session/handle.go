@@ -71,7 +71,7 @@ func (s *Session) cycle(f func() error) error {
 	if s.unflushed = s.conn.InputWaiting(); s.unflushed {
 		return nil // the answers to a pipeline leave in one write
 	}
-	return s.conn.Flush()
+	return s.conn.FlushSoon()
 }
 
 // step answers one message of the extended query protocol. After an error all messages up to Sync

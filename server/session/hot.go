@@ -45,10 +45,11 @@ type hot struct {
 
 // shortWay is what a session remembers for the short way, besides the hot of each statement.
 type shortWay struct {
-	order  hotOrder
-	quick  quick
-	named  namedSequences
-	byName *hot // the last Query in which the name may be another; nil: none
+	order           hotOrder
+	outside, inside quicks  // of transaction blocks
+	portal          *portal // see leavePortal
+	named           namedSequences
+	byName          *hot // the last Query in which the name may be another; nil: none
 	// taken are values drawn together for several units; left is how many are not sent yet.
 	taken  sequence.Block
 	left   uint64
@@ -141,6 +142,17 @@ type hotUnit struct {
 	query     bool       // it is a Query
 	described bool       // the answer has a RowDescription
 	synced    bool       // the answer ends with ReadyForQuery
+}
+
+// appendHead adds the answer up to the row.
+func (u *hotUnit) appendHead(out []byte) []byte {
+	if u.parsed {
+		out = append(out, parseComplete...)
+	}
+	if u.described {
+		return append(out, u.answer...)
+	}
+	return append(out, bindComplete...)
 }
 
 // hotUnitsMax is how many units are answered together.

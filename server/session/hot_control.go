@@ -66,7 +66,7 @@ func (s *Session) hotControl(u *hotUnit) error {
 	s.unnoted = u.text
 	switch u.control {
 	case begins:
-		s.tx.state = txBlock
+		s.tx.state, s.tx.bare = txBlock, s.temp == nil && s.inForce().isolation == readCommitted
 	case commits:
 		return s.commit()
 	case rollsBack:

@@ -38,9 +38,19 @@ func (o *hotOrder) learn(h *hot) {
 // forgetHot is called for every message that goes the general way. It may drop a statement, or
 // change anything else that the short way relies on.
 func (s *Session) forgetHot() {
-	if s.short != nil {
-		s.short.order.forget()
-		s.short.quick.hot = nil
+	w := s.short
+	if w == nil {
+		return
+	}
+	w.order.forget()
+	for _, q := range [...]*quick{w.outside[0], w.outside[1], w.inside[0], w.inside[1]} {
+		if q != nil {
+			q.catalog, q.request = nil, q.request[:0]
+		}
+	}
+	if s.tx.bare = false; w.portal != nil {
+		s.keepPortal(w.portal)
+		w.portal = nil
 	}
 }
 

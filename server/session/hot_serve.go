@@ -13,9 +13,6 @@ func (s *Session) serveHot() (bool, error) {
 		return false, nil
 	}
 	in := s.conn.Ahead()
-	if served, err := s.serveQuick(in); served {
-		return true, err
-	}
 	if len(in) == 0 || in[0] != 'B' && in[0] != 'Q' && in[0] != 'P' || !s.hotReady() {
 		return false, nil
 	}
@@ -23,6 +20,7 @@ func (s *Session) serveHot() (bool, error) {
 	units := s.scanHot(in, buffer)
 	var err error
 	if len(units) > 0 {
+		s.interrupt.begin()
 		err = s.answerHot(units, in)
 	}
 	clear(units) // or the pool would keep what they refer to
@@ -30,11 +28,12 @@ func (s *Session) serveHot() (bool, error) {
 	return len(units) > 0, err
 }
 
-// answerHot answers the units, which were found in in. After an error the rest is received anew.
+// answerHot answers the units, which were found in in. After an error the rest is received anew. The caller
+// has armed the interrupt.
 func (s *Session) answerHot(units []hotUnit, in []byte) error {
-	s.interrupt.begin()
+	known := s.quicks()
 	s.statement, s.caughtUp = time.Time{}, false
-	if len(s.portals) > 0 {
+	if s.short.portal = nil; len(s.portals) > 0 {
 		s.dropPortal("")
 	}
 	s.tally.statements += uint64(len(units))
@@ -44,35 +43,31 @@ func (s *Session) answerHot(units []hotUnit, in []byte) error {
 		return s.failHot(&units[answered], err)
 	}
 	last := &units[len(units)-1]
-	if len(units) == 1 {
-		s.learnQuick(last, in)
-	}
+	s.learnQuick(known, units, in)
 	s.conn.Skip(last.end)
-	if s.tx.state == txBlock && !last.query {
-		s.keepHotPortal(last)
-	}
+	s.leavePortal(last)
 	// The client waits for an answer only after Sync.
 	if s.unflushed = !last.synced || s.conn.InputWaiting(); s.unflushed {
 		return nil
 	}
-	return s.conn.Flush()
+	return s.conn.FlushSoon()
 }
 
-// keepHotPortal leaves the unnamed portal as Bind and Execute leave it in a transaction block,
-// where later messages may name it.
-func (s *Session) keepHotPortal(u *hotUnit) {
-	u.portal.made, u.portal.cursor = s.directory.clock.Load(), nil
-	s.keepPortal(&u.portal)
+// leavePortal leaves the unnamed portal as a unit does. In a transaction block later messages may name that of
+// Bind and Execute. Only the general way answers those, so forgetHot puts it among the portals.
+func (s *Session) leavePortal(u *hotUnit) {
+	if s.short.portal = nil; s.tx.state == txBlock && !u.query {
+		u.portal.made, u.portal.cursor = s.directory.clock.Load(), nil
+		s.short.portal = &u.portal
+	}
 }
 
 // failHot does what the general way does after an error in the Execute or Query of u.
 func (s *Session) failHot(u *hotUnit, err error) error {
+	s.leavePortal(u)
 	s.forgetHot()
 	s.activity.begin(u.text)
 	s.short.left = 0
-	if s.tx.state == txBlock && !u.query {
-		s.keepHotPortal(u)
-	}
 	fail := func() error { return err }
 	switch {
 	case u.query:
@@ -109,14 +104,7 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 			err = s.hotTake(units[i:])
 			out = s.conn.Output(0)
 		}
-		if u.parsed {
-			out = append(out, parseComplete...)
-		}
-		if u.described {
-			out = append(out, u.answer...)
-		} else {
-			out = append(out, bindComplete...)
-		}
+		out = u.appendHead(out)
 		if u.series != nil {
 			s.conn.SetOutput(out)
 			err = s.hotSeries(u)
@@ -146,7 +134,7 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 			told = true
 			s.reportSettings()
 		}
-		out = append(s.conn.Output(0), 'Z', 0, 0, 0, 5, s.tx.status())
+		out = s.appendReady(s.conn.Output(0))
 	}
 	s.conn.SetOutput(out)
 	last := &units[len(units)-1]
@@ -158,6 +146,9 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 	}
 	return len(units), nil
 }
+
+// appendReady adds ReadyForQuery.
+func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0, 0, 5, s.tx.status()) }
 
 // hotStart does to the session what the messages of a unit do before they are executed. A synced
 // unit begins no transaction: it would also end it, and nobody could tell, since only values of
@@ -233,6 +224,5 @@ func (s *Session) appendHotRow(out []byte, u *hotUnit, pattern *int8Pattern) []b
 	if u.portal.format(0) == pgproto3.TextFormat {
 		return pattern.append(out, v)
 	}
-	s.short.values = append(s.short.values[:0], v)
-	return appendInt8Row(out, s.short.values, &u.portal)
+	return appendBinaryRow(out, v)
 }

@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"seqd/engine"
 	"seqd/protocol/parser"
 	"seqd/protocol/sqlstate"
 )
@@ -11,8 +12,8 @@ import (
 // up, after a while, the memory that only makes it quicker. Its next statement takes some
 // microseconds more.
 const (
-	idleLong  = time.Second // how long a client must be silent for that
-	idleCheck = time.Second // how often the sessions are looked at
+	idleLong  = time.Second     // how long a client must be silent for that
+	idleCheck = time.Second / 4 // how often the sessions are looked at
 )
 
 // ShedIdle makes the sessions shed that have waited, outside of transactions, since before a time. It
@@ -30,11 +31,14 @@ func (d *Directory) ShedIdle(before time.Time) (shed int) {
 
 // shed drops what only makes the session quicker, and can be made again.
 func (s *Session) shed() {
-	if s.tx.state != txNone || s.skipToSync {
+	if s.tx == nil || s.tx.state != txNone || s.skipToSync {
 		return
 	}
 	s.short, s.out, s.plans, s.turn = nil, nil, nil, nil
-	s.forced = nil
+	s.forced, s.path, s.tx = nil, nil, nil
+	if len(s.sequences) == 0 || len(s.sequences) == 1 && s.lastUsed != nil {
+		s.sequences = nil
+	}
 	s.settings.Share(&s.directory.settings)
 	if len(s.portals) == 0 {
 		s.portals = nil
@@ -46,6 +50,16 @@ func (s *Session) shed() {
 		p.hot = nil
 		if _, ok := p.stmt.(*parser.SelectStmt); ok {
 			p.plan, p.catalog = nil, nil // revalidate makes them again
+		}
+	}
+}
+
+// resume makes what shed has dropped, and a session can't run without.
+func (s *Session) resume() {
+	s.tx = new(transaction)
+	if s.sequences == nil {
+		if s.sequences = map[engine.OID]*sequenceMemory{}; s.lastUsed != nil {
+			s.sequences[s.lastUsed.oid] = s.lastUsed
 		}
 	}
 }

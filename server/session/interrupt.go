@@ -28,8 +28,6 @@ type interrupt struct {
 	done  chan struct{}   // what Done returns, closed while cause is set; nil: Done was not called
 }
 
-func newInterrupt() *interrupt { return &interrupt{} }
-
 // begin arms the interrupt for a statement. It forgets a cancel that came too late for the
 // statement before, as PostgreSQL does.
 func (i *interrupt) begin() {

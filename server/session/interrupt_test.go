@@ -11,7 +11,7 @@ var errStop = sqlstate.New(sqlstate.QueryCanceled, "stop")
 
 // TestInterrupt: a cancel concerns the statement that runs when it comes, and no other.
 func TestInterrupt(t *testing.T) {
-	i := newInterrupt()
+	i := new(interrupt)
 	expect := func(when string, want *sqlstate.Error) {
 		t.Helper()
 		if got := i.pending(); got != want {
@@ -63,7 +63,7 @@ func TestInterrupt(t *testing.T) {
 // TestInterruptRace: cancels that come at any time are for a statement that ran between
 // their call and their return.
 func TestInterruptRace(t *testing.T) {
-	i := newInterrupt()
+	i := new(interrupt)
 	var canceling sync.WaitGroup
 	stop := make(chan struct{})
 	canceling.Go(func() {

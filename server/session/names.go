@@ -26,12 +26,12 @@ type searchPath struct {
 func (s *view) resolvedPath() *searchPath {
 	text := s.inForce().searchPath
 	catalog, role := s.catalog(), s.currentRole()
-	if s.path.catalog == catalog && s.path.text == text && s.path.role == role {
-		return &s.path
+	if s.path != nil && s.path.catalog == catalog && s.path.text == text && s.path.role == role {
+		return s.path
 	}
 	names, _ := parser.SplitIdentifierList(text) // checked when it was set
-	s.path = searchPath{text: text, role: role, catalog: catalog}
-	p := &s.path
+	s.path = &searchPath{text: text, role: role, catalog: catalog}
+	p := s.path
 	if s.within != engine.InvalidOID {
 		p.effective = append(p.effective, s.within)
 	}

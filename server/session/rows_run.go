@@ -25,6 +25,10 @@ func appendInt8Rows(b []byte, values sequence.Block, p *portal) []byte {
 	return appendTextRows(b, values)
 }
 
+func appendBinaryRow(b []byte, v int64) []byte {
+	return binary.BigEndian.AppendUint64(append(b, 'D', 0, 0, 0, int8RowHead+8-1, 0, 1, 0, 0, 0, 8), uint64(v))
+}
+
 func appendBinaryRows(b []byte, values sequence.Block) []byte {
 	const size = int8RowHead + 8
 	head := [int8RowHead]byte{'D', 0, 0, 0, size - 1, 0, 1, 0, 0, 0, 8}
@@ -50,7 +54,12 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 	var pattern int8Pattern
 	for v := values.First; n > 0; v += values.Increment {
 		at = pattern.put(b, at, v)
-		n--
+		if n--; values.Increment == 1 && v >= 1000 {
+			rest := threeDigits[v%1000+1:]
+			rest = rest[:min(n, len(rest))]
+			at = pattern.repeat(b, at, rest)
+			n, v = n-len(rest), v+int64(len(rest))
+		}
 	}
 	return b[:at]
 }
@@ -70,13 +79,32 @@ func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	thousands := v / 1000
 	if thousands != p.thousands || thousands == 0 {
 		p.set(v)
-		*(*[int8RowMax]byte)(b[at:]) = p.row
+		p.copyTo((*[int8RowMax]byte)(b[at:]))
 		return at + p.size
 	}
-	*(*[int8RowMax]byte)(b[at:]) = p.row
+	p.copyTo((*[int8RowMax]byte)(b[at:]))
 	at += p.size
 	*(*[3]byte)(b[at-3:]) = threeDigits[max(v-thousands*1000, thousands*1000-v)]
 	return at
+}
+
+// repeat does what put does, for values of the same thousands that end in these digits.
+func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
+	size := p.size
+	for i := range ends {
+		row := (*[int8RowMax]byte)(b[at:])
+		p.copyTo(row)
+		row[size-3], row[size-2], row[size-1] = ends[i][0], ends[i][1], ends[i][2]
+		at += size
+	}
+	return at
+}
+
+// copyTo copies the row in two halves, since the compiler calls a function for more than 16 bytes.
+func (p *int8Pattern) copyTo(row *[int8RowMax]byte) {
+	const second = int8RowMax - 16
+	*(*[16]byte)(row[:]) = [16]byte(p.row[:])
+	*(*[16]byte)(row[second:]) = [16]byte(p.row[second:])
 }
 
 // append adds the row of v.

@@ -96,8 +96,8 @@ func (s *view) createElements(elements []parser.RawStmt, schema engine.OID, name
 	}
 	sorted := slices.Clone(elements)
 	slices.SortStableFunc(sorted, func(a, b parser.RawStmt) int { return elementOrder(a.Stmt) - elementOrder(b.Stmt) })
-	defer func(outer engine.OID) { s.within, s.path.catalog = outer, nil }(s.within)
-	s.within, s.path.catalog = schema, nil
+	defer func(outer engine.OID) { s.within, s.path = outer, nil }(s.within)
+	s.within, s.path = schema, nil
 	for _, e := range sorted {
 		if _, err := s.runDDL(e.Stmt); err != nil {
 			return err

@@ -34,6 +34,8 @@ type Conn interface {
 	// For a notice that the client's encoding can't express it returns an error, and sends nothing.
 	SendError(*sqlstate.Error) error
 	Flush() error
+	// FlushSoon is Flush at the end of an answer. If nothing is Ready, it may write after Run has returned.
+	FlushSoon() error
 	// SetEncoding sets the encoding of the client, nil for UTF-8.
 	SetEncoding(*charset.Encoding)
 	// SetKeepAlive sets how soon it is noticed that the client has vanished: while it is silent,
@@ -128,6 +130,12 @@ type Config struct {
 // Terminate.
 type Session struct {
 	view
+	// parts is what view points to. As objects of their own they would lie among garbage of the same size,
+	// whose memory could not be given back then.
+	parts struct {
+		settings  settings.Set
+		interrupt interrupt
+	}
 	conn      Conn
 	cache     *StatementCache
 	indexes   *query.Indexes // of its temporary tables; nil: none yet
@@ -153,12 +161,12 @@ type Session struct {
 	silence   *silence // nil: there was no bound for one yet
 
 	out *rowWriter // see writer
-	// unflushed: the output has answers to earlier messages of a pipeline. aboutToWait flushes
-	// them.
-	unflushed bool
 	// stopTimeout ends the measuring of the running statement; nil: nobody measures it.
 	stopTimeout func()
 	untold      error // why a notice of the statement could not be sent
+	// unflushed: the output has answers to earlier messages of a pipeline. aboutToWait flushes
+	// them.
+	unflushed bool
 	// skipToSync: after an error in an extended query all messages up to the next Sync are ignored.
 	skipToSync  bool
 	ready       bool // the client was told ReadyForQuery, and has sent nothing of a pipeline since
@@ -180,16 +188,15 @@ func New(cfg Config) (*Session, error) {
 		view: view{
 			backend: cfg.Backend, pid: cfg.PID, dbName: cfg.Database,
 			audit: cfg.Audit, address: cmp.Or(cfg.Address, "[local]"),
-			settings:  settings.New(),
-			interrupt: newInterrupt(),
-			budget:    cfg.Budget,
+			budget: cfg.Budget,
 
 			tableMemory: cfg.TableMemory,
-			sequences:   map[engine.OID]*sequenceMemory{},
 		},
 		conn: cfg.Conn, cache: cfg.Statements, log: cfg.Logger, access: cfg.Access, greeting: &greeting{secret: cfg.Secret},
 	}
-	s.session = s
+	s.parts.settings = *settings.New()
+	s.session, s.settings, s.interrupt = s, &s.parts.settings, &s.parts.interrupt
+	s.resume()
 
 	// The answers to a pipeline are written together. But if a statement waits, those before it are
 	// written first.
@@ -275,8 +282,13 @@ func (s *Session) Run() (waits bool, err error) {
 			s.close()
 		}
 	}()
-	if err := s.greet(); err != nil {
-		return false, err
+	if s.tx == nil {
+		s.resume()
+	}
+	if s.greeting != nil {
+		if err := s.greet(); err != nil {
+			return false, err
+		}
 	}
 	for s.conn.Ready() {
 		if goodbye, err := s.serve(); goodbye || err != nil {
@@ -291,6 +303,13 @@ func (s *Session) Run() (waits bool, err error) {
 
 // serve answers the next message, or several by the short way.
 func (s *Session) serve() (goodbye bool, err error) {
+	if s.short != nil {
+		if served, err := s.serveQuick(); err != nil {
+			return false, s.leave(err)
+		} else if served {
+			return false, nil
+		}
+	}
 	msg, err := s.receive()
 	if msg == nil && err == nil {
 		return false, nil // the short way has answered it
@@ -312,12 +331,9 @@ func (s *Session) serve() (goodbye bool, err error) {
 	return false, nil
 }
 
-// greet sends what PostgreSQL sends between authentication and the first query, once.
+// greet sends what PostgreSQL sends between authentication and the first query.
 func (s *Session) greet() error {
 	g := s.greeting
-	if g == nil {
-		return nil
-	}
 	s.greeting = nil
 	s.inForce() // sets the encoding of what follows
 	for _, w := range g.warnings {
@@ -326,7 +342,7 @@ func (s *Session) greet() error {
 	s.reportSettings()
 	s.conn.Send(&pgproto3.BackendKeyData{ProcessID: s.pid, SecretKey: g.secret})
 	s.readyForQuery()
-	return s.conn.Flush()
+	return s.conn.FlushSoon()
 }
 
 // reportSettings sends a ParameterStatus for each setting that has changed and that PostgreSQL

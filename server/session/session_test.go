@@ -61,6 +61,7 @@ func (c *script) SendError(e *sqlstate.Error) error {
 	return nil
 }
 
+func (c *script) FlushSoon() error                                { return c.Flush() }
 func (c *script) Flush() error                                    { c.flushes++; return nil }
 func (c *script) Err() error                                      { return nil }
 func (c *script) InputWaiting() bool                              { return len(c.in) > 0 }

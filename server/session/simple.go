@@ -84,7 +84,7 @@ func (s *Session) simpleStatement(raw *parser.RawStmt, alone, last bool, sql str
 	if err = s.describeRows(stmt.columns, p.format); err == nil {
 		err = s.sendResult(p, 0)
 	}
-	if err == nil && alone && s.quiet(sql) {
+	if err == nil && alone && s.tally.statements > 1 && s.quiet(sql) { // many clients log in for one statement
 		s.learnHot(p, sql)
 	}
 	return err

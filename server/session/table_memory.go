@@ -72,7 +72,7 @@ func (e evaluator) Grow(bytes int) error {
 	if s.tableMemory == nil {
 		return nil
 	}
-	m, tx := s.tableMemory, &s.tx
+	m, tx := s.tableMemory, s.tx
 	limit := m.limit
 	tx.grown += int64(bytes)
 	open := m.open.Add(int64(bytes))

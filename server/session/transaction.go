@@ -24,7 +24,10 @@ const (
 
 // transaction is the current transaction of a session.
 type transaction struct {
-	state      txState
+	state txState
+	// bare tells of a block at READ COMMITTED in which only the short ways have answered, in a session without
+	// temporary objects. It has nothing to commit or to release, and quickControl relies on that.
+	bare       bool
 	overlay    *engine.Tx // nil until the first change of the catalog
 	savepoints []savepoint
 	started    time.Time
@@ -240,7 +243,7 @@ func (s *Session) reset() {
 	s.releaseRows(0)
 	s.shrinkTo(0)
 	s.forgetSnapshots()
-	s.tx = transaction{}
+	*s.tx = transaction{}
 	for name, p := range s.portals {
 		p.close()
 		delete(s.portals, name)

@@ -20,31 +20,32 @@ import (
 // other to view. So a DDL statement can't touch the conversation: TestViewIsClosed fails if a
 // field of view leads there.
 type view struct {
-	backend   Backend
-	session   conversation
-	pid       uint32
+	backend  Backend
+	session  conversation
+	pid      uint32
+	database engine.OID
+	within   engine.OID // the schema whose elements CREATE SCHEMA is making, or 0
+	caughtUp bool       // the current statement has asked the leader for the newest catalog
+	// confirmed tells that ConfirmEpochs was asked since the message that is handled arrived.
+	confirmed bool
+
 	interrupt *interrupt
 	settings  *settings.Set
 	forced    *inForce // see the method inForce
 
-	user     *engine.Role // who logged in
-	roles    roles
-	acting   *engine.Role // for whom CREATE SCHEMA makes its elements, or nil
-	database engine.OID
-	dbName   string
-	home     *engine.Catalog // the newest catalog in which the session's database was found
-	path     searchPath
-	within   engine.OID   // the schema whose elements CREATE SCHEMA is making, or 0
-	temp     *engine.Temp // temporary objects; nil: none so far
+	user   *engine.Role // who logged in
+	roles  roles
+	acting *engine.Role // for whom CREATE SCHEMA makes its elements, or nil
+	dbName string
+	home   *engine.Catalog // the newest catalog in which the session's database was found
+	path   *searchPath     // nil: not made yet
+	temp   *engine.Temp    // temporary objects; nil: none so far
 
-	tx        transaction
-	caughtUp  bool      // the current statement has asked the leader for the newest catalog
-	statement time.Time // when the current statement began; zero: not asked yet
+	tx        *transaction // nil only between shed and the next Run
+	statement time.Time    // when the current statement began; zero: not asked yet
 
 	sequences map[engine.OID]*sequenceMemory
 	lastUsed  *sequenceMemory // what lastval refers to
-	// confirmed tells that ConfirmEpochs was asked since the message that is handled arrived.
-	confirmed bool
 	tally     tally
 
 	advisory advisoryLocks

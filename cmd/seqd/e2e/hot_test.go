@@ -87,6 +87,7 @@ func TestShortWayFollower(t *testing.T) {
 	for seed := range uint64(12) {
 		compareHot(t, seed, own, c.Nodes[(leader+1)%clusterNodes].Addr(), general.Addr())
 	}
+	compareQuick(t, 4, c.Nodes[(leader+1)%clusterNodes], general)
 }
 
 func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general string) {

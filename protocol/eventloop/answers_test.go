@@ -1,0 +1,55 @@
+//go:build linux
+
+package eventloop
+
+import (
+	"bytes"
+	"io"
+	"testing"
+	"time"
+)
+
+// An answer that a leader has taken over arrives whole and in its place, even if the socket is full.
+func TestSendBackToAFullSocket(t *testing.T) {
+	client, c := pair(t)
+	l := &leader{n: 2} // in the middle of a round
+	var sent []byte
+	written := make(chan error, 1)
+	serve := func() {
+		_, err := c.Write(append(c.Unsent(), "end"...))
+		c.Release()
+		written <- err
+	}
+	for i := 0; ; i++ {
+		answer := bytes.Repeat([]byte{byte(i)}, answersMax-1)
+		sent = append(sent, answer...)
+		if c.leads = l; !c.SendBack(answer, serve) {
+			t.Fatal("the leader has not taken the answer")
+		}
+		clear(answer)
+		if l.send(); !c.stir() { // it was not given back: serve has the rest
+			break
+		}
+		c.drained = true
+	}
+	_ = client.SetDeadline(time.Now().Add(time.Minute))
+	got, err := io.ReadAll(client)
+	if err != nil || <-written != nil || !bytes.Equal(got, append(sent, "end"...)) {
+		t.Errorf("%d of %d bytes, or other ones: %v", len(got), len(sent)+len("end"), err)
+	}
+}
+
+func TestSendBackIsRefused(t *testing.T) {
+	_, c := pair(t)
+	defer c.Release()
+	replaced := &leader{n: 2}
+	replaced.turn.Store(2)
+	for why, l := range map[string]*leader{
+		"nobody leads": nil, "the leader was replaced": replaced, "the round is over": {},
+		"there is no room": {n: 2, output: make([]byte, answersMax)},
+	} {
+		if c.leads = l; c.SendBack([]byte("x"), nil) {
+			t.Error("taken although ", why)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package eventloop
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// listener is a listening TCP socket whose events go to the leaders. Its connections never enter Go's poller.
+type listener struct {
+	socket *Conn
+	busy   sync.Mutex // held by who accepts, and thereby owns the socket
+}
+
+// Listen takes a TCP listener over, and closes it. What it returns is an Acceptor, and has SetDeadline. Only if l
+// is no TCP listener, or the system refuses, it returns l as it is.
+func Listen(l net.Listener) net.Listener {
+	tcp, ok := l.(*net.TCPListener)
+	if !ok {
+		return l
+	}
+	socket := adopt(tcp, l.Addr(), nil)
+	if socket == nil {
+		return l
+	}
+	_ = l.Close()
+	_ = unix.SetsockoptInt(socket.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // connections inherit it
+	return &listener{socket: socket}
+}
+
+// take accepts a connection. It returns ErrNothing if none waits.
+func (l *listener) take() (*Conn, error) {
+	s := l.socket
+	s.look()
+	if err := s.over(&s.readUntil); err != nil {
+		return nil, err
+	}
+	fd, remote, err := syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+	for err == unix.EINTR || err == unix.ECONNABORTED {
+		fd, remote, err = syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+	}
+	if s.drained = err == unix.EAGAIN; s.drained {
+		return nil, ErrNothing
+	}
+	if err != nil {
+		return nil, cmp.Or(s.over(&s.readUntil), os.NewSyscallError("accept4", err))
+	}
+	local := s.local
+	if local.(*net.TCPAddr).IP.IsUnspecified() {
+		if a, err := syscall.Getsockname(fd); err == nil {
+			local = tcpAddr(a)
+		}
+	}
+	if c := register(fd, local, tcpAddr(remote)); c != nil {
+		return c, nil
+	}
+	return nil, os.NewSyscallError("epoll_ctl", unix.ENOMEM)
+}
+
+func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
+	if v4, ok := a.(*syscall.SockaddrInet4); ok {
+		return &net.TCPAddr{IP: v4.Addr[:], Port: v4.Port}
+	}
+	v6 := a.(*syscall.SockaddrInet6)
+	addr := &net.TCPAddr{IP: v6.Addr[:], Port: v6.Port}
+	if v6.ZoneId != 0 {
+		addr.Zone = strconv.Itoa(int(v6.ZoneId))
+		if link, err := net.InterfaceByIndex(int(v6.ZoneId)); err == nil {
+			addr.Zone = link.Name
+		}
+	}
+	return addr
+}
+
+// turnAccepts is how many connections a leader accepts in a row. Then a goroutine of its own goes on.
+const turnAccepts = 16
+
+// AcceptAll implements Acceptor.
+func (l *listener) AcceptAll(accepted func(net.Conn)) error {
+	l.busy.Lock()
+	defer l.busy.Unlock()
+	failed := make(chan error, 1)
+	var serve func()
+	serve = func() {
+		for n := 0; ; n++ {
+			if n == turnAccepts {
+				l.socket.PassOn()
+			}
+			switch c, err := l.take(); {
+			case err == nil:
+				accepted(c)
+			case err != ErrNothing:
+				l.socket.leads = nil // the socket is the caller's again
+				failed <- err
+				return
+			case l.socket.Back(serve):
+				return
+			}
+		}
+	}
+	serve()
+	return <-failed
+}
+
+// Accept implements net.Listener. It returns a *Conn.
+func (l *listener) Accept() (net.Conn, error) {
+	l.busy.Lock()
+	defer l.busy.Unlock()
+	for {
+		c, err := l.take()
+		if err == nil {
+			return c, nil
+		}
+		if err == ErrNothing {
+			err = l.socket.Await()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// SetDeadline sets when accepting ends with os.ErrDeadlineExceeded. AcceptAll notices only a time that has passed.
+func (l *listener) SetDeadline(t time.Time) error { return l.socket.SetReadDeadline(t) }
+
+// Addr implements net.Listener.
+func (l *listener) Addr() net.Addr { return l.socket.local }
+
+// Close implements net.Listener. It does not wait for who accepts, but the port takes no connection any more.
+func (l *listener) Close() error {
+	err := l.socket.Close()
+	release := func() {
+		l.socket.Release()
+		l.busy.Unlock()
+	}
+	if l.busy.TryLock() {
+		release()
+	} else {
+		go func() { l.busy.Lock(); release() }()
+	}
+	return err
+}
