@@ -39,11 +39,12 @@ func (s *Server) Serve(ln net.Listener) error {
 		}
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
 		s.log.Warn("accept failed, trying again", "error", err, "delay", delay)
-		s.pending.makeRoom() // most of these errors say that descriptors ran out
 		select {
 		case <-time.After(delay):
 		case <-s.ctx.Done():
 		}
+		// Most of these errors say that descriptors ran out. Who was accepted last has had time to speak now.
+		s.pending.makeRoom()
 	}
 }
 

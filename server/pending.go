@@ -133,7 +133,11 @@ func (p *pending) makeRoom() {
 		if oldest == nil {
 			oldest = p.silent[1].Front()
 		}
-		p.end(oldest.Value.(*login), "the server ran out of file descriptors or memory")
+		if l := oldest.Value.(*login); l.conn.PeerWaits() { // it is the server that is behind
+			p.silent[l.spoke].MoveToBack(oldest)
+		} else {
+			p.end(l, "the server ran out of file descriptors or memory")
+		}
 	}
 }
 

@@ -5,12 +5,16 @@ package server
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"net"
 	"os"
 	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/protocol/wire"
 )
 
 // lazySession answers one Query each time that it is run, and then has nothing to do.
@@ -89,6 +93,35 @@ func TestSilentClients(t *testing.T) {
 	}
 	eventually(t, "all are accepted", func() bool { return s.Stats().Pending == silent })
 	eventually(t, "no goroutine of theirs", func() bool { return !strings.Contains(goroutines(), "(*connection).open") })
+}
+
+// When descriptors run out, a client whose start-up packet the server has yet to read keeps its connection.
+func TestRoomIsMadeOfTheSilent(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	p := newPending(10, slog.New(slog.DiscardHandler))
+	connect := func() (*peer, *login) {
+		client := (&running{t: t, addr: ln.Addr()}).dial()
+		accepted, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn := wire.New(accepted, wire.Config{})
+		t.Cleanup(func() { _ = conn.Hangup() })
+		return client, p.add(conn)
+	}
+	client, eager := connect()
+	_, silent := connect()
+	client.send(&pgproto3.SSLRequest{})
+	eventually(t, "the packet has arrived", eager.conn.PeerWaits)
+	p.makeRoom()
+	p.makeRoom()
+	if p.ended(eager) || !p.ended(silent) {
+		t.Errorf("closed: who has spoken %v, who is silent %v", p.ended(eager), p.ended(silent))
+	}
 }
 
 func goroutines() string {
