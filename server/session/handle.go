@@ -127,7 +127,7 @@ func (s *Session) endTimeout() {
 // the client, and returns it only if the session has to end.
 func (s *Session) guarded(f func() error) error {
 	s.interrupt.begin()
-	s.statement, s.caughtUp = time.Time{}, false
+	s.statement, s.caughtUp = time.Now(), false
 	s.timeStatement()
 	defer s.endTimeout()
 	s.untold = nil

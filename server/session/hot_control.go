@@ -66,6 +66,7 @@ func (s *Session) hotControl(u *hotUnit) error {
 	s.unnoted = u.text
 	switch u.control {
 	case begins:
+		s.start()
 		s.tx.state, s.tx.bare = txBlock, s.temp == nil && s.inForce().isolation == readCommitted
 	case commits:
 		return s.commit()

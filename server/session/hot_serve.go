@@ -130,11 +130,14 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 		if err := s.finish(); err != nil {
 			return i, err
 		}
+		if s.tx.state == txNone && s.unheard() {
+			s.tellNotifications()
+		}
 		if !told || u.control != noControl {
 			told = true
 			s.reportSettings()
 		}
-		out = s.appendReady(s.conn.Output(0))
+		out, s.unflushed = s.appendReady(s.conn.Output(0)), true
 	}
 	s.conn.SetOutput(out)
 	last := &units[len(units)-1]

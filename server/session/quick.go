@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -103,7 +104,7 @@ func (s *Session) serveQuick() (served bool, err error) {
 			return false, nil
 		}
 	}
-	if s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby { // see noteRole
+	if s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() { // see readyForQuery
 		return false, nil
 	}
 	s.silence.end()
@@ -126,14 +127,14 @@ func (s *Session) serveQuick() (served bool, err error) {
 func (s *Session) quickControl(c txControl) {
 	switch c {
 	case begins:
-		s.tx.state, s.tx.bare = txBlock, true
+		s.tx.state, s.tx.bare, s.tx.started = txBlock, true, time.Now()
 		return
 	case commits:
 		s.tally.commits++
 	case rollsBack:
 		s.tally.rollbacks++
 	}
-	s.tx.state, s.tx.bare, s.tx.queried = txNone, false, false
+	s.tx.state, s.tx.bare, s.tx.queried, s.tx.started = txNone, false, false, time.Time{}
 }
 
 // quickValues adds the answer to a request for values to the output. If they can't be had in one piece, it has

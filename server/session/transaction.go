@@ -89,7 +89,7 @@ func (t *transaction) inBlock() bool { return t.state >= txImplicit }
 // start begins a transaction around a statement if there is none.
 func (s *Session) start() {
 	if s.tx.state == txNone {
-		s.tx.state = txStarted
+		s.tx.state, s.tx.started = txStarted, s.statementTime()
 	}
 }
 
@@ -275,7 +275,7 @@ func (s *view) transactionTime() time.Time {
 	return s.tx.started
 }
 
-// statementTime returns when the statement began. The clock is read only if somebody asks.
+// statementTime returns when the statement began. The short way reads the clock only if somebody asks.
 func (s *view) statementTime() time.Time {
 	if s.statement.IsZero() {
 		s.statement = time.Now()

@@ -126,7 +126,7 @@ func (s *Session) endBlock(tag string, chain bool, end func() error) (string, er
 		return "", err
 	}
 	if chain {
-		s.tx.state, s.tx.chained = txBlock, keep
+		s.tx.state, s.tx.chained, s.tx.started = txBlock, keep, s.statementTime()
 		for name, value := range keep {
 			if _, err := s.settings.Assign(name, value, true); err != nil {
 				return "", err

@@ -57,10 +57,16 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 				[]roundTrip{synced(unit("begin", 0)), draw, draw, synced(unit("rollback", 0)), draw})
 		}
 	}
+	draw := query("SELECT nextval('a')")
+	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} { // what must end with its transaction
+		habit := []roundTrip{query("BEGIN"), query(sql), draw, draw, query("COMMIT"), query("BEGIN"), draw, query("COMMIT")}
+		habits = append(habits, habit, habit)
+	}
 	odd = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
 	for _, sql := range []string{"BEGIN", "COMMIT", "ROLLBACK", "SELECT 1/0", "SELECT lastval()", "SELECT name, statement FROM pg_cursors",
 		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION READ ONLY", "SET LOCAL application_name = 'local'",
 		"SET default_transaction_isolation = 'repeatable read'", "RESET default_transaction_isolation", "NOTIFY heard",
+		"SELECT now() < statement_timestamp()",
 		"INSERT INTO t VALUES (1)", "SELECT count(*) FROM t", "DISCARD SEQUENCES", "SELECT setval('small', 1)"} {
 		odd = append(odd, query(sql))
 	}
@@ -73,6 +79,7 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
 	must(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
+		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
 		SET statement_timeout = `+timeout).Close())
 	for name, sql := range map[string]string{"begin": "BEGIN", "rollback": "ROLLBACK",
 		"a": "SELECT nextval('a')", "ring": "SELECT nextval('ring')", "small": "SELECT nextval('small')"} {
@@ -112,10 +119,29 @@ func (trip roundTrip) play(t *testing.T, conn *pgconn.PgConn) string {
 	for ends > 0 {
 		m, err := f.Receive()
 		must(t, err)
+		if n, ok := m.(*pgproto3.NotificationResponse); ok {
+			n.PID = 0
+		}
 		must(t, note.Encode(m))
 		if _, ready := m.(*pgproto3.ReadyForQuery); ready {
 			ends--
 		}
 	}
 	return said.String()
+}
+
+// The answers to the first queries of a pipeline arrive while a later one waits, however often it has come before.
+func TestAnswersBeforeAWait(t *testing.T) {
+	server := freshSeqd(t, seqdserver.Options{})
+	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
+	must(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
+	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
+	for range 5 {
+		both.play(t, conn)
+	}
+	must(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
+	conn.Frontend().Send(both[0])
+	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) { // play waits for one answer
+		t.Error(first)
+	}
 }
