@@ -59,7 +59,8 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 	}
 	draw := query("SELECT nextval('a')")
 	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} { // what must end with its transaction
-		habit := []roundTrip{query("BEGIN"), query(sql), draw, draw, query("COMMIT"), query("BEGIN"), draw, query("COMMIT")}
+		with := []roundTrip{query("BEGIN"), query(sql), draw, draw, synced(unit("commit", 0))}
+		habit := append(slices.Repeat(with, 2), query("BEGIN"), draw, query("COMMIT"))
 		habits = append(habits, habit, habit)
 	}
 	odd = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
@@ -81,7 +82,7 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
 		SET statement_timeout = `+timeout).Close())
-	for name, sql := range map[string]string{"begin": "BEGIN", "rollback": "ROLLBACK",
+	for name, sql := range map[string]string{"begin": "BEGIN", "commit": "COMMIT", "rollback": "ROLLBACK",
 		"a": "SELECT nextval('a')", "ring": "SELECT nextval('ring')", "small": "SELECT nextval('small')"} {
 		_, err := conn.Prepare(t.Context(), name, sql, nil)
 		must(t, err)
