@@ -102,13 +102,22 @@ func (p *pending) enlist(l *login) {
 		return
 	}
 	for range candidates {
-		oldest := s.Front().Value.(*login)
-		if !oldest.conn.PeerWaits() {
-			p.end(oldest, "its client had said nothing for the longest time")
+		if p.endOldest(s, "its client had said nothing for the longest time") {
 			return
 		}
-		s.MoveToBack(oldest.silent)
 	}
+}
+
+// endOldest closes the first connection of a list, and tells whether it has. If its client has sent something, it
+// is the server that is behind, and the connection goes to the end of the list instead.
+func (p *pending) endOldest(silent *list.List, why string) bool {
+	oldest := silent.Front().Value.(*login)
+	if oldest.conn.PeerWaits() {
+		silent.MoveToBack(oldest.silent)
+		return false
+	}
+	p.end(oldest, why)
+	return true
 }
 
 // remove removes a connection. It returns an error if the connection was closed to make room.
@@ -123,21 +132,17 @@ func (p *pending) remove(l *login) error {
 	return nil
 }
 
-// makeRoom closes an eighth of the connections that wait for their clients, the oldest first. It is
+// makeRoom closes up to an eighth of the connections that wait for their clients, the oldest first. It is
 // called when the server has run out of file descriptors or memory.
 func (p *pending) makeRoom() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for range (p.silent[0].Len() + p.silent[1].Len() + 7) / 8 {
-		oldest := p.silent[0].Front()
-		if oldest == nil {
-			oldest = p.silent[1].Front()
+		s := p.silent[0]
+		if s.Len() == 0 {
+			s = p.silent[1]
 		}
-		if l := oldest.Value.(*login); l.conn.PeerWaits() { // it is the server that is behind
-			p.silent[l.spoke].MoveToBack(oldest)
-		} else {
-			p.end(l, "the server ran out of file descriptors or memory")
-		}
+		p.endOldest(s, "the server ran out of file descriptors or memory")
 	}
 }
 

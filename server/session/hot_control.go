@@ -61,13 +61,16 @@ func (s *Session) learnControl(p *portal, text string, control txControl, answer
 	}
 }
 
+// beginsBare tells whether a block that a short way begins now is bare: see transaction.
+func (s *Session) beginsBare() bool { return s.temp == nil && s.inForce().isolation == readCommitted }
+
 // hotControl runs the statement of a unit.
 func (s *Session) hotControl(u *hotUnit) error {
 	s.unnoted = u.text
 	switch u.control {
 	case begins:
 		s.start()
-		s.tx.state, s.tx.bare = txBlock, s.temp == nil && s.inForce().isolation == readCommitted
+		s.tx.state, s.tx.bare = txBlock, s.beginsBare()
 	case commits:
 		return s.commit()
 	case rollsBack:

@@ -43,7 +43,7 @@ func (s *Session) forgetHot() {
 		return
 	}
 	w.order.forget()
-	for _, q := range [...]*quick{w.outside[0], w.outside[1], w.inside[0], w.inside[1]} {
+	for _, q := range [...]*quick{w.outside.values, w.outside.control, w.inside.values, w.inside.control} {
 		if q != nil {
 			q.catalog, q.request = nil, q.request[:0]
 		}

@@ -2,7 +2,6 @@ package session
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -31,7 +30,7 @@ type quick struct {
 }
 
 // quicks has the last request for values, and the last txControl. Either may be nil.
-type quicks [2]*quick
+type quicks struct{ values, control *quick }
 
 // quickRequestMax bounds what is remembered of a pipeline.
 const quickRequestMax = 16 << 10
@@ -52,10 +51,13 @@ func (s *Session) quicks() *quicks {
 func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > quickRequestMax || !alike(units) ||
-		s.inForce().isolation != readCommitted && u.control != noControl || s.temp != nil || len(s.portals) > 0 || !s.plainDraw() {
+		u.control != noControl && !s.beginsBare() || s.temp != nil || len(s.portals) > 0 || !s.plainDraw() {
 		return
 	}
-	place := &to[min(u.control, 1)]
+	place := &to.values
+	if u.control != noControl {
+		place = &to.control
+	}
 	if *place == nil {
 		*place = new(quick)
 	}
@@ -98,9 +100,9 @@ func (s *Session) serveQuick() (served bool, err error) {
 		return false, nil
 	}
 	in := s.conn.Ahead()
-	q := known[0]
+	q := known.values
 	if q == nil || !bytes.Equal(in, q.request) {
-		if q = known[1]; q == nil || !bytes.Equal(in, q.request) {
+		if q = known.control; q == nil || !bytes.Equal(in, q.request) {
 			return false, nil
 		}
 	}
@@ -109,7 +111,7 @@ func (s *Session) serveQuick() (served bool, err error) {
 	}
 	s.silence.end()
 	last := &q.units[len(q.units)-1]
-	if q == known[1] {
+	if q == known.control {
 		s.quickControl(last.control)
 		s.conn.SetOutput(append(s.conn.Output(len(q.end)), q.end...))
 	} else if done, err := s.quickValues(q); !done {
@@ -149,7 +151,7 @@ func (s *Session) quickValues(q *quick) (done bool, err error) {
 	}
 	if n > 1 && values.Count() < uint64(n) {
 		s.short.taken, s.short.left = values, values.Count()
-		return false, s.answerHot(slices.Clone(q.units), s.conn.Ahead())
+		return false, s.answerHot(q.units, s.conn.Ahead())
 	}
 	s.interrupt.end()
 	if s.unnoted = ""; s.tx.state == txNone {
