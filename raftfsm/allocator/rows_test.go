@@ -144,8 +144,8 @@ func TestCircleThroughAQueue(t *testing.T) {
 		y.gets(someTable, engine.RowExclusive, false)
 		passed, err := y.awaits(someTable, engine.RowExclusive)
 		done, failed := x.awaits(someRow(1), engine.ForUpdate)
-		if !*passed || *err != nil {
-			x.t.Fatalf("passed %v, %v", *passed, *err)
+		if *done || !*passed || *err != nil {
+			x.t.Fatalf("done %v, passed %v, %v", *done, *passed, *err)
 		}
 		y.top = 0
 		_, _ = y.ask(RowsRelease, someTable, 0)
