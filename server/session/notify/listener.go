@@ -78,8 +78,9 @@ func (l *Listener) Close() {
 	l.queue.remove(l)
 }
 
-// Waiting tells whether there may be something to read.
-func (l *Listener) Waiting() bool { return l.waiting.Load() || l.queue.fresh.Load() }
+// Waiting tells whether there may be something to read. The order matters: distribute sets waiting before it
+// clears fresh, so both can be found false only the other way round.
+func (l *Listener) Waiting() bool { return l.queue.fresh.Load() || l.waiting.Load() }
 
 // Next returns the next notification, and what the sender is called: see Queue.Sender. It returns
 // false if there is none.

@@ -181,3 +181,22 @@ func TestCrowd(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+// A session hears what it has sent itself before its ReadyForQuery, however far the queue's goroutine has got.
+func TestWaitingWhileDistributed(t *testing.T) {
+	q := New()
+	l := q.Listener(database, func() {}, nil)
+	l.Listen([]string{"a"})
+	defer l.Close()
+	for round, end := 0, time.Now().Add(2*time.Second); time.Now().Before(end); round++ {
+		send(q, database, "a=1")
+		for looks := 0; looks < 100_000 && q.position.Load() != q.newest.end; looks++ {
+			for range 1000 {
+				if !l.Waiting() {
+					t.Fatalf("round %d: nothing waits, though the notification was not read", round)
+				}
+			}
+		}
+		expect(t, &listener{Listener: l}, "a=1")
+	}
+}
