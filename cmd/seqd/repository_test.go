@@ -107,6 +107,7 @@ var skips = map[string]string{
 	"cmd/seqd/e2e/vanished_test.go":            "needs network namespaces, which only root has: without, it says so loudly",
 	"cmd/seqd/e2e/cluster_scenarios_test.go":   "left out only by the flags that record from PostgreSQL alone",
 	"cmd/seqd/e2e/install/pods_test.go":        "moves pods about for half a minute, which make packages-check does",
+	"protocol/eventloop/ring_linux_test.go":    "needs io_uring, which containers may forbid: then it says so loudly",
 	"protocol/loopback/otheruser/otheruser.go": "makes sockets as another user, which only root can; CI is root; says so loudly elsewhere",
 	"raftfsm/node/disk_test.go":                "fills a small tmpfs, which only root can mount; CI is root",
 }

@@ -19,6 +19,7 @@ import (
 	"seqd/cmd/seqd/console"
 	"seqd/cmd/seqd/sdnotify"
 	"seqd/engine/query"
+	"seqd/protocol/eventloop"
 	"seqd/protocol/wire"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
@@ -34,6 +35,9 @@ func serve(cfg *config.Serve) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
+	if !cfg.IOUring {
+		eventloop.AvoidIOUring()
+	}
 	for cfg != nil {
 		var err error
 		if cfg, err = serveOnce(cfg, ring, logger, signals); err != nil {

@@ -2,10 +2,11 @@ package eventloop
 
 // A leader first serves all connections of a round, and then sends their answers. A write runs through much of the
 // kernel, and leaves nothing of the sessions' code in the processor's caches. This way only the first session of a
-// round pays for that.
+// round pays for that. With a ring all answers are one system call, so the first client that wakes up can't take the
+// processor from the leader while the others wait.
 
 // answersMax is how many bytes of answers a leader keeps.
-const answersMax = 8 << 10
+const answersMax = 64 << 10
 
 // answer is output that a leader has taken over, together with its connection.
 type answer struct {
@@ -21,7 +22,7 @@ func (c *Conn) SendBack(b []byte, serve func()) bool {
 		return false
 	}
 	at := len(l.output)
-	taken := l.next < l.n && at+len(b) <= answersMax // the last of a round gains nothing
+	taken := (l.next < l.n || at > 0) && at+len(b) <= answersMax // the only one of a round gains nothing
 	if taken {
 		c.serve, c.leads = serve, nil
 		l.output = append(l.output, b...)
@@ -44,9 +45,16 @@ func (c *Conn) Unsent() []byte {
 
 // send sends the answers that the leader keeps. A connection that has more to do gets a goroutine.
 func (l *leader) send() {
+	together := l.ring != nil && len(l.answers) > 1
+	if together {
+		l.ring.send(l.answers)
+	}
 	for _, a := range l.answers {
-		c := a.to
-		if rest, _ := c.Send(a.bytes); len(rest) > 0 { // the owner meets an error again
+		c, rest := a.to, a.bytes
+		if !together {
+			rest, _ = c.Send(rest)
+		}
+		if len(rest) > 0 { // the owner meets an error again
 			c.unsent = string(rest)
 		} else if c.Back(c.serve) {
 			continue

@@ -59,6 +59,7 @@ type leader struct {
 	crowded bool     // the last look has found several events
 	answers []answer // see SendBack
 	output  []byte
+	ring    *ring // nil: each answer takes a system call
 }
 
 // lead serves connections until another goroutine takes the place, or it is not wanted any more.
@@ -106,6 +107,9 @@ func (l *leader) rest() bool {
 func (l *leader) call() {
 	l.wanted.Store(true)
 	if l.running.CompareAndSwap(false, true) {
+		if l.ring == nil && !ringless.Load() {
+			l.ring = newRing()
+		}
 		l.fill()
 	}
 }

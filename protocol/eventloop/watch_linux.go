@@ -3,6 +3,8 @@ package eventloop
 import (
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -11,10 +13,9 @@ const (
 	watchEvery = 5 * time.Millisecond
 	// samples is after how many looks the watch decides how many leaders there are to be.
 	samples = 20
-	// Another leader is called when all were busy in so many of the looks, and one is let go when all
-	// were in so few. It stays for little, because clients that wait for a single leader leave processors
-	// idle.
+	// callAt and restAt are numbers of looks, and full is a share of a processor: see needed.
 	callAt, restAt = 16, 1
+	full           = 0.8
 )
 
 var watched atomic.Bool
@@ -32,6 +33,8 @@ func look() {
 	defer tick.Stop()
 	last := make([]uint64, len(leaders))
 	busy := make([]int, len(leaders)+1) // how often so many leaders were busy at least
+	var meter meter
+	meter.read()
 	for n := 1; ; n++ {
 		<-tick.C
 		for i, l := range leaders {
@@ -48,7 +51,7 @@ func look() {
 		if n%samples != 0 {
 			continue
 		}
-		if !adapt(busy) {
+		if !adapt(busy, meter.read()) {
 			watched.Store(false)
 			dismiss()
 			// A leader that went to work just before has relied on this watch.
@@ -71,18 +74,45 @@ func working() (n int) {
 }
 
 // adapt calls another leader, or lets one go. It returns false if none was busy.
-func adapt(busy []int) bool {
+func adapt(busy []int, used float64) bool {
 	lead := 0
 	for _, l := range leaders {
 		if l.wanted.Load() {
 			lead++
 		}
 	}
-	switch {
-	case busy[lead] >= callAt && lead < len(leaders):
+	switch n := needed(lead, busy[lead], used); {
+	case n > lead && lead < len(leaders):
 		leaders[lead].call()
-	case busy[lead] <= restAt && lead > 1:
+	case n < lead && lead > 1:
 		leaders[lead-1].wanted.Store(false)
 	}
 	return busy[1] > 0 || lead > 1
+}
+
+// needed returns how many should lead. So many do, all were busy in so many looks, and the process has used so many
+// processors. A leader is busy, too, while it waits for a processor. Then another one would only make the rounds
+// shorter and dearer, unless the leaders never catch up.
+func needed(lead, busy int, used float64) int {
+	switch {
+	case busy == samples, busy >= callAt && used >= full*float64(lead):
+		return lead + 1
+	case busy <= restAt, used < full*float64(lead-1):
+		return lead - 1
+	}
+	return lead
+}
+
+// meter measures the processor time of the process.
+type meter struct {
+	at   time.Time
+	used unix.Timespec
+}
+
+// read returns how many processors the process has used since the last call.
+func (m *meter) read() float64 {
+	last := *m
+	m.at = time.Now()
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &m.used) // fails for an unknown clock only
+	return float64(m.used.Nano()-last.used.Nano()) / float64(m.at.Sub(last.at))
 }

@@ -32,47 +32,72 @@ func (c *Conn) Next(serve func()) bool {
 		return c.stay()
 	}
 	c.in.bare()
-	if c.out.due && !c.woken.Load() && c.sendBack(serve) {
+	if c.out.due && c.sendBack(serve) {
 		return false
 	}
 	if rest := c.loop.Unsent(); rest != nil {
-		c.out.buf, c.out.due = rest, true
+		c.sendRaw(rest)
 	}
-	if c.out.due {
-		if c.in.failed = c.Flush(); c.in.failed != nil {
-			return true
-		}
+	if c.Ready() {
+		return true
 	}
 	for !c.woken.Load() || !c.woken.Swap(false) {
 		if c.tls == nil && c.loop.Back(serve) {
 			return false
 		}
-		switch err := c.in.take(); {
-		case err == nil:
+		if c.arrived() {
 			return true
-		case err != eventloop.ErrNothing:
-			c.in.failed = err
-			return true
-		case c.tls != nil && c.loop.Back(serve):
+		}
+		if c.tls != nil && c.loop.Back(serve) {
 			return false
 		}
 	}
 	return true
 }
 
-// sendBack gives the connection back together with its output, if an event loop takes both.
+// arrived reads without waiting, and tells whether Receive has something to return then. With TLS only a read can
+// tell: it may have more records than it has returned.
+func (c *Conn) arrived() bool {
+	if err := c.in.take(); err != nil && err != eventloop.ErrNothing {
+		c.in.failed = err
+	}
+	return c.Ready()
+}
+
+// sendBack gives the connection back together with its output, if an event loop takes both. Otherwise it writes
+// the output.
 func (c *Conn) sendBack(serve func()) bool {
 	o := &c.out
-	buf, lent, from := o.buf, o.lent, o.from
-	o.buf, o.lent, o.due = nil, nil, false // before, since c may have another owner afterwards
-	if !c.loop.SendBack(buf, serve) {
-		o.buf, o.lent, o.due = buf, lent, true
+	if o.lent == nil || o.err != nil || c.tls != nil && c.arrived() || c.woken.Load() {
+		if err := c.Flush(); err != nil {
+			c.in.failed = err
+		}
 		return false
 	}
-	if lent != nil {
-		from.Put(lent)
+	if c.tls != nil {
+		c.seal()
 	}
-	return true
+	buf, lent, from := o.buf, o.lent, o.from
+	o.buf, o.lent, o.due = nil, nil, false // before, since c may have another owner afterwards
+	taken := o.err == nil && c.loop.SendBack(buf, serve)
+	if !taken {
+		c.sendRaw(buf)
+	}
+	from.Put(lent)
+	return taken
+}
+
+// sendRaw writes to the socket itself, below TLS. An error ends the input, too.
+func (c *Conn) sendRaw(b []byte) {
+	o := &c.out
+	if o.err == nil {
+		if b, o.err = c.loop.Send(b); len(b) > 0 && o.err == nil {
+			_, o.err = c.loop.Write(b)
+		}
+	}
+	if o.err != nil {
+		c.in.failed = o.err
+	}
 }
 
 // letGo drops what refers to the last message, whose buffer goes back to its pool.

@@ -179,7 +179,7 @@ func (c *Conn) Flush() error {
 // FlushSoon is Flush for the end of an answer. If no more input is there, the caller must call Next before it
 // waits for anything, and the write may be left to that: see eventloop.Conn.SendBack.
 func (c *Conn) FlushSoon() error {
-	if c.out.loop == nil || c.out.err != nil || c.Ready() {
+	if c.loop == nil || c.out.err != nil || c.Ready() {
 		return c.Flush()
 	}
 	c.out.due = true

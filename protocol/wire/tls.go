@@ -19,6 +19,8 @@ type TLS struct {
 	tls.ConnectionState
 	// Certificate is the server's certificate, which channel binding needs.
 	Certificate *x509.Certificate
+
+	transport *transport
 }
 
 // TLS returns how the connection is encrypted, nil if it is not.
@@ -83,12 +85,12 @@ func (c *Conn) handshake(config *tls.Config) error {
 	}
 	received := append([]byte(nil), c.in.bytes()...)
 	c.in.discard(len(received))
-	return c.startTLS(config, &replay{Conn: c.net, first: received})
+	return c.startTLS(config, &transport{Conn: c.net, first: received})
 }
 
 // startTLS does the handshake over conn, which reads from and writes to c.net. Deadlines are still
 // set on c.net, and it is c.net that is closed.
-func (c *Conn) startTLS(config *tls.Config, conn net.Conn) error {
+func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 	c.out.extendDeadline()
 	encrypted := tls.Server(conn, config)
 	if err := encrypted.Handshake(); err != nil {
@@ -97,7 +99,7 @@ func (c *Conn) startTLS(config *tls.Config, conn net.Conn) error {
 	}
 	c.in.release()
 	c.in, c.out.dst, c.out.loop = newInput(encrypted, c.loop), encrypted, nil
-	c.tls = &TLS{ConnectionState: encrypted.ConnectionState()}
+	c.tls = &TLS{ConnectionState: encrypted.ConnectionState(), transport: conn}
 	if len(config.Certificates) > 0 {
 		c.tls.Certificate = config.Certificates[0].Leaf
 	}
@@ -112,17 +114,37 @@ func (c *Conn) sayGoodbyeTLS() {
 	}
 }
 
-// replay is a connection whose first bytes have been read already. Read returns them again.
-type replay struct {
-	net.Conn
-	first []byte
+// seal replaces the messages in the output by their TLS records. These must be sent before TLS reads or writes
+// again.
+func (c *Conn) seal() {
+	o, t := &c.out, c.tls.transport
+	lent := o.from.Get().(*[]byte)
+	t.kept = (*lent)[:0]
+	_, o.err = o.dst.Write(o.buf)
+	o.giveBack()
+	o.buf, o.lent, t.kept = t.kept, lent, nil
 }
 
-func (r *replay) Read(b []byte) (int, error) {
-	if len(r.first) > 0 {
-		n := copy(b, r.first)
-		r.first = r.first[n:]
+// transport is the connection below TLS.
+type transport struct {
+	net.Conn
+	first []byte // has been read already, and Read returns it again
+	kept  []byte // if it is not nil, Write appends to it and sends nothing
+}
+
+func (t *transport) Read(b []byte) (int, error) {
+	if len(t.first) > 0 {
+		n := copy(b, t.first)
+		t.first = t.first[n:]
 		return n, nil
 	}
-	return r.Conn.Read(b)
+	return t.Conn.Read(b)
+}
+
+func (t *transport) Write(b []byte) (int, error) {
+	if t.kept == nil {
+		return t.Conn.Write(b)
+	}
+	t.kept = append(t.kept, b...)
+	return len(b), nil
 }

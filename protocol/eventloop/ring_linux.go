@@ -1,0 +1,141 @@
+package eventloop
+
+import (
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// ring is an io_uring, which sends the answers of a round by one system call. No send waits for its client, so
+// nothing is under way between two calls of send: the kernel keeps neither a socket nor memory of ours.
+type ring struct {
+	fd                   int
+	mapped               [][]byte
+	submitted, completed queue
+	submissions          *[eventsMax]submission
+	completions          *[2 * eventsMax]completion
+}
+
+// queue has the two counters of a queue that is shared with the kernel.
+type queue struct{ head, tail *atomic.Uint32 }
+
+// These are io_uring_sqe, io_uring_cqe and io_uring_params of io_uring(7), as far as they are used.
+type (
+	submission struct {
+		opcode           uint8
+		_                [3]byte
+		fd               int32
+		_, address       uint64
+		length, msgFlags uint32
+		userData         uint64
+		_                [3]uint64
+	}
+	completion struct {
+		userData  uint64
+		result, _ int32
+	}
+	ringParameters struct {
+		_, _, flags uint32
+		_           [7]uint32
+		submitted   struct{ head, tail, _, _, _, _, array, _, _, _ uint32 }
+		completed   struct{ head, tail, _, _, _, entries, _, _, _, _ uint32 }
+	}
+)
+
+const (
+	setupSubmitAll    = 1 << 7 // Linux 5.18 has it, and all else that ring relies on
+	enterGetEvents    = 1
+	opSend            = 26
+	submissionsOffset = 0x10000000
+)
+
+// newRing returns nil if the system has no io_uring, or forbids it, as most containers do.
+func newRing() *ring {
+	p := ringParameters{flags: setupSubmitAll}
+	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, eventsMax, uintptr(unsafe.Pointer(&p)), 0)
+	if errno != 0 {
+		return nil
+	}
+	r := &ring{fd: int(fd)}
+	if !r.share(&p) || !r.works() {
+		r.close()
+		return nil
+	}
+	return r
+}
+
+// share maps the queues into memory.
+func (r *ring) share(p *ringParameters) bool {
+	mmap := func(offset int64, size uintptr) unsafe.Pointer {
+		b, err := unix.Mmap(r.fd, offset, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+		if err != nil {
+			return nil
+		}
+		r.mapped = append(r.mapped, b)
+		return unsafe.Pointer(&b[0])
+	}
+	queues := mmap(0, max(uintptr(p.submitted.array)+4*eventsMax, uintptr(p.completed.entries)+unsafe.Sizeof(*r.completions)))
+	r.submissions = (*[eventsMax]submission)(mmap(submissionsOffset, unsafe.Sizeof(*r.submissions)))
+	if queues == nil || r.submissions == nil {
+		return false
+	}
+	word := func(at uint32) *atomic.Uint32 { return (*atomic.Uint32)(unsafe.Add(queues, at)) }
+	r.submitted = queue{word(p.submitted.head), word(p.submitted.tail)}
+	r.completed = queue{word(p.completed.head), word(p.completed.tail)}
+	r.completions = (*[2 * eventsMax]completion)(unsafe.Add(queues, p.completed.entries))
+	for i := range uint32(eventsMax) {
+		word(p.submitted.array + 4*i).Store(i)
+	}
+	return true
+}
+
+// probe is what works sends. It may not be on a stack, which can move.
+var probe = []byte{0}
+
+// works tries a send. A sandbox may allow a ring to be made, and refuse its use.
+func (r *ring) works() bool {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _, _ = unix.Close(pair[0]), unix.Close(pair[1]) }()
+	one := []answer{{&Conn{fd: pair[0]}, probe}}
+	r.send(one)
+	return len(one[0].bytes) == 0
+}
+
+func (r *ring) close() {
+	for _, b := range r.mapped {
+		_ = unix.Munmap(b)
+	}
+	_ = unix.Close(r.fd)
+}
+
+// send writes as much of each answer as its socket takes, and leaves the rest in it. After an error that is
+// all of it. There may be eventsMax answers, whose bytes must not be on a stack.
+func (r *ring) send(answers []answer) {
+	first := r.submitted.tail.Load()
+	for i, a := range answers {
+		r.submissions[(first+uint32(i))%eventsMax] = submission{
+			opcode: opSend, fd: int32(a.to.fd), msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL, userData: uint64(i),
+			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(a.bytes)))), length: uint32(len(a.bytes)),
+		}
+	}
+	r.submitted.tail.Store(first + uint32(len(answers)))
+	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(answers)), 0, 0, 0, 0)
+	taken := r.submitted.head.Load() - first
+	r.submitted.tail.Store(first + taken) // what the kernel has not taken now, it must never send
+
+	at := r.completed.head.Load()
+	for r.completed.tail.Load()-at < taken { // Linux completes them at once, but does not promise it
+		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), 0, uintptr(taken), enterGetEvents, 0, 0)
+	}
+	for i := range taken {
+		c := &r.completions[(at+i)%uint32(len(r.completions))]
+		a := &answers[c.userData]
+		a.bytes = a.bytes[max(c.result, 0):]
+	}
+	r.completed.head.Store(at + taken)
+}

@@ -1,0 +1,76 @@
+package eventloop
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"testing"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// ringOrSkip returns a ring, unless the system itself refuses one.
+func ringOrSkip(t *testing.T) *ring {
+	t.Helper()
+	p := ringParameters{flags: setupSubmitAll}
+	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, 1, uintptr(unsafe.Pointer(&p)), 0)
+	if errno != 0 {
+		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: no io_uring here: %v ***\n\n", t.Name(), errno)
+		t.Skip(errno)
+	}
+	_ = unix.Close(int(fd))
+	r := newRing()
+	if r == nil {
+		t.Fatal("the system has io_uring, and it is not used")
+	}
+	t.Cleanup(r.close)
+	return r
+}
+
+// Each client gets exactly what the ring says that it has sent, beside sockets that are full or closed, and
+// if the kernel refuses a round.
+func TestRing(t *testing.T) {
+	r := ringOrSkip(t)
+	var clients [eventsMax]net.Conn
+	var conns [eventsMax]*Conn
+	var sent [eventsMax][]byte
+	for i := range conns {
+		clients[i], conns[i] = pair(t)
+	}
+	const closed, full, refusedRound = 0, 1, 7
+	_ = conns[closed].Close()
+	fd, refusals := r.fd, 0
+	for round := 0; round < 2*eventsMax || refusals < 3; round++ {
+		answers := make([]answer, 2+round%(eventsMax-1))
+		for i := range answers {
+			answers[i] = answer{conns[i], []byte{byte(round), byte(i)}}
+		}
+		answers[full].bytes = bytes.Repeat([]byte{byte(round)}, 1<<20)
+		asked := slices.Clone(answers)
+		if r.fd = fd; round == refusedRound {
+			r.fd = -1
+		}
+		r.send(answers)
+		for i, a := range answers {
+			n := len(asked[i].bytes) - len(a.bytes)
+			sent[i] = append(sent[i], asked[i].bytes[:n]...)
+			if i == full && n == 0 {
+				refusals++
+			} else if (n == 0) != (i == closed || round == refusedRound) {
+				t.Fatalf("round %d: %d bytes to client %d", round, n, i)
+			}
+		}
+	}
+	for i, client := range clients {
+		conns[i].Release()
+		_ = client.SetDeadline(time.Now().Add(time.Minute))
+		if got, err := io.ReadAll(client); err != nil || !bytes.Equal(got, sent[i]) {
+			t.Errorf("client %d has %d of %d bytes, or other ones: %v", i, len(got), len(sent[i]), err)
+		}
+	}
+}
