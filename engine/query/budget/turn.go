@@ -97,9 +97,8 @@ func (t *Turn) Step() {
 		t.every = max(t.every/4, 1)
 	}
 	t.left = t.every
-	if !t.told && now.Sub(t.began) >= brief {
-		t.told = true
-		t.stop()
+	if now.Sub(t.began) >= brief {
+		t.tell()
 	}
 	switch {
 	case t.inside && now.Sub(t.entered) >= slice:
@@ -115,12 +114,21 @@ func (t *Turn) Step() {
 	t.looked = time.Now()
 }
 
+// tell lets the session know, once, that the statement is not brief.
+func (t *Turn) tell() {
+	if !t.told {
+		t.told = true
+		t.stop()
+	}
+}
+
 // Enter waits for a place among the statements that run for long. It is called before something
 // that is known to take its time.
 func (t *Turn) Enter() {
 	if t == nil || t.node == nil || t.inside {
 		return
 	}
+	t.tell()
 	select {
 	case t.node.gate <- struct{}{}:
 		t.inside = true

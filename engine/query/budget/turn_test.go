@@ -47,3 +47,17 @@ func TestDoPanics(t *testing.T) {
 	defer turn.Leave()
 	turn.Do(func() { panic("oh") })
 }
+
+// Work that is known to take its time never ticks, so the session must hear of it before, even if a place is free.
+func TestEnterTellsTheSession(t *testing.T) {
+	told := 0
+	turn := NewNode(1, 1, 2).NewTurn(func() <-chan struct{} { told++; return nil })
+	for statements := 1; statements <= 2; statements++ {
+		turn.Begin()
+		turn.Enter()
+		turn.Leave()
+		if turn.Enter(); told != statements {
+			t.Errorf("told %d times of %d statements", told, statements)
+		}
+	}
+}
