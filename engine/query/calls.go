@@ -400,7 +400,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	if err := s.a.bind(call); err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.Pos))
 	}
-	if restricted()[fn.OID] {
+	if fn.Restricted {
 		s.a.calls = append(s.a.calls, fn.OID)
 	}
 	if fn.Set {

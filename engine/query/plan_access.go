@@ -3,7 +3,6 @@ package query
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"seqd/engine"
 	"seqd/engine/acl"
@@ -135,19 +134,6 @@ func mayChange(s function.Session, changes []rowAccess) error {
 	}
 	return nil
 }
-
-// restricted are the functions that initdb keeps from PUBLIC.
-var restricted = sync.OnceValue(func() map[uint32]bool {
-	set := map[uint32]bool{}
-	procedures, _ := builtin.FindRelation("", "pg_proc")
-	oid, list := procedures.ColumnAt("oid"), procedures.ColumnAt("proacl")
-	for _, row := range procedures.Rows() {
-		if !row[list].IsNull() {
-			set[row[oid].OID()] = true
-		}
-	}
-	return set
-})
 
 // mayExecute refuses functions that the current user may not call.
 func mayExecute(s function.Session, functions []uint32) error {

@@ -27,6 +27,7 @@ type Function struct {
 	Volatility byte // i, s, v
 	Strict     bool
 	Set        bool
+	Restricted bool        // initdb keeps it from PUBLIC
 	Variadic   pgtypes.OID // element type of the variadic array, 0 if it takes none
 	Defaults   int
 	Result     pgtypes.OID
@@ -138,7 +139,7 @@ func newFunction(f []string) *Function {
 	fn := &Function{
 		OID: num(f[0]), Name: f[1], Schema: schemaNames[num(f[2])], Variadic: num(f[7]), Kind: f[9][0],
 		Strict: f[12] == "t", Set: f[13] == "t", Volatility: f[14][0], Defaults: int(num(f[17])), Result: num(f[18]),
-		Args: nums(f[19]), Source: f[25],
+		Args: nums(f[19]), Source: f[25], Restricted: f[29] != null,
 	}
 	if f[23] != null {
 		fn.DefaultText = f[23]
