@@ -160,16 +160,13 @@ func (s *Session) quickValues(q *quick) (done bool, err error) {
 		s.tx.queried = true
 	}
 	out := append(s.conn.Output(n*(len(q.joint)+int8RowMax)+len(q.end)), q.joint[q.head:]...)
-	for v := values.First; ; v += values.Increment {
-		if q.binary {
-			out = appendBinaryRow(out, v)
-		} else {
-			out = q.row.append(out, v)
+	if q.binary {
+		for v := values.First; v != values.Last; v += values.Increment {
+			out = append(appendBinaryRow(out, v), q.joint...)
 		}
-		if n--; n == 0 {
-			break
-		}
-		out = append(out, q.joint...)
+		out = appendBinaryRow(out, values.Last)
+	} else {
+		out = q.row.appendJoined(out, values, q.joint)
 	}
 	s.conn.SetOutput(append(out, q.end...))
 	return true, nil

@@ -114,6 +114,29 @@ func (p *int8Pattern) append(b []byte, v int64) []byte {
 	return b[:p.put(b[:cap(b)], at, v)]
 }
 
+// appendJoined adds the rows of the values with joint between them: the answer to a pipeline.
+func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, joint []byte) []byte {
+	for v := values.First; ; v += values.Increment {
+		from := len(b)
+		if b = p.append(b, v); v == values.Last {
+			return b
+		}
+		if b = append(b, joint...); values.Increment != 1 || v < 1000 {
+			continue
+		}
+		ends := threeDigits[v%1000+1:]
+		ends = ends[:min(values.Last-v-1, int64(len(ends)))]
+		size := len(b) - from
+		for all := size * (1 + len(ends)); len(b)-from < all; { // each copy doubles them
+			b = append(b, b[from:from+min(len(b)-from, from+all-len(b))]...)
+		}
+		for i, digits := range ends {
+			*(*[3]byte)(b[from+(i+1)*size+p.size-3:]) = digits
+		}
+		v += int64(len(ends))
+	}
+}
+
 func (p *int8Pattern) set(v int64) {
 	row := append(p.row[:0], 'D', 0, 0, 0, 0, 0, 1, 0, 0, 0, 0)
 	p.size = len(strconv.AppendInt(row, v, 10))

@@ -14,9 +14,18 @@ import (
 
 // TestRunsOfRows: rows written as copies are those that are written one by one.
 func TestRunsOfRows(t *testing.T) {
+	var pattern int8Pattern
 	check := func(first, increment int64, n int) {
 		t.Helper()
 		values := sequence.Block{First: first, Last: first + int64(n-1)*increment, Increment: increment}
+		var rows [][]byte
+		for i := range int64(n) {
+			rows = append(rows, appendInt8Row(nil, []int64{first + i*increment}, &portal{}))
+		}
+		joint := []byte("joint")
+		if got, want := pattern.appendJoined([]byte{0}, values, joint)[1:], bytes.Join(rows, joint); !bytes.Equal(got, want) {
+			t.Fatalf("%+v, joined:\n%q, one by one\n%q", values, got, want)
+		}
 		for _, format := range []int16{pgproto3.TextFormat, pgproto3.BinaryFormat} {
 			p := &portal{formats: []int16{format}}
 			before := []byte("what is there already")
