@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// serveEpoll has one thread wait for the clients of all connections and answer them: no server in
-// Go can be cheaper.
+// serveEpoll has one thread wait for the clients of all connections and answer them, by one read
+// and one write for each request.
 func serveEpoll(l *net.TCPListener) error {
 	f, err := l.File()
 	if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -54,8 +55,12 @@ var rowLoads = []rowLoad{
 
 // rowLocks measures what people build of row locks.
 func (s *suite) rowLocks() error {
+	servers, err := s.withRowLocks()
+	if err != nil {
+		return err
+	}
 	for _, l := range rowLoads {
-		m, err := s.inTurn(l.bench, []string{seqdDisk, before, postgres}, func(v *server) (map[string]float64, error) {
+		m, err := s.turns(l.bench, servers, func(v *server) (map[string]float64, error) {
 			return s.changeRows(v, l)
 		})
 		if err != nil {
@@ -64,6 +69,19 @@ func (s *suite) rowLocks() error {
 		s.compare(m, fmt.Sprintf("%s, %d clients", l.row, rowClients), workUnit)
 	}
 	return nil
+}
+
+// withRowLocks returns the servers to compare. An older build of seqd may not be among them.
+func (s *suite) withRowLocks() ([]*server, error) {
+	servers, err := s.start([]string{seqdDisk, before, postgres})
+	return slices.DeleteFunc(servers, func(v *server) bool {
+		const probe = "BEGIN; CREATE TABLE probe (i int); INSERT INTO probe VALUES (1); SELECT i FROM probe FOR UPDATE SKIP LOCKED; ROLLBACK"
+		lacks := v.name == before && execute(v.dsn(), probe) != nil
+		if lacks {
+			s.notes = append(s.notes, "The build `before` has no row locks: no figures of it where they are needed.")
+		}
+		return lacks
+	}), err
 }
 
 // changeRows is one turn of a load.

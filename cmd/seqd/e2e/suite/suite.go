@@ -60,12 +60,7 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	}
 	defer os.RemoveAll(s.folder)
 	defer s.stopAll()
-	for i, p := range parts {
-		fmt.Fprintf(os.Stderr, "%5s  %d/%d %s: %s\n", s.clock(), i+1, len(parts), p.name, p.about)
-		if err := p.run(s); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-	}
+	failure := s.measure(parts)
 	table := s.table()
 	fmt.Print("\n", table)
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
@@ -75,10 +70,28 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 		return err
 	}
 	fmt.Printf("\nAll turns are in %s, for benchstat: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
-	if rewrite {
+	if rewrite && failure == nil {
 		return s.rewrite()
 	}
-	return nil
+	return failure
+}
+
+// measure runs the parts. One that fails does not cost the figures of the others.
+func (s *suite) measure(parts []part) (failure error) {
+	for i, p := range parts {
+		fmt.Fprintf(os.Stderr, "%5s  %d/%d %s: %s\n", s.clock(), i+1, len(parts), p.name, p.about)
+		err := p.run(s)
+		if err == nil {
+			continue
+		}
+		failure = errors.Join(failure, fmt.Errorf("%s: %w", p.name, err))
+		s.notes = append(s.notes, "The part "+p.name+" has not come to its end: rows of it are missing.")
+		if s.stopped.Load() {
+			break
+		}
+		s.restart(sortedKeys(s.running)) // nobody knows in what state the part has left them
+	}
+	return failure
 }
 
 func (s *suite) clock() string {

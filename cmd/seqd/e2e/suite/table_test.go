@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,5 +62,17 @@ func TestShort(t *testing.T) {
 		if got := short(v); got != want {
 			t.Errorf("short(%v) = %s, want %s", v, got, want)
 		}
+	}
+}
+
+func TestAPartFails(t *testing.T) {
+	s, broken := &suite{}, errors.New("broken")
+	works := part{name: "good", run: func(s *suite) error { s.record(samples{}, "Good", seqdDisk, nil); return nil }}
+	out := filepath.Join(t.TempDir(), "turns")
+	if err := s.run([]part{works, {name: "bad", run: func(*suite) error { return broken }}, works}, out, true); !errors.Is(err, broken) {
+		t.Errorf("the run ends with %v", err)
+	}
+	if turns, err := os.ReadFile(out); strings.Count(string(turns), "BenchmarkGood") != 2 {
+		t.Errorf("the other parts have left %q, %v", turns, err)
 	}
 }
