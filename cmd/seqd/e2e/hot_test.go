@@ -96,14 +96,20 @@ func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general stri
 	messages := hotMessages(t, r, own)
 	a := hotAnswers(t, short, "", messages, r)
 	b := hotAnswers(t, general, "-c statement_timeout=1h", messages, r)
+	sameAnswers(t, fmt.Sprint("seed ", seed), a, b)
+}
+
+// sameAnswers ends the test unless the short way's answers a are the general way's b.
+func sameAnswers(t *testing.T, where string, a, b []byte) {
+	t.Helper()
 	if !bytes.Equal(a, b) {
 		at := 0
 		for at < min(len(a), len(b)) && a[at] == b[at] {
 			at++
 		}
 		from := max(0, at-200)
-		t.Fatalf("seed %d, from byte %d on: short way\n%q\ngeneral way\n%q",
-			seed, from, a[from:min(at+200, len(a))], b[from:min(at+200, len(b))])
+		t.Fatalf("%s, from byte %d on: short way\n%q\ngeneral way\n%q",
+			where, from, a[from:min(at+200, len(a))], b[from:min(at+200, len(b))])
 	}
 }
 
