@@ -64,6 +64,11 @@ func (p *Plan) Allowed(s Session) error {
 	return p.mayStart(r)
 }
 
+// WaiveInsert lets a plan insert without the privilege: CREATE TABLE AS needs none for the table that it makes.
+func (p *Plan) WaiveInsert() {
+	p.changes = slices.DeleteFunc(p.changes, func(c rowAccess) bool { return c.privilege == acl.Insert })
+}
+
 // mayRead refuses relations that the current user may not read, pg_authid
 // with its passwords above all.
 func mayRead(s function.Session, reads []readRelation) error {

@@ -80,7 +80,7 @@ func (s *Session) newCopyLoader(c *parser.CopyStmt, f copyFormat, src *copySourc
 		l.forced, l.nulled = append(l.forced, slices.Contains(f.forceNotNull, name)), append(l.nulled, slices.Contains(f.force, name))
 	}
 	var err error
-	l.to, l.types, err = s.loader(*c.Relation, table, copied, c.Where)
+	l.to, l.types, err = s.loader(*c.Relation, table, copied, c.Where, false)
 	return l, err
 }
 

@@ -123,7 +123,7 @@ func (s *Session) storeRows(t *engine.Table, rows query.Rows) (int, error) {
 	for i := range t.Columns {
 		names[i] = t.Columns[i].Name
 	}
-	to, _, err := s.loader(parser.RangeVar{Schema: schema.Name, Name: t.Name}, t, names, nil)
+	to, _, err := s.loader(parser.RangeVar{Schema: schema.Name, Name: t.Name}, t, names, nil, true)
 	if err != nil {
 		return 0, err
 	}
@@ -142,8 +142,9 @@ func (s *Session) storeRows(t *engine.Table, rows query.Rows) (int, error) {
 }
 
 // loader starts an INSERT that runs once for each row that comes, and leaves out those that where does
-// not hold for. It returns the types of the columns.
-func (s *Session) loader(name parser.RangeVar, t *engine.Table, columns []string, where parser.Expr) (to *query.Loader, types []pgtypes.OID, err error) {
+// not hold for. It returns the types of the columns. made tells that the same statement has made the table.
+func (s *Session) loader(name parser.RangeVar, t *engine.Table, columns []string, where parser.Expr, made bool,
+) (to *query.Loader, types []pgtypes.OID, err error) {
 	insert := &parser.InsertStmt{Relation: name, Overriding: "system", Where: where}
 	var row []parser.Expr
 	for i, name := range columns {
@@ -161,6 +162,9 @@ func (s *Session) loader(name parser.RangeVar, t *engine.Table, columns []string
 		return nil, nil, err
 	}
 	err = s.fresh(stmt, func() (err error) {
+		if made {
+			stmt.plan.WaiveInsert()
+		}
 		to, err = stmt.plan.Load(evaluator{s})
 		return err
 	})
