@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"syscall"
 	"time"
@@ -26,11 +27,16 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	defer s.removeListener(ln)
 	var delay time.Duration
+	var warned time.Time
 	for {
-		err := eventloop.AcceptAll(ln, func(conn net.Conn) {
-			delay = 0
-			s.start(conn, nil)
-		})
+		err := s.roomForMore()
+		if err == nil {
+			err = eventloop.AcceptAll(ln, func(conn net.Conn) error {
+				delay = 0
+				s.start(conn, nil)
+				return s.roomForMore()
+			})
+		}
 		if s.isClosing() {
 			return ErrServerClosed
 		}
@@ -38,7 +44,10 @@ func (s *Server) Serve(ln net.Listener) error {
 			return err
 		}
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
-		s.log.Warn("accept failed, trying again", "error", err, "delay", delay)
+		if time.Since(warned) >= noteEvery {
+			warned = time.Now()
+			s.log.Warn("accept failed, trying again", "error", err, "delay", delay)
+		}
 		select {
 		case <-time.After(delay):
 		case <-s.ctx.Done():
@@ -46,6 +55,14 @@ func (s *Server) Serve(ln net.Listener) error {
 		// Most of these errors say that descriptors ran out. Who was accepted last has had time to speak now.
 		s.pending.makeRoom()
 	}
+}
+
+// roomForMore returns what Accept would if the process had no descriptors but MaxSockets.
+func (s *Server) roomForMore() error {
+	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
+		return fmt.Errorf("%w: clients may have %d", syscall.EMFILE, most)
+	}
+	return nil
 }
 
 // ServeConn serves one connection, and returns when that is over. Tests use it for connections
@@ -86,6 +103,7 @@ func (s *Server) enter() bool {
 		return false
 	}
 	s.accepted.Add(1)
+	s.sockets.Add(1)
 	s.conns.Add(1)
 	return true
 }

@@ -94,6 +94,7 @@ func (c *connection) over(err error) {
 	if c.ended != nil {
 		close(c.ended)
 	}
+	c.sockets.Add(-1)
 	c.conns.Done()
 }
 

@@ -82,6 +82,9 @@ type Config struct {
 	// the server closes the oldest of its kind. So a crowd that connects and sends nothing keeps
 	// nobody out. These connections do not count as sessions.
 	MaxPending int
+	// MaxSockets bounds all connections together, so that the process has descriptors left for its files. Further
+	// clients wait to be accepted. Zero is no bound.
+	MaxSockets int
 	// AuthTimeout is how long start-up and authentication may take together.
 	AuthTimeout time.Duration
 	// Wire bounds the size of messages and the time of writes.
@@ -118,6 +121,7 @@ type Server struct {
 	registry           *registry
 	settling           *settling
 	accepted           atomic.Uint64
+	sockets            atomic.Int64 // how many connections are open
 	// strange are connections of what speaks another protocol, by address and error: a node that was
 	// told to join at the port for clients comes again and again.
 	strange repeats.Repeats[[2]string]

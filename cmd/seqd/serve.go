@@ -189,7 +189,8 @@ func stop(cfg *config.Serve, srv *server.Server, m *member) error {
 }
 
 func newServer(cfg *config.Serve, b session.Backend, gate *access, shown map[string]string, directory *session.Directory, logger *slog.Logger) *server.Server {
-	shown["max_connections"] = strconv.Itoa(cfg.MaxConnections)
+	sessions, sockets := roomForClients(cfg.MaxConnections, logger)
+	shown["max_connections"] = strconv.Itoa(sessions)
 	shown["data_directory"] = dataDirectory(cfg)
 	showAccess(cfg, shown)
 	srv := server.New(server.Config{
@@ -206,7 +207,8 @@ func newServer(cfg *config.Serve, b session.Backend, gate *access, shown map[str
 			tableMemory: session.NewTableMemory(int64(cfg.TableMemory), logger),
 		},
 		Authenticator:  gate,
-		MaxConnections: cfg.MaxConnections,
+		MaxConnections: sessions,
+		MaxSockets:     sockets,
 		AuthTimeout:    cfg.AuthTimeout,
 		Wire:           wire.Config{MaxMessageSize: int(cfg.MaxMessageSize), TLS: gate.tls()},
 		Logger:         logger,

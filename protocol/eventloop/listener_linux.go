@@ -82,7 +82,7 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 const turnAccepts = 16
 
 // AcceptAll implements Acceptor.
-func (l *listener) AcceptAll(accepted func(net.Conn)) error {
+func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 	l.busy.Lock()
 	defer l.busy.Unlock()
 	failed := make(chan error, 1)
@@ -92,9 +92,12 @@ func (l *listener) AcceptAll(accepted func(net.Conn)) error {
 			if n == turnAccepts {
 				l.socket.PassOn()
 			}
-			switch c, err := l.take(); {
+			c, err := l.take()
+			if err == nil {
+				err = accepted(c)
+			}
+			switch {
 			case err == nil:
-				accepted(c)
 			case err != ErrNothing:
 				l.socket.leads = nil // the socket is the caller's again
 				failed <- err
