@@ -188,7 +188,8 @@ func (c *Conn) Borrow(f func()) bool {
 	return true
 }
 
-// look takes note of events: there may be something to read.
+// look takes note of events: there may be something to read. Whatever else a Wake may have meant must be asked
+// afterwards, or it is lost.
 func (c *Conn) look() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
@@ -211,12 +212,13 @@ func (c *Conn) Impatient(yes bool) { c.impatient = yes }
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	for {
+		c.look()
 		if c.bounded.Load() {
 			if err := c.over(&c.readUntil); err != nil {
 				return 0, err
 			}
 		}
-		if c.look(); !c.drained {
+		if !c.drained {
 			switch n, errno := transfer(unix.SYS_RECVFROM, c.fd, b); {
 			case errno == unix.EAGAIN:
 				c.drained = true

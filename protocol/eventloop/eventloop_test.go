@@ -223,3 +223,23 @@ func TestWriteWaits(t *testing.T) {
 		t.Errorf("a write that need not wait, after Hurry: %v", err)
 	}
 }
+
+// A deadline that comes during a Read ends that one, or keeps the connection from waiting.
+func TestDeadlineDuringRead(t *testing.T) {
+	_, c := pair(t)
+	defer c.Release()
+	c.Impatient(true)
+	b := make([]byte, 1)
+	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
+		_ = c.SetReadDeadline(time.Now().Add(time.Hour))
+		var set atomic.Bool
+		var setter sync.WaitGroup
+		setter.Go(func() { _ = c.SetReadDeadline(time.Unix(1, 0)); set.Store(true) })
+		for _, err := c.Read(b); err == ErrNothing; _, err = c.Read(b) {
+			if set.Load() && c.Back(func() {}) {
+				t.Fatal("the connection waits beyond its deadline")
+			}
+		}
+		setter.Wait()
+	}
+}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"io"
 	"testing"
 	"time"
 )
@@ -28,5 +29,25 @@ func TestBorrow(t *testing.T) {
 	next(t, c)
 	if _, err := c.Receive(); err != nil {
 		t.Error(err)
+	}
+}
+
+// waking calls Wake at the beginning of each read.
+type waking struct {
+	io.Reader
+	conn *Conn
+}
+
+func (w waking) Read(b []byte) (int, error) {
+	w.conn.Wake()
+	return w.Reader.Read(b)
+}
+
+// With TLS Next reads before it gives the connection back. That read must not swallow a Wake.
+func TestWakeDuringTheLastRead(t *testing.T) {
+	_, c := socketPair(t, "tcp")
+	c.tls, c.in.src = new(TLS), waking{c.in.src, c}
+	if !c.Next(func() {}) {
+		t.Error("the connection waits although it was woken")
 	}
 }

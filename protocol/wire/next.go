@@ -48,7 +48,7 @@ func (c *Conn) Next(serve func()) bool {
 		if c.arrived() {
 			return true
 		}
-		if c.tls != nil && c.loop.Back(serve) {
+		if c.tls != nil && !c.woken.Load() && c.loop.Back(serve) { // the read has used up the event of a Wake
 			return false
 		}
 	}
