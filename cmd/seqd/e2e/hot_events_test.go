@@ -154,6 +154,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&statement_timeout="+timeout)
 			must(t, err)
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
+			must(t, conn.SyncConn(t.Context())) // or a goroutine of pgconn may still read
 			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
 			m.draw = "SELECT nextval('" + m.sequence + "')"
 			m.habit = roundTrip{&pgproto3.Query{String: m.draw}}
