@@ -41,7 +41,7 @@ func (s *Session) startCopyIn(columns int, binary bool) error {
 		}
 	}
 	s.conn.Send(reply)
-	s.unflushed = false
+	s.unflushed = noAnswers
 	return s.conn.Flush()
 }
 

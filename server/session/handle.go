@@ -31,7 +31,7 @@ func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 	case *pgproto3.Close:
 		return s.step(func() error { return s.closeObject(msg) })
 	case *pgproto3.Flush:
-		return s.conn.Flush()
+		return s.flush()
 	case *pgproto3.Sync:
 		s.skipToSync = false
 		return s.cycle(s.finish)
@@ -39,10 +39,6 @@ func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 		return s.cycle(func() error { return s.callFunction(msg) })
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
 		// These are left of a COPY that has failed: PostgreSQL ignores them, too.
-		if s.unflushed && !s.conn.InputWaiting() {
-			s.unflushed = false
-			return s.conn.Flush()
-		}
 		return nil
 	}
 	return sqlstate.Fatalf(sqlstate.ProtocolViolation, "unexpected message %T", msg)
@@ -68,10 +64,7 @@ func (s *Session) cycle(f func() error) error {
 	}
 	s.skipToSync = false
 	s.readyForQuery()
-	if s.unflushed = s.conn.InputWaiting(); s.unflushed {
-		return nil // the answers to a pipeline leave in one write
-	}
-	return s.conn.FlushSoon()
+	return s.flushCycle()
 }
 
 // step answers one message of the extended query protocol. After an error all messages up to Sync
@@ -87,7 +80,7 @@ func (s *Session) step(f func() error) error {
 	if failed {
 		s.skipToSync = true
 		if err == nil {
-			return s.conn.Flush() // PostgreSQL flushes errors: Flush messages up to Sync are not heard
+			return s.flush() // PostgreSQL flushes errors: Flush messages up to Sync are not heard
 		}
 	}
 	return err

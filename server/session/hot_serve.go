@@ -46,11 +46,11 @@ func (s *Session) answerHot(units []hotUnit, in []byte) error {
 	s.learnQuick(known, units, in)
 	s.conn.Skip(last.end)
 	s.leavePortal(last)
-	// The client waits for an answer only after Sync.
-	if s.unflushed = !last.synced || s.conn.InputWaiting(); s.unflushed {
-		return nil
+	if last.synced {
+		return s.flushCycle()
 	}
-	return s.conn.FlushSoon()
+	s.unflushed = max(s.unflushed, someAnswers)
+	return nil
 }
 
 // leavePortal leaves the unnamed portal as a unit does. In a transaction block later messages may name that of
@@ -137,7 +137,7 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 			told = true
 			s.reportSettings()
 		}
-		out, s.unflushed = s.appendReady(s.conn.Output(0)), true
+		out, s.unflushed = s.appendReady(s.conn.Output(0)), awaitedAnswers
 	}
 	s.conn.SetOutput(out)
 	last := &units[len(units)-1]

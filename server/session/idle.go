@@ -66,6 +66,9 @@ func (s *Session) resume() {
 
 // rest prepares the session for the wait for its client. The error says why it has to end instead.
 func (s *Session) rest() error {
+	if err := s.flushAwaited(); err != nil {
+		return err
+	}
 	if s.tx.state == txNone && s.unheard() {
 		s.tellNotifications()
 		if err := s.conn.Flush(); err != nil {

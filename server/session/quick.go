@@ -120,7 +120,7 @@ func (s *Session) serveQuick() (served bool, err error) {
 	s.tally.statements += uint64(len(q.units))
 	s.leavePortal(last)
 	s.activity.ran(last.text, s.tx.status())
-	s.ready, s.unflushed = true, false
+	s.ready, s.unflushed = true, noAnswers
 	s.conn.Skip(len(in))
 	return true, s.conn.FlushSoon()
 }

@@ -164,9 +164,7 @@ type Session struct {
 	// stopTimeout ends the measuring of the running statement; nil: nobody measures it.
 	stopTimeout func()
 	untold      error // why a notice of the statement could not be sent
-	// unflushed: the output has answers to earlier messages of a pipeline. aboutToWait flushes
-	// them.
-	unflushed bool
+	unflushed   unflushed
 	// skipToSync: after an error in an extended query all messages up to the next Sync are ignored.
 	skipToSync  bool
 	ready       bool // the client was told ReadyForQuery, and has sent nothing of a pipeline since
@@ -396,6 +394,9 @@ func (s *Session) receive() (pgproto3.FrontendMessage, error) {
 		s.silence.end()
 		return s.next()
 	}
+	if err := s.flushAwaited(); err != nil {
+		return nil, err
+	}
 	s.confirmed = false // only messages that had arrived when it was asked may rely on it: see rest, too
 	deadline := s.silentUntil(s.idleTimeout())
 	if deadline.IsZero() {
@@ -434,9 +435,8 @@ func (s *Session) aboutToWait() {
 		s.activity.begin(s.unnoted)
 		s.unnoted = ""
 	}
-	if s.unflushed {
-		s.unflushed = false
-		_ = s.conn.Flush() // a broken connection shows at the next Receive
+	if s.unflushed != noAnswers {
+		_ = s.flush() // a broken connection shows at the next Receive
 	}
 }
 

@@ -84,11 +84,7 @@ var hotEvents = []struct {
 // TestShortWayEvents is TestShortWay for what no stream of messages can bring about, on each kind of node, with and
 // without TLS.
 func TestShortWayEvents(t *testing.T) {
-	bin, err := seqdserver.Binary()
-	must(t, err)
-	dir := filepath.Join(t.TempDir(), "tls")
-	run(t, bin, "cert", "--dir", dir)
-	args := []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
+	args := tlsFlags(t)
 	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
 	must(t, err)
 	t.Cleanup(func() { _ = cluster.Close() })
@@ -122,6 +118,15 @@ func TestShortWayEvents(t *testing.T) {
 			}
 		})
 	}
+}
+
+// tlsFlags makes a certificate, and returns the flags that name it.
+func tlsFlags(t *testing.T) []string {
+	bin, err := seqdserver.Binary()
+	must(t, err)
+	dir := filepath.Join(t.TempDir(), "tls")
+	run(t, bin, "cert", "--dir", dir)
+	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 
 // crowd is clients that all ask before any of them reads, so that a loop has several in a round.

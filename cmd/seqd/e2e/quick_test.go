@@ -146,3 +146,26 @@ func TestAnswersBeforeAWait(t *testing.T) {
 		t.Error(first)
 	}
 }
+
+// An answer arrives although the beginning of the next request has come with its own, as libpq's pipelines have it.
+func TestAnswerBeforeAnUnfinishedRequest(t *testing.T) {
+	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
+	for _, timeout := range []string{"0", "1h"} {
+		c := gather(t, server, timeout)
+		next, _ := (&pgproto3.Bind{PreparedStatement: "draw"}).Encode(nil)
+		next, _ = (&pgproto3.Execute{}).Encode(next)
+		next, _ = (&pgproto3.Sync{}).Encode(next)
+		for cut := range next {
+			c.exchange(func(m *member) roundTrip { return append(slices.Clone(m.habit), piece{bytes: next[:cut]}) })
+			c.exchange(func(m *member) roundTrip { m.owed++; return roundTrip{piece{bytes: next[cut:]}} })
+		}
+	}
+}
+
+// piece is bytes that need not be a whole message.
+type piece struct {
+	pgproto3.FrontendMessage
+	bytes []byte
+}
+
+func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
