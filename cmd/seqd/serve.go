@@ -61,6 +61,7 @@ func serveOnce(cfg *config.Serve, ring *console.Ring, logger *slog.Logger, signa
 	if err != nil {
 		return nil, fmt.Errorf("the port for clients: %w (choose another with --listen)", err)
 	}
+	logger.Debug("event loops", "io_uring", eventloop.UsesIOUring())
 	sockets, err := openSockets(cfg, listeners[0].Addr(), logger)
 	if err != nil {
 		return nil, errors.Join(err, listeners.Close())

@@ -63,6 +63,7 @@ func newRing() *ring {
 		r.close()
 		return nil
 	}
+	ringMade.Store(true)
 	return r
 }
 

@@ -55,7 +55,7 @@ type Serve struct {
 	AuthTimeout     time.Duration `default:"1m" placeholder:"TIME" help:"Time a client has to log in (${default})."`
 	ShutdownTimeout time.Duration `default:"10s" placeholder:"TIME" help:"Time that sessions have to end at a stop (${default})."`
 
-	IOUring bool `name:"io-uring" default:"true" help:"Send answers by io_uring where Linux allows it, which saves processor time. With --io-uring=false seqd never asks for it."`
+	IOUring bool `name:"io-uring" default:"true" help:"Send answers by io_uring where Linux allows it, which saves processor time. On by default; --io-uring=false turns it off."`
 
 	WarnUsed   uint8         `type:"percent" default:"80" placeholder:"PERCENT" help:"Warn when so much of a sequence is used (${default}); 0: never."`
 	WarnEnding time.Duration `default:"720h" placeholder:"TIME" help:"Warn when a sequence has no values left within this time, at its rate (${default}); 0s: never."`
