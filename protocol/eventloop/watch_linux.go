@@ -81,6 +81,9 @@ func adapt(busy []int, used float64) bool {
 			lead++
 		}
 	}
+	if !UsesIOUring() { // long rounds save little then, so it only counts whether all are busy
+		used = float64(lead)
+	}
 	switch n := needed(lead, busy[lead], used); {
 	case n > lead && lead < len(leaders):
 		leaders[lead].call()
