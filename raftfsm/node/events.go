@@ -61,6 +61,7 @@ func (e *events) leads(leader raft.ServerID) {
 var onlyForDebugging = map[string]bool{
 	"failed to contact": true,
 	"failed to contact quorum of nodes, stepping down":           true,
+	"found temporary snapshot":                                   true, // one that is being written
 	"failed to heartbeat to":                                     true,
 	"failed to appendEntries to":                                 true,
 	"failed to make requestVote RPC":                             true,
