@@ -68,7 +68,7 @@ func (c *Conn) arrived() bool {
 // the output.
 func (c *Conn) sendBack(serve func()) bool {
 	o := &c.out
-	if o.lent == nil || o.err != nil || c.tls != nil && c.arrived() || c.woken.Load() {
+	if o.lent == nil || o.err != nil {
 		if err := c.Flush(); err != nil {
 			c.in.failed = err
 		}
@@ -79,7 +79,7 @@ func (c *Conn) sendBack(serve func()) bool {
 	}
 	buf, lent, from := o.buf, o.lent, o.from
 	o.buf, o.lent, o.due = nil, nil, false // before, since c may have another owner afterwards
-	taken := o.err == nil && c.loop.SendBack(buf, serve)
+	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendBack(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
 	}

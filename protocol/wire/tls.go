@@ -115,12 +115,13 @@ func (c *Conn) sayGoodbyeTLS() {
 }
 
 // seal replaces the messages in the output by their TLS records. These must be sent before TLS reads or writes
-// again.
+// again. It also looks whether more has arrived, so that what TLS says to that, an alert perhaps, follows them.
 func (c *Conn) seal() {
 	o, t := &c.out, c.tls.transport
 	lent := o.from.Get().(*[]byte)
 	t.kept = (*lent)[:0]
 	_, o.err = o.dst.Write(o.buf)
+	c.arrived()
 	o.giveBack()
 	o.buf, o.lent, t.kept = t.kept, lent, nil
 }

@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -169,3 +171,32 @@ type piece struct {
 }
 
 func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
+
+// A request is answered although a broken TLS record has come behind it.
+func TestAnswerBeforeABrokenRecord(t *testing.T) {
+	server := freshSeqd(t, seqdserver.Options{Args: tlsFlags(t)})
+	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=require")
+	must(t, err)
+	var socket trailing
+	socket.Conn, err = net.Dial("tcp", server.Addr())
+	must(t, err)
+	defer socket.Close()
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return &socket, nil }
+	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	must(t, err)
+	socket.trailer = append([]byte{23, 3, 3, 0, 32}, make([]byte, 32)...)
+	if said := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).play(t, conn); !strings.Contains(said, `{"text":"42"}`) {
+		t.Error(said)
+	}
+}
+
+// trailing is a connection that adds bytes to each write.
+type trailing struct {
+	net.Conn
+	trailer []byte
+}
+
+func (c *trailing) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(slices.Concat(b, c.trailer))
+	return min(n, len(b)), err
+}
