@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seqd/protocol/eventloop"
+	"seqd/protocol/repeats"
 	"seqd/protocol/wire"
 )
 
@@ -27,7 +28,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	defer s.removeListener(ln)
 	var delay time.Duration
-	var warned time.Time
+	failures := repeats.Repeats[struct{}]{Every: noteEvery}
 	for {
 		err := s.roomForMore()
 		if err == nil {
@@ -44,8 +45,7 @@ func (s *Server) Serve(ln net.Listener) error {
 			return err
 		}
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
-		if time.Since(warned) >= noteEvery {
-			warned = time.Now()
+		if failures.Due(struct{}{}, time.Now()) > 0 {
 			s.log.Warn("accept failed, trying again", "error", err, "delay", delay)
 		}
 		select {

@@ -41,8 +41,7 @@ func (s *Session) startCopyIn(columns int, binary bool) error {
 		}
 	}
 	s.conn.Send(reply)
-	s.unflushed = noAnswers
-	return s.conn.Flush()
+	return s.flush()
 }
 
 // noteRefusedTable remembers a table that CREATE TABLE has refused to this session.

@@ -47,6 +47,7 @@ var hotEvents = []struct {
 			}
 			must(c.t, socket.(*net.TCPConn).CloseWrite())
 		}
+		c.hear()
 		c.hearTheEnd()
 	}},
 	{"late readers", "SELECT 1500", func(c *crowd) {
@@ -85,16 +86,11 @@ var hotEvents = []struct {
 // without TLS.
 func TestShortWayEvents(t *testing.T) {
 	args := tlsFlags(t)
-	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
-	must(t, err)
-	t.Cleanup(func() { _ = cluster.Close() })
-	leader, err := cluster.Leader()
-	must(t, err)
 	general := freshSeqd(t, seqdserver.Options{Args: args})
 	nodes := map[string]*seqdserver.Server{
 		"durable":     freshSeqd(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
 		"no io_uring": freshSeqd(t, seqdserver.Options{Args: append(args, "--io-uring=false")}),
-		"follower":    cluster.Nodes[(leader+1)%clusterNodes],
+		"follower":    freshFollower(t, args...),
 	}
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", nodes["no io_uring"].PID()))
 	for _, path := range descriptors {
@@ -122,10 +118,9 @@ func TestShortWayEvents(t *testing.T) {
 
 // tlsFlags makes a certificate, and returns the flags that name it.
 func tlsFlags(t *testing.T) []string {
-	bin, err := seqdserver.Binary()
-	must(t, err)
 	dir := filepath.Join(t.TempDir(), "tls")
-	run(t, bin, "cert", "--dir", dir)
+	_, err := seqdserver.Run("cert", "--dir", dir)
+	must(t, err)
 	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 

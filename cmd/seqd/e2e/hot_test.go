@@ -73,21 +73,24 @@ func setAll(r *rand.Rand, own []ownSetting) string {
 // TestShortWayFollower: a node that draws for all messages of a pipeline at once gives each
 // the value that it would have had by itself, and none is lost on the way.
 func TestShortWayFollower(t *testing.T) {
-	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	leader, err := c.Leader()
-	if err != nil {
-		t.Fatal(err)
-	}
+	follower := freshFollower(t)
 	general := freshSeqd(t, seqdserver.Options{})
 	own := ownSettings(t, general)
 	for seed := range uint64(12) {
-		compareHot(t, seed, own, c.Nodes[(leader+1)%clusterNodes].Addr(), general.Addr())
+		compareHot(t, seed, own, follower.Addr(), general.Addr())
 	}
-	compareQuick(t, 4, c.Nodes[(leader+1)%clusterNodes], general)
+	compareQuick(t, 4, follower, general)
+}
+
+// freshFollower starts a cluster, and returns a node that does not lead it.
+func freshFollower(t *testing.T, args ...string) *seqdserver.Server {
+	t.Helper()
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	leader, err := c.Leader()
+	must(t, err)
+	return c.Nodes[(leader+1)%clusterNodes]
 }
 
 func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general string) {
