@@ -3,12 +3,8 @@ package ddl
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/protocol/sqlstate"
+	"seqd/engine/sql/namespace"
 )
-
-func DeniedSchema(name string) *sqlstate.Error {
-	return Denied("permission denied for schema %s", name)
-}
 
 // mustOwn refuses unless the session's role has the rights of owner. what and name are the object's
 // kind and name, for the error.
@@ -16,13 +12,13 @@ func (s *executor) mustOwn(owner engine.OID, what, name string) error {
 	if s.Authority().Owns(s.CurrentRole().OID, owner) {
 		return nil
 	}
-	return Denied("must be owner of %s %s", what, name)
+	return namespace.Denied("must be owner of %s %s", what, name)
 }
 
 // mustOwnRelation refuses unless the session's role has the rights of the relation's owner.
 func (s *executor) mustOwnRelation(r engine.Relation) error {
 	_, name := r.Where()
-	return s.mustOwn(s.OwnerOf(r), KindName(r.Kind()), name)
+	return s.mustOwn(s.OwnerOf(r), namespace.KindName(r.Kind()), name)
 }
 
 // mayGiveTo refuses to make a role the owner of an object in a schema in which it may not create
@@ -37,7 +33,7 @@ func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
 	}
 	in, ok := s.DB().SchemaByOID(schema)
 	if ok && s.Authority().Has(owner.OID, acl.Schema, in.Owner, in.ACL, acl.Create) == 0 {
-		return DeniedSchema(in.Name)
+		return namespace.DeniedSchema(in.Name)
 	}
 	return nil
 }
@@ -50,7 +46,7 @@ func (s *executor) mustBeMember(owner *engine.Role) error {
 	if s.Authority().IsMember(s.CurrentRole().OID, owner.OID) {
 		return nil
 	}
-	return Denied("must be member of role \"%s\"", owner.Name)
+	return namespace.Denied("must be member of role \"%s\"", owner.Name)
 }
 
 // mustOwnRole refuses unless the session's role may comment on a role and the like. Roles have no
@@ -59,9 +55,9 @@ func (s *executor) mustOwnRole(r *engine.Role) error {
 	switch me := s.CurrentRole(); {
 	case me.Superuser:
 	case r.Superuser:
-		return Denied("must be superuser")
+		return namespace.Denied("must be superuser")
 	case !me.CreateRole:
-		return Denied("must have CREATEROLE privilege")
+		return namespace.Denied("must have CREATEROLE privilege")
 	}
 	return nil
 }

@@ -1,5 +1,7 @@
 package parser
 
+import "slices"
+
 // The AST follows PostgreSQL 15's parse nodes (parsenodes.h, primnodes.h) in
 // names and shape, so that what is known of gram.y applies here. It holds
 // syntax only: no OID, no resolved name, no privilege.
@@ -27,6 +29,14 @@ type RangeVar struct {
 	Sample  bool   // TABLESAMPLE, in FROM
 	Alias   *Alias // in FROM
 	Pos     Pos
+}
+
+// Qualified returns the name as error messages print it: unquoted, with its schema if one was given.
+func (r RangeVar) Qualified() string {
+	if r.Schema == "" {
+		return r.Name
+	}
+	return r.Schema + "." + r.Name
 }
 
 // Alias is "AS name (col, …)".
@@ -122,6 +132,11 @@ type AlterSequenceStmt struct {
 	IfExists bool
 	Name     RangeVar
 	Options  []SeqOption
+}
+
+// OnlyOwnedBy reports whether the statement has no option other than OWNED BY.
+func (a *AlterSequenceStmt) OnlyOwnedBy() bool {
+	return !slices.ContainsFunc(a.Options, func(o SeqOption) bool { return o.Kind != SeqOwnedBy })
 }
 
 // RenameStmt is ALTER object RENAME TO.

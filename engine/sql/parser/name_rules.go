@@ -99,6 +99,15 @@ func (p *parser) checkedRangeVar(names []string, pos Pos) RangeVar {
 	return rv
 }
 
+// MakeRangeVar converts a dotted name of one to three parts to a RangeVar
+// (makeRangeVarFromNameList). A name with more parts is a syntax error.
+func MakeRangeVar(names []string) (RangeVar, error) {
+	if len(names) == 0 || len(names) > 3 {
+		return RangeVar{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s", strings.Join(names, "."))
+	}
+	return rangeVarOf(names), nil
+}
+
 // rangeVarOf makes a relation's name of one to three parts.
 func rangeVarOf(names []string) RangeVar {
 	switch n := len(names); n {
