@@ -51,7 +51,7 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 	}
 }
 
-// A DDL statement is a method of view: it must not get at the client's connection, at portals,
+// DDL statements run on a view, so a view must not reach the client's connection, at portals,
 // plans and cursors, or at other sessions.
 func TestViewIsClosed(t *testing.T) {
 	ofView, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}

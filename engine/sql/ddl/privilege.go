@@ -31,7 +31,7 @@ func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
 	if err := s.mustBeMember(owner); err != nil {
 		return err
 	}
-	in, ok := s.DB().SchemaByOID(schema)
+	in, ok := s.Database().SchemaByOID(schema)
 	if ok && s.Authority().Has(owner.OID, acl.Schema, in.Owner, in.ACL, acl.Create) == 0 {
 		return namespace.DeniedSchema(in.Name)
 	}
@@ -66,7 +66,7 @@ func (s *executor) mustOwnRole(r *engine.Role) error {
 // its schema's.
 func (s *executor) mayDropRelation(r engine.Relation) error {
 	oid, _ := r.Where()
-	if schema, ok := s.DB().SchemaByOID(oid); ok && s.Authority().Owns(s.CurrentRole().OID, schema.Owner) {
+	if schema, ok := s.Database().SchemaByOID(oid); ok && s.Authority().Owns(s.CurrentRole().OID, schema.Owner) {
 		return nil
 	}
 	return s.mustOwnRelation(r)

@@ -17,7 +17,7 @@ import (
 // createView is CREATE [OR REPLACE] VIEW.
 func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	const tag = "CREATE VIEW"
-	if err := s.Writable(tag); err != nil {
+	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
 	t, err := s.defineView(c)
@@ -30,10 +30,10 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "view \"%s\" will be a temporary view", t.Name))
 	}
 	name := c.Name
-	if schema, ok := s.DB().SchemaByOID(s.EnteredSchema()); ok {
+	if schema, ok := s.Database().SchemaByOID(s.EnteredSchema()); ok {
 		name.Schema = schema.Name
 	}
-	if t.Schema, t.Persistence, err = s.Creation(name, persistence); err != nil {
+	if t.Schema, t.Persistence, err = s.CreationSchema(name, persistence); err != nil {
 		return "", err
 	}
 	if t.View.Options, err = setViewOptions(nil, c.Options); err != nil {
@@ -42,7 +42,7 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	if err := query.CheckViewOption(s.Evaluator(), t); err != nil {
 		return "", err
 	}
-	if old, taken := s.DB().Relation(t.Schema, t.Name); taken && c.Replace {
+	if old, taken := s.Database().Relation(t.Schema, t.Name); taken && c.Replace {
 		if err := s.replaceView(old, t); err != nil {
 			return s.leaveOutView(c, err)
 		}
@@ -87,10 +87,10 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 // with its query comes from what seqd lacks.
 func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	e := sqlstate.From(err)
-	if !s.Loading() || e.Code == sqlstate.InsufficientPrivilege || !slices.Contains([]sqlstate.Code{"0A", "22", "3F", "42", "54"}, e.Code[:2]) {
+	if !s.RestoringDump() || e.Code == sqlstate.InsufficientPrivilege || !slices.Contains([]sqlstate.Code{"0A", "22", "3F", "42", "54"}, e.Code[:2]) {
 		return "", err
 	}
-	if err := s.LeaveOut(OmitView, sqlstate.New(sqlstate.FeatureNotSupported, e.Message)); err != nil {
+	if err := s.Omit(OmitView, sqlstate.New(sqlstate.FeatureNotSupported, e.Message)); err != nil {
 		return "", err
 	}
 	// Where dependencies go in a circle, a dump first has a view of NULLs, which must not stay in place of the real one.
@@ -116,13 +116,13 @@ func (s *executor) addView(t *engine.Table) (err error) {
 	if name := repeatedColumn(t); name != "" {
 		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", name)
 	}
-	if _, taken := s.DB().Relation(t.Schema, t.Name); taken {
+	if _, taken := s.Database().Relation(t.Schema, t.Name); taken {
 		return engine.ErrRelationExists(t.Name)
 	}
 	if err := cmp.Or(s.refuseTypeName(t.Schema, t.Name), refuseSystemSchema(t.Schema, t.Name)); err != nil {
 		return err
 	}
-	if err := s.ClaimName(t.Schema, t.Name); err != nil {
+	if err := s.LockName(t.Schema, t.Name); err != nil {
 		return err
 	}
 	if t.ACL, err = s.newACL(t.Owner, t.Schema, acl.Relation); err != nil {
@@ -237,10 +237,10 @@ func (s *executor) alterView(t *engine.Table, c *parser.AlterTableCmd) (err erro
 
 // refuseViewed refuses to change the type of a column that a view reads.
 func (s *executor) refuseViewed(t *engine.Table, column int16) (err error) {
-	s.DB().ViewsOn(t.OID, func(above *engine.Table) bool {
+	s.Database().ViewsOn(t.OID, func(above *engine.Table) bool {
 		if above.View.Needs(engine.TableRef(t.OID, column)) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on view %s depends on column \"%s\"", s.ShownName(above), t.Columns[column-1].Name)
+				WithDetail("rule _RETURN on view %s depends on column \"%s\"", s.DisplayName(above), t.Columns[column-1].Name)
 		}
 		return err == nil
 	})

@@ -13,7 +13,7 @@ import (
 // setOfRole is ALTER ROLE … SET and ALTER ROLE … RESET.
 func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 	const tag = "ALTER ROLE"
-	if err := s.Writable(tag); err != nil {
+	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
 	var of engine.Setting
@@ -56,7 +56,7 @@ func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 // setOfDatabase is ALTER DATABASE … SET and ALTER DATABASE … RESET.
 func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error) {
 	const tag = "ALTER DATABASE"
-	if err := s.Writable(tag); err != nil {
+	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
 	db, err := s.existingDatabase(a.Name)
@@ -90,9 +90,9 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 			WithHint("Set default_transaction_isolation, default_transaction_read_only or default_transaction_deferrable.")
 	case v.Default:
 	case v.FromCurrent:
-		_, value, err = s.Show(v.Name)
+		_, value, err = s.ShowSetting(v.Name)
 	default:
-		value, err = s.SetValue(v)
+		value, err = s.FlattenSetArgs(v)
 	}
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	if err != nil {
 		return err
 	}
-	if !v.Default && s.MisspeltSetting(name) {
+	if !v.Default && s.IsMisspelledSetting(name) {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\": it is kept, and changes nothing", name).
 			WithHint("pg_settings lists those that there are."))
 	}
