@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,21 +34,59 @@ func AsRelease(text, from, to string) string {
 	return strings.ReplaceAll(text, number(old), number(minor))
 }
 
-// newest is the newest minor release that the tests were made to agree with. Raise it when
-// they agree with a newer one.
-const newest = 20
+// Recorded is the minor release from which the expected results of the tests were recorded. When CI
+// installs a newer release that differs, record the affected files again and update this constant.
+const Recorded = "15.20"
 
-// Report fails a test over differences between PostgreSQL and what it was compared with, in
-// so many answers. A few with a release that is newer than the tests are its own changes, a
-// bug mended or a text made clearer: they are said aloud, and fail nothing.
+// Strict is the environment variable that, set to 1, makes every difference from PostgreSQL a
+// failure, whatever its minor release. CI sets it.
+const Strict = "SEQD_STRICT_POSTGRES"
+
+// tolerated reports whether a difference from a PostgreSQL of this version may be due to its minor
+// release, and so does not fail a test.
+func tolerated(version string) bool { return version != Recorded && os.Getenv(Strict) != "1" }
+
+// note prints a message that does not fail the test.
+func note(tb testing.TB, format string, args ...any) {
+	fmt.Fprintf(os.Stderr, "\n*** NOTE: %s: %s\n\n", tb.Name(), fmt.Sprintf(format, args...))
+}
+
+// noteDifference prints a tolerated difference.
+func noteDifference(tb testing.TB, version, difference string) {
+	note(tb, "the tests were recorded with PostgreSQL %s, and %s behaves differently. This is not a failure unless %s=1.\n%s",
+		Recorded, version, Strict, difference)
+}
+
+// ReportRecording reports that a PostgreSQL of the given version differs from a recording. seqd has
+// no part in such a difference, so with another minor release than Recorded it is only a note.
+func ReportRecording(tb testing.TB, version, difference string) {
+	tb.Helper()
+	if tolerated(version) {
+		noteDifference(tb, version, difference)
+		return
+	}
+	tb.Errorf("PostgreSQL %s (the tests were recorded with %s): %s", version, Recorded, difference)
+}
+
+// WarnIfNotRecorded prints a note if expected results are being recorded from another minor release
+// than Recorded.
+func WarnIfNotRecorded(tb testing.TB, version string) {
+	if version != Recorded {
+		note(tb, "recording from PostgreSQL %s, but pgserver.Recorded is %s. Keep only the changes that you intend, or update the constant.",
+			version, Recorded)
+	}
+}
+
+// Report reports the differences between PostgreSQL and seqd in a comparison of the given number of
+// answers. With another minor release than Recorded, differences in up to 5% of the answers are only
+// a note. More than that indicates a fault in seqd.
 func Report(tb testing.TB, differences []string, answers int) {
 	tb.Helper()
 	if len(differences) == 0 {
 		return
 	}
-	if _, version, err := Find(); err == nil && newer(version) && len(differences) <= 1+answers/20 {
-		fmt.Fprintf(os.Stderr, "\n*** %s: PostgreSQL %s is newer than these tests, and differs in %d of %d answers ***\n%s\n\n",
-			tb.Name(), version, len(differences), answers, strings.Join(differences, "\n"))
+	if _, version, err := Find(); err == nil && tolerated(version) && len(differences) <= 1+answers/20 {
+		noteDifference(tb, version, strings.Join(differences, "\n"))
 		return
 	}
 	const most = 20
@@ -78,13 +115,6 @@ func ReportLines(tb testing.TB, postgres, seqd string) {
 		}
 	}
 	Report(tb, differences, len(p))
-}
-
-// newer tells whether a version ("15.21") is newer than the tests.
-func newer(version string) bool {
-	_, minor, _ := strings.Cut(version, ".")
-	n, err := strconv.Atoi(minor)
-	return err == nil && n > newest
 }
 
 // VersionOf is the release that the server at host:port says it is, as in "15.20".

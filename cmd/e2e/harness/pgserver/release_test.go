@@ -1,6 +1,12 @@
 package pgserver
 
-import "testing"
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
 
 func TestAsRelease(t *testing.T) {
 	for _, c := range []struct{ text, from, to, want string }{
@@ -19,10 +25,41 @@ func TestAsRelease(t *testing.T) {
 	}
 }
 
-func TestNewer(t *testing.T) {
-	for version, want := range map[string]bool{"15.18": false, "15.20": false, "15.21": true, "15.100": true} {
-		if newer(version) != want {
-			t.Errorf("%s is newer than the tests: %v", version, !want)
+// failures is a test that only records whether it has failed.
+type failures struct {
+	testing.TB
+	failed bool
+}
+
+func (f *failures) Errorf(string, ...any) { f.failed = true }
+
+func TestDifferenceFromRecording(t *testing.T) {
+	stderr := os.Stderr
+	defer func() { os.Stderr = stderr }()
+	for _, c := range []struct {
+		version, strict string
+		fails           bool
+	}{
+		{Recorded, "", true},
+		{"15.0", "", false},
+		{"15.100", "", false},
+		{"15.0", "1", true},
+		{"15.100", "1", true},
+	} {
+		t.Setenv(Strict, c.strict)
+		output, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		os.Stderr = output
+		f := &failures{TB: t}
+		ReportRecording(f, c.version, "the difference")
+		printed, err := os.ReadFile(output.Name())
+		if err := errors.Join(err, output.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if noted := strings.Contains(string(printed), "the difference"); f.failed != c.fails || noted == c.fails {
+			t.Errorf("PostgreSQL %s, %s=%q: failed = %v, printed %q", c.version, Strict, c.strict, f.failed, printed)
 		}
 	}
 }
