@@ -1,0 +1,58 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+// A case must not see the sessions of the previous case, however long they take to close. Here they
+// never close by themselves.
+func TestFreshServerHasNoSessions(t *testing.T) {
+	for name, start := range map[string]func() (Target, error){
+		"postgres": func() (Target, error) { return NewPostgres() },
+		"seqd":     func() (Target, error) { return NewSeqd() },
+		"cluster":  func() (Target, error) { return NewCluster(false, 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			servers, err := start()
+			if errors.Is(err, pgserver.ErrNotFound) {
+				pgserver.Missing(t)
+			}
+			check(t, err)
+			defer func() { check(t, servers.Close()) }()
+			for i := range 20 {
+				env, err := servers.Fresh(false)
+				check(t, err)
+				conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+env.Addr()+"/postgres?sslmode=disable")
+				check(t, err)
+				defer conn.Close(context.Background())
+				backends, err := column(t.Context(), conn,
+					"CREATE SEQUENCE s; SELECT numbackends FROM pg_stat_database WHERE datname = current_database()")
+				check(t, errors.Join(err, env.Close()))
+				if backends[0] != "1" {
+					t.Fatalf("case %d sees %s sessions, want only its own", i+1, backends[0])
+				}
+			}
+		})
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
