@@ -11,7 +11,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"seqd/engine"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 )
@@ -348,7 +347,7 @@ func TestStatementTimeoutAndCancel(t *testing.T) {
 func TestLockTimeout(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create sequence s"))
-	m.lockBy[engine.SequenceID{Database: engine.PostgresDatabase, Sequence: m.oid}] = 99
+	m.lockedByOther = true
 	expect(t, play(t, m, simple("set lock_timeout = 20"), simple("drop sequence s")),
 		"CommandComplete SET", "ReadyForQuery I",
 		"ERROR 55P03 canceling statement due to lock timeout", "ReadyForQuery I")

@@ -1,0 +1,56 @@
+// Package inprocess runs the scenarios of a package inside that package's test process.
+package inprocess
+
+import (
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"seqd/cmd/e2e/harness/scenario"
+	"seqd/server/session/sessiontest"
+)
+
+// RunScenarios runs the cases in the caller's testdata/scenarios directory, each on a new in-process
+// server, and compares the output with what was recorded from PostgreSQL. It leaves out cases that wait
+// for a lock or stop the server; TestScenarios in cmd/e2e runs those on a seqd process.
+func RunScenarios(t *testing.T) {
+	paths, err := filepath.Glob(filepath.Join(scenario.Dir, "*.txt"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no scenario files in %s: %v", scenario.Dir, err)
+	}
+	for _, path := range paths {
+		t.Run(scenario.Name(path), func(t *testing.T) {
+			t.Parallel()
+			file, err := scenario.ParseFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, c := range file.Cases {
+				if c.InProcess() {
+					t.Run(c.ID, func(t *testing.T) { runCase(t, file, c) })
+				}
+			}
+		})
+	}
+}
+
+func runCase(t *testing.T, file *scenario.File, c *scenario.Case) {
+	server, err := sessiontest.Start(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	outputs, err := scenario.Run(c, env{server}, scenario.Mode{Seqd: true})
+	if report := scenario.Compare(c, outputs, true, err); report != "" {
+		t.Errorf("seqd differs from %s:%d, case %s\n%s", file.Path, c.Line, c.Title, report)
+	}
+	if err := server.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// env implements scenario.Env. An in-process case never stops its server.
+type env struct{ *sessiontest.Server }
+
+func (env) Crash() error   { return errors.ErrUnsupported }
+func (env) Restart() error { return errors.ErrUnsupported }

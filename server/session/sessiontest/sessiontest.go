@@ -1,0 +1,98 @@
+// Package sessiontest runs sessions inside a test process, directly on an engine.Store. The SQL
+// packages use it to run their scenarios without building the whole program, so that go test -cover
+// measures them.
+//
+// There is no Raft log, lock manager or authentication. A test that needs one of these belongs in
+// cmd/e2e.
+package sessiontest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sql/budget"
+	"seqd/server"
+	"seqd/server/session"
+	"seqd/server/session/internal/storebackend"
+	"seqd/server/session/notify"
+	"seqd/server/session/settings"
+)
+
+// memoryLimit bounds the memory of statements, in bytes. It is the default of --statement-memory.
+const memoryLimit = 128 << 20
+
+// shutdownTimeout bounds how long Close waits for a session to end.
+const shutdownTimeout = time.Minute
+
+// Server is an empty seqd that listens on a loopback port and requires no password.
+type Server struct {
+	listener net.Listener
+	server   *server.Server
+	served   chan error // Receives the result of Serve.
+}
+
+// Start starts a Server, which writes its server log to logger. The caller must close it.
+func Start(logger *slog.Logger) (*Server, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	store, directory := storebackend.New(), session.NewDirectory()
+	directory.Notifications = notify.New()
+	store.Notify = directory.Notifications.Add
+	sessions := handler{
+		Backend: backend{store}, Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
+		Budget: budget.NewNode(memoryLimit, memoryLimit, 1),
+	}
+	s := &Server{listener: listener, server: server.New(server.Config{Handler: sessions, Logger: logger}), served: make(chan error, 1)}
+	go func() { s.served <- s.server.Serve(listener) }()
+	return s, nil
+}
+
+// Addr returns the server's address as host:port.
+func (s *Server) Addr() string { return s.listener.Addr().String() }
+
+// Close terminates all sessions and stops the server.
+func (s *Server) Close() error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	err := s.server.Shutdown(ctx)
+	if served := <-s.served; !errors.Is(served, server.ErrServerClosed) {
+		return errors.Join(err, served)
+	}
+	return err
+}
+
+// handler implements server.Handler. It holds the configuration that all sessions share.
+type handler session.Config
+
+func (h handler) Begin(c *server.Client) (server.Session, error) {
+	cfg := session.Config(h)
+	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
+	cfg.Address, cfg.Port = session.SplitAddress(c.Conn.RemoteAddr())
+	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
+	for _, p := range c.Startup.Parameters {
+		cfg.Parameters = append(cfg.Parameters, settings.Parameter(p))
+	}
+	s, err := session.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.OnCancel(s.Cancel)
+	c.OnTerminate(s.Terminate)
+	return s, nil
+}
+
+// backend implements session.Backend.
+type backend struct{ *storebackend.Backend }
+
+func (b backend) Sequence(id engine.SequenceID) session.Sequence {
+	if s, ok := b.Handle(id); ok {
+		return s
+	}
+	return nil
+}
