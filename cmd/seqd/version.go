@@ -1,0 +1,37 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"runtime/debug"
+)
+
+// commit is the abbreviated Git commit of this build, with the suffix "-dirty" if tracked files were
+// modified. make build and make packages set it through the linker.
+var commit string
+
+// versionLine returns the output of seqd version. It includes the commit because releases are
+// identified by commit, and because many builds share one version number.
+func versionLine() string {
+	var settings []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		settings = info.Settings
+	}
+	return fmt.Sprintf("seqd %s (commit %s)", version, cmp.Or(commit, stampedCommit(settings), "unknown"))
+}
+
+// stampedCommit returns the commit that a plain go build records in the binary, in the same form as
+// the variable commit. It returns "" if the build recorded none.
+func stampedCommit(settings []debug.BuildSetting) string {
+	const abbreviated = 7
+	var revision, suffix string
+	for _, s := range settings {
+		switch {
+		case s.Key == "vcs.revision":
+			revision = s.Value[:min(abbreviated, len(s.Value))]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			suffix = "-dirty"
+		}
+	}
+	return revision + suffix
+}
