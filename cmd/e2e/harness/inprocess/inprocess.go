@@ -27,9 +27,11 @@ func RunScenarios(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, c := range file.Cases {
-				if c.InProcess() {
-					t.Run(c.ID, func(t *testing.T) { runCase(t, file, c) })
+				if !c.InProcess() {
+					t.Logf("case %s needs a seqd process and runs in cmd/e2e", c.ID)
+					continue
 				}
+				t.Run(c.ID, func(t *testing.T) { runCase(t, file, c) })
 			}
 		})
 	}
