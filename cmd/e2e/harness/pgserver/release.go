@@ -34,60 +34,64 @@ func AsRelease(text, from, to string) string {
 	return strings.ReplaceAll(text, number(old), number(minor))
 }
 
-// Recorded is the minor release from which the expected results of the tests were recorded. When CI
-// installs a newer release that differs, record the affected files again and update this constant.
+// Recorded is the minor release from which the expected results of the tests were recorded, in Debian's
+// build. When CI installs a newer release that differs, record the affected files again and update this
+// constant.
 const Recorded = "15.20"
 
 // Strict is the environment variable that, set to 1, makes every difference from PostgreSQL a
-// failure, whatever its minor release. CI sets it.
+// failure, whatever its release. CI sets it.
 const Strict = "SEQD_STRICT_POSTGRES"
 
-// tolerated reports whether a difference from a PostgreSQL of this version may be due to its minor
-// release, and so does not fail a test.
-func tolerated(version string) bool { return version != Recorded && os.Getenv(Strict) != "1" }
+// isRecorded reports whether a Server.Build is the one that the tests were recorded with. The packager
+// matters because other builds of the same release can lack extensions, such as uuid-ossp.
+func isRecorded(build string) bool { return strings.HasPrefix(build, Recorded+" (Debian ") }
+
+// tolerated reports whether a difference from this build of PostgreSQL is only a note.
+func tolerated(build string) bool { return !isRecorded(build) && os.Getenv(Strict) != "1" }
 
 // note prints a message that does not fail the test.
-func note(tb testing.TB, format string, args ...any) {
-	fmt.Fprintf(os.Stderr, "\n*** NOTE: %s: %s\n\n", tb.Name(), fmt.Sprintf(format, args...))
+func note(tb testing.TB, message string) {
+	fmt.Fprintf(os.Stderr, "\n*** NOTE: %s: %s\n\n", tb.Name(), message)
 }
 
-// noteDifference prints a tolerated difference.
-func noteDifference(tb testing.TB, version, difference string) {
-	note(tb, "the tests were recorded with PostgreSQL %s, and %s behaves differently. This is not a failure unless %s=1.\n%s",
-		Recorded, version, Strict, difference)
+// builds names the recorded build and the one in use.
+func builds(build string) string {
+	return fmt.Sprintf("the tests were recorded with Debian's PostgreSQL %s, and this is %s.", Recorded, build)
 }
 
-// ReportRecording reports that a PostgreSQL of the given version differs from a recording. seqd has
-// no part in such a difference, so with another minor release than Recorded it is only a note.
-func ReportRecording(tb testing.TB, version, difference string) {
+// ReportRecording reports that a build of PostgreSQL differs from a recording. seqd has no part in such
+// a difference, so with another build than the recorded one it is only a note.
+func ReportRecording(tb testing.TB, build, difference string) {
 	tb.Helper()
-	if tolerated(version) {
-		noteDifference(tb, version, difference)
+	if tolerated(build) {
+		note(tb, builds(build)+" The following difference is not a failure unless "+Strict+"=1.\n"+difference)
 		return
 	}
-	tb.Errorf("PostgreSQL %s (the tests were recorded with %s): %s", version, Recorded, difference)
+	tb.Errorf("%s\n%s", builds(build), difference)
 }
 
-// WarnIfNotRecorded prints a note if expected results are being recorded from another minor release
-// than Recorded.
-func WarnIfNotRecorded(tb testing.TB, version string) {
-	if version != Recorded {
-		note(tb, "recording from PostgreSQL %s, but pgserver.Recorded is %s. Keep only the changes that you intend, or update the constant.",
-			version, Recorded)
+// WarnIfNotRecorded prints a note if expected results are being recorded from another build than the
+// existing ones.
+func WarnIfNotRecorded(tb testing.TB, build string) {
+	if !isRecorded(build) {
+		note(tb, builds(build)+" Keep only the changes that you intend, or update pgserver.Recorded.")
 	}
 }
 
 // Report reports the differences between PostgreSQL and seqd in a comparison of the given number of
-// answers. With another minor release than Recorded, differences in up to 5% of the answers are only
-// a note. More than that indicates a fault in seqd.
+// answers. With another build than the recorded one, differences in up to 5% of the answers are only a
+// note. More than that indicates a fault in seqd.
 func Report(tb testing.TB, differences []string, answers int) {
 	tb.Helper()
 	if len(differences) == 0 {
 		return
 	}
-	if _, version, err := Find(); err == nil && tolerated(version) && len(differences) <= 1+answers/20 {
-		noteDifference(tb, version, strings.Join(differences, "\n"))
-		return
+	if bin, _, err := Find(); err == nil && len(differences) <= 1+answers/20 {
+		if build, err := buildIn(bin); err == nil {
+			ReportRecording(tb, build, strings.Join(differences, "\n"))
+			return
+		}
 	}
 	const most = 20
 	for _, d := range differences[:min(most, len(differences))] {
@@ -127,6 +131,5 @@ func VersionOf(tb testing.TB, addr string) string {
 		tb.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	version, _, _ := strings.Cut(c.ParameterStatus("server_version"), " ")
-	return version
+	return versionOf(c.ParameterStatus("server_version"))
 }

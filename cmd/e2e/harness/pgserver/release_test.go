@@ -37,12 +37,13 @@ func TestDifferenceFromRecording(t *testing.T) {
 	stderr := os.Stderr
 	defer func() { os.Stderr = stderr }()
 	for _, c := range []struct {
-		version, strict string
-		fails           bool
+		build, strict string
+		fails         bool
 	}{
-		{Recorded, "", true},
-		{"15.0", "", false},
-		{"15.100", "", false},
+		{Recorded + " (Debian " + Recorded + "-0+deb12u1)", "", true},
+		{Recorded, "", false},
+		{"15.0 (Debian 15.0-1)", "", false},
+		{"15.100 (Debian 15.100-0+deb12u1)", "", false},
 		{"15.0", "1", true},
 		{"15.100", "1", true},
 	} {
@@ -53,13 +54,13 @@ func TestDifferenceFromRecording(t *testing.T) {
 		}
 		os.Stderr = output
 		f := &failures{TB: t}
-		ReportRecording(f, c.version, "the difference")
+		ReportRecording(f, c.build, "the difference")
 		printed, err := os.ReadFile(output.Name())
 		if err := errors.Join(err, output.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if noted := strings.Contains(string(printed), "the difference"); f.failed != c.fails || noted == c.fails {
-			t.Errorf("PostgreSQL %s, %s=%q: failed = %v, printed %q", c.version, Strict, c.strict, f.failed, printed)
+			t.Errorf("PostgreSQL %s, %s=%q: failed = %v, printed %q", c.build, Strict, c.strict, f.failed, printed)
 		}
 	}
 }
