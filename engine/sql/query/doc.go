@@ -34,7 +34,6 @@
 //	ddl_*         services for package ddl: validating expressions, rewriting rows in ALTER TABLE
 //
 // The phases share one package because a node of the query tree both describes an operation and
-// executes it (expr.eval). For the same reason, a construct with little execution code keeps that
-// code in its analyze_ file: WITH, subqueries, domains, set-returning functions and ordered-set
-// aggregates.
+// executes it (expr.eval). For the same reason, some constructs keep part of their execution code in
+// their analyze_ file, for example WITH, subqueries, domains, grouping sets and FOR UPDATE.
 package query
