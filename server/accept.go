@@ -1,19 +1,18 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"syscall"
 	"time"
 
+	"seqd/protocol/accept"
 	"seqd/protocol/eventloop"
 	"seqd/protocol/repeats"
 	"seqd/protocol/wire"
 )
 
-// Serve waits between these bounds after Accept has failed for lack of a resource, such as
-// descriptors.
+// Serve waits between these bounds after a transient error of Accept.
 const (
 	minAcceptDelay = 5 * time.Millisecond
 	maxAcceptDelay = time.Second
@@ -41,7 +40,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		if s.isClosing() {
 			return ErrServerClosed
 		}
-		if !isTransient(err) {
+		if !accept.Transient(err) {
 			return err
 		}
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
@@ -52,8 +51,9 @@ func (s *Server) Serve(ln net.Listener) error {
 		case <-time.After(delay):
 		case <-s.ctx.Done():
 		}
-		// Most of these errors say that descriptors ran out. Who was accepted last has had time to speak now.
-		s.pending.makeRoom()
+		if accept.Exhausted(err) {
+			s.pending.makeRoom() // The delay gave the newest client time to send its startup packet.
+		}
 	}
 }
 
@@ -128,18 +128,4 @@ func (s *Server) isClosing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closing
-}
-
-// isTransient tells whether it makes sense to accept again after an error: it concerns one
-// connection only, or a resource that others will give back.
-func isTransient(err error) bool {
-	for _, errno := range []syscall.Errno{
-		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM,
-		syscall.ECONNABORTED, syscall.ECONNRESET, syscall.EINTR, syscall.EAGAIN,
-	} {
-		if errors.Is(err, errno) {
-			return true
-		}
-	}
-	return false
 }

@@ -28,13 +28,13 @@ func (s *script) Accept() (net.Conn, error) {
 	return s.Listener.Accept()
 }
 
-// TestAcceptErrors: descriptors that ran out are waited for, other errors end Serve.
+// TestAcceptErrors: Serve retries every error, except those of a listener that is unusable.
 func TestAcceptErrors(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startOn(t, Config{}, &script{ln, []error{syscall.EMFILE, syscall.ENFILE, syscall.ECONNABORTED, nil, syscall.EBADF}})
+	s := startOn(t, Config{}, &script{ln, []error{syscall.EMFILE, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.EPERM, nil, syscall.EBADF}})
 	s.login(v30)
 	if err := wait(t, s.served); !errors.Is(err, syscall.EBADF) {
 		t.Errorf("Serve returned %v", err)

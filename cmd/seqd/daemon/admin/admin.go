@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"seqd/cmd/seqd/daemon/console"
+	"seqd/protocol/accept"
 	"seqd/protocol/loopback"
 )
 
@@ -140,7 +141,7 @@ func (s *Server) Serve(l net.Listener) error {
 	if s.tls != nil {
 		l = listener{l, s.tls}
 	}
-	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.Serve(accept.ForHTTP(l)); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
