@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/tools/proc"
 )
 
 // trialNodes is how many nodes `seqd trial` runs.
@@ -101,6 +102,7 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), ended: make(chan struct{})}
 	// A group of its own: Ctrl-C at the terminal reaches the nodes through us, once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // for example when the terminal closes
 	pipe, err := n.StderrPipe()
 	if err != nil {
 		return nil, err

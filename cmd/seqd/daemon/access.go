@@ -7,8 +7,6 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"seqd/cmd/seqd/config"
@@ -25,13 +23,12 @@ type access struct {
 	*auth.Authenticator
 	audit        audit.Sink
 	certificates *certs.Store // nil: no TLS
-	reloads      bool         // rules or certificates come from files, which can be read again
 	member       *member      // serveOnce sets it before it lets the first client in
 }
 
 // openAccess reads the files, before a port or the data folder is touched.
 func openAccess(cfg *config.Serve, logger *slog.Logger) (*access, error) {
-	a := &access{reloads: cfg.HBAFile != "" || cfg.TLSCert != "", audit: audit.Log{Logger: logger}}
+	a := &access{audit: audit.Log{Logger: logger}}
 	var err error
 	if cfg.TLSCert != "" {
 		files := certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA}
@@ -64,15 +61,9 @@ func (a *access) Reload() bool {
 	return ok
 }
 
-// reloadOnSignal has SIGHUP call Reload. Without files to read, SIGHUP ends the process, as
-// is usual when its terminal is gone.
-func (a *access) reloadOnSignal() (stop func()) {
-	if !a.reloads {
-		return func() {}
-	}
-	signals := make(chan os.Signal, 1)
+// reloadOnSignal calls Reload for each signal, until stop is called.
+func (a *access) reloadOnSignal(signals <-chan os.Signal) (stop func()) {
 	done := make(chan struct{})
-	signal.Notify(signals, syscall.SIGHUP)
 	go func() {
 		for {
 			select {
@@ -83,10 +74,7 @@ func (a *access) reloadOnSignal() (stop func()) {
 			}
 		}
 	}()
-	return func() {
-		signal.Stop(signals)
-		close(done)
-	}
+	return func() { close(done) }
 }
 
 // mockSecret returns what package auth makes up salts of unknown users from. It must be the same

@@ -5,7 +5,8 @@ import (
 	"syscall"
 )
 
-func diesWithParent(cmd *exec.Cmd, sig syscall.Signal) {
+// DiesWithParent makes the kernel send sig to the child when this process exits.
+func DiesWithParent(cmd *exec.Cmd, sig syscall.Signal) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

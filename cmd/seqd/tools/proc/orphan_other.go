@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// Only Linux can tie a child's life to its parent's.
-func diesWithParent(*exec.Cmd, syscall.Signal) {}
+// DiesWithParent does nothing: only Linux can tie a child's life to its parent's.
+func DiesWithParent(*exec.Cmd, syscall.Signal) {}

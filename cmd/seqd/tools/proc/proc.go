@@ -36,7 +36,7 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()
 	cmd.Stdout, cmd.Stderr = pw, pw
-	diesWithParent(cmd, orphan)
+	DiesWithParent(cmd, orphan)
 
 	lines := make(chan struct{})
 	go func() {
