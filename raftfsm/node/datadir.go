@@ -192,7 +192,8 @@ func (d *dataDir) finish(joining bool) error {
 		return err
 	}
 	_, err = f.Write(append(b, '\n'))
-	err = errors.Join(err, f.Sync(), f.Close())
+	// The identity makes the directory valid, so the other files and the path must be durable first.
+	err = errors.Join(err, f.Sync(), f.Close(), syncDir(d.path), syncParents(d.path))
 	if err == nil {
 		err = os.Rename(tmp, d.file(identityFile))
 	}
@@ -224,12 +225,31 @@ func (d *dataDir) close() {
 	}
 }
 
-func syncDir(path string) error {
+// syncDir makes the names in a directory durable. Tests replace it.
+var syncDir = func(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// syncParents makes the path to a directory durable. It syncs every ancestor, because any of them may be
+// new, whether this process, an interrupted start or the operator created it. It skips ancestors that this
+// user cannot read and those on file systems that cannot sync.
+func syncParents(path string) error {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	for err == nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		err = syncDir(path)
+		if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EROFS) {
+			err = nil
+		}
+	}
+	return err
 }
 
 // snapshotDirs lists the finished snapshots, newest last. Their names are

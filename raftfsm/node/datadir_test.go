@@ -153,3 +153,37 @@ func TestFolderIsPrivate(t *testing.T) {
 		}
 	}
 }
+
+// TestNewDataDirectoryIsDurable checks that every directory on the path to a new data directory is synced
+// before the identity makes it valid. Otherwise a power failure could remove it, and sequences would restart.
+func TestNewDataDirectoryIsDurable(t *testing.T) {
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(root, "a", "b")
+	d, err := openDataDir(path, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.close()
+	synced, original := map[string]bool{}, syncDir
+	defer func() { syncDir = original }()
+	syncDir = func(dir string) error {
+		if _, err := os.Stat(d.file(identityFile)); err != nil {
+			synced[dir] = true
+		}
+		if dir == filepath.Dir(root) {
+			return fs.ErrPermission
+		}
+		return original(dir)
+	}
+	if err := d.finish(true); err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range []string{path, filepath.Dir(path), root} {
+		if !synced[dir] {
+			t.Errorf("%s was not synced", dir)
+		}
+	}
+}

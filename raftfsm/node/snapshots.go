@@ -24,7 +24,9 @@ type snapshotStore struct {
 func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, error) {
 	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
 	err := os.Mkdir(s.path, 0o700)
-	if errors.Is(err, fs.ErrExist) {
+	if err == nil {
+		err = syncDir(dir)
+	} else if errors.Is(err, fs.ErrExist) {
 		_ = os.Chmod(s.path, 0o700) // made by an earlier release; some file systems have no modes
 		err = nil
 	}
