@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -30,6 +31,8 @@ type ClusterOptions struct {
 	CommandArgs []string
 	// Advertise returns where others reach a node that listens at an address; nil: there.
 	Advertise func(addr string) (string, error)
+	// Logs has an Options.Log for each node. It may be nil.
+	Logs []io.Writer
 }
 
 // Host is where a node runs.
@@ -104,6 +107,9 @@ func (c *Cluster) optionsOf(i int) Options {
 	}
 	if c.options.Hosts != nil {
 		o.Prefix = c.options.Hosts[i].Prefix
+	}
+	if c.options.Logs != nil {
+		o.Log = c.options.Logs[i]
 	}
 	return o
 }

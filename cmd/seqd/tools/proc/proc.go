@@ -32,10 +32,15 @@ type Process struct {
 
 // Start runs cmd with stdout and stderr collected. Each line is also given to
 // onLine, when that is not nil. orphan is sent to the child if this process dies first.
+// If cmd.Stderr is set, it receives a copy of all output.
 func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()
-	cmd.Stdout, cmd.Stderr = pw, pw
+	var output io.Writer = pw
+	if cmd.Stderr != nil {
+		output = io.MultiWriter(pw, cmd.Stderr)
+	}
+	cmd.Stdout, cmd.Stderr = output, output
 	DiesWithParent(cmd, orphan)
 
 	lines := make(chan struct{})
