@@ -1,0 +1,127 @@
+package chaos
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"regexp"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/required"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	seqdserver.CleanUp()
+	os.Exit(code)
+}
+
+// shortRun selects the faults that run once each if no duration is given.
+const shortRun = "^(pause-followers|pause-follower-long|kill-leader)$"
+
+// options are the settings of a run. The Makefile passes them in the environment.
+type options struct {
+	seed     uint64
+	duration time.Duration // 0 means one round for each fault.
+	faults   *regexp.Regexp
+	pace     time.Duration
+}
+
+func readOptions(t *testing.T) options {
+	t.Helper()
+	o, selected := options{pace: 80 * time.Millisecond}, os.Getenv("CHAOS_FAULTS")
+	var err error
+	if o.seed, err = strconv.ParseUint(cmp.Or(os.Getenv("CHAOS_SEED"), "1"), 10, 64); err != nil {
+		t.Fatalf("SEED: %v", err)
+	}
+	if o.duration, err = time.ParseDuration(cmp.Or(os.Getenv("CHAOS_DURATION"), "0")); err != nil {
+		t.Fatalf("DURATION: %v", err)
+	}
+	if o.duration == 0 {
+		o.pace, selected = 400*time.Millisecond, cmp.Or(selected, shortRun)
+	}
+	if o.faults, err = regexp.Compile(selected); err != nil {
+		t.Fatalf("FAULTS: %v", err)
+	}
+	return o
+}
+
+// available returns the selected faults that the testbed supports, and reports the others as skipped.
+func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []fault) {
+	for _, f := range faults {
+		switch {
+		case !selected.MatchString(f.name):
+		case f.network && b.noNetwork != nil:
+			t.Run(f.name, func(t *testing.T) { required.Missing(t, required.Root, b.noNetwork) })
+		case f.disk && b.noDisks != nil:
+			t.Run(f.name, func(t *testing.T) { required.Missing(t, required.Root, b.noDisks) })
+		default:
+			usable = append(usable, f)
+		}
+	}
+	if len(usable) == 0 {
+		t.Fatalf("no available fault matches %q; faults.go lists the names", selected)
+	}
+	return usable
+}
+
+// schedule yields the faults in random order. Every fault occurs once before any is repeated.
+func schedule(o options, deck []fault) iter.Seq[fault] {
+	return func(yield func(fault) bool) {
+		random, began := rand.New(rand.NewPCG(o.seed, 0)), time.Now()
+		for again := true; again; again = o.duration > 0 {
+			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+			for _, f := range deck {
+				if o.duration > 0 && time.Since(began) > o.duration || !yield(f) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// TestChaos runs rounds until the duration has passed. It continues after a finding if the cluster still serves.
+func TestChaos(t *testing.T) {
+	o := readOptions(t)
+	// An interrupt ends the run after the current round, so that the namespaces and mounts are removed.
+	interrupted, restoreSignals := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(restoreSignals)
+	bed, err := startTestbed(t.TempDir())
+	t.Cleanup(func() {
+		if err := bed.close(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &report{out: os.Stdout, began: time.Now(), tallies: map[string]*tally{}}
+	rounds := 0
+	for f := range schedule(o, available(t, bed, o.faults)) {
+		rounds++
+		r := &round{bed: bed, seed: o.seed, number: rounds, fault: f, pace: o.pace, rand: rand.New(rand.NewPCG(o.seed, uint64(rounds)))}
+		healthy := r.run()
+		if err := p.add(r); err != nil {
+			t.Error(err)
+		}
+		if interrupted.Err() != nil {
+			t.Error("interrupted")
+			break
+		}
+		if !healthy {
+			break
+		}
+	}
+	fmt.Printf("chaos: seed %d, %d rounds in %v: %d transactions committed, %d failed, %d unknown\n", o.seed, rounds,
+		time.Since(p.began).Round(time.Second), p.outcomes[committed], p.outcomes[failed], p.outcomes[unknown])
+	if len(p.tallies) > 0 {
+		t.Errorf("findings with seed %d (details in %s):\n%s", o.seed, p.dir, p.summary())
+	}
+}

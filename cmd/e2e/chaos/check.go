@@ -1,0 +1,197 @@
+package chaos
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Names of the checkers.
+const (
+	checkerOutcome      = "outcome"
+	checkerAtomicity    = "atomicity"
+	checkerExclusion    = "exclusion"
+	checkerVisibility   = "visibility"
+	checkerUniqueness   = "uniqueness"
+	checkerErrors       = "errors"
+	checkerAvailability = "availability"
+)
+
+// check runs all checkers.
+func check(h history) []finding {
+	return slices.Concat(checkEffects(h), checkExclusion(h), checkVersions(h), checkUniqueness(h), checkErrors(h))
+}
+
+// checkEffects verifies that a failed transaction has no effect, a committed one has all of its effects,
+// and one with an unknown outcome has all or none.
+func checkEffects(h history) (found []finding) {
+	if h.markers == nil {
+		return nil
+	}
+	dropped := map[string]bool{} // The operation that drops a marker is responsible for it.
+	for _, o := range h.ops {
+		for _, m := range o.drops {
+			dropped[m] = true
+		}
+	}
+	for _, o := range h.ops {
+		done, missing := effects(o, h, dropped)
+		detail := fmt.Sprintf("effects present: %q; missing: %q", done, missing)
+		switch {
+		case len(done) > 0 && len(missing) > 0:
+			found = append(found, finding{checkerAtomicity, "part of a transaction took effect", detail, []*op{o}})
+		case len(done) > 0 && o.outcome == failed:
+			found = append(found, finding{checkerOutcome, "a failed transaction took effect: " + lastCode(o), detail, []*op{o}})
+		case len(missing) > 0 && o.outcome == committed:
+			found = append(found, finding{checkerOutcome, "a committed transaction had no effect", detail, []*op{o}})
+		}
+	}
+	return found
+}
+
+// effects splits the effects of o into those that the final state shows and those that it lacks.
+func effects(o *op, h history, dropped map[string]bool) (done, missing []string) {
+	add := func(effect string, present bool) {
+		if present {
+			done = append(done, effect)
+		} else {
+			missing = append(missing, effect)
+		}
+	}
+	for _, m := range o.creates {
+		if !dropped[m] {
+			add(m, h.markers[m])
+		}
+	}
+	for _, m := range o.drops {
+		add("drop "+m, !h.markers[m])
+	}
+	if h.notified[o.id] { // A missing notification proves nothing, because listeners get disconnected.
+		add("notification", true)
+	}
+	return done, missing
+}
+
+// lastCode returns the last SQLSTATE of o.
+func lastCode(o *op) string {
+	for _, s := range slices.Backward(o.steps) {
+		if s.code != "" {
+			return s.code
+		}
+	}
+	return "no error"
+}
+
+// checkExclusion verifies that the holds of committed transactions on one lock do not overlap. A hold
+// starts after the grant arrived and ends before the commit was sent, so it lies within the interval in
+// which the server must have kept the lock.
+func checkExclusion(h history) (found []finding) {
+	holders := slices.DeleteFunc(slices.Clone(h.ops), func(o *op) bool {
+		return o.hold == nil || o.outcome != committed || o.hold.to <= o.hold.from
+	})
+	slices.SortFunc(holders, func(a, b *op) int { return cmp.Compare(a.hold.from, b.hold.from) })
+	latest := map[string]*op{} // For each lock, the hold that ends last among those seen so far.
+	for _, o := range holders {
+		p := latest[o.hold.lock]
+		if p != nil && o.hold.from < p.hold.to {
+			detail := fmt.Sprintf("%s was held from %v to %v, and from %v to %v", o.hold.lock, p.hold.from, p.hold.to, o.hold.from, o.hold.to)
+			found = append(found, finding{checkerExclusion, "two holders: " + o.workload, detail, []*op{p, o}})
+		}
+		if p == nil || o.hold.to > p.hold.to {
+			latest[o.hold.lock] = o
+		}
+	}
+	return found
+}
+
+// checkVersions verifies that no statement uses a definition that failed, or one that acknowledged DDL
+// had replaced before the statement started.
+func checkVersions(h history) (found []finding) {
+	writer := map[version]*op{}
+	acknowledged := map[string][]*op{}
+	inForce := map[version]time.Duration{} // Earliest time at which the version is known to have committed.
+	know := func(v version, at time.Duration) {
+		if t, ok := inForce[v]; !ok || at < t {
+			inForce[v] = at
+		}
+	}
+	for _, o := range h.ops {
+		if o.read != nil {
+			know(*o.read, o.end)
+			know(version{o.read.register, 0}, 0)
+		}
+		if o.wrote != nil {
+			writer[*o.wrote] = o
+		}
+		if o.wrote != nil && o.outcome == committed {
+			know(*o.wrote, o.end)
+			acknowledged[o.wrote.register] = append(acknowledged[o.wrote.register], o)
+		}
+	}
+	for _, o := range h.ops {
+		if o.read == nil {
+			continue
+		}
+		v, w := *o.read, writer[*o.read]
+		detail := fmt.Sprintf("op %d used version %d of %s", o.id, v.id, v.register)
+		newer := slices.IndexFunc(acknowledged[v.register], func(n *op) bool { return n.start > inForce[v] && n.end < o.start })
+		switch {
+		case w == nil && v.id != 0:
+			found = append(found, finding{checkerVisibility, "a definition that no client wrote: " + v.register, detail, []*op{o}})
+		case w != nil && w.outcome == failed:
+			found = append(found, finding{checkerOutcome, "a failed change took effect: " + v.register, detail, []*op{w, o}})
+		case newer >= 0:
+			found = append(found, finding{checkerVisibility, "old definition: " + v.register, detail, []*op{acknowledged[v.register][newer], o}})
+		}
+	}
+	return found
+}
+
+// checkUniqueness verifies that no source returned a value twice.
+func checkUniqueness(h history) (found []finding) {
+	first := map[value]*op{}
+	for _, o := range h.ops {
+		for _, v := range o.values {
+			if p := first[v]; p != nil {
+				found = append(found, finding{checkerUniqueness, "duplicate value: " + v.source, fmt.Sprintf("%d was returned twice", v.n), []*op{p, o}})
+			}
+			first[v] = o
+		}
+	}
+	return found
+}
+
+// transient lists the errors that faults, timeouts and contention may cause in any statement.
+var transient = []string{
+	connectionLost,
+	"40001", // serialization_failure
+	"40003", // statement_completion_unknown
+	"40P01", // deadlock_detected
+	"53100", // disk_full
+	"57014", // query_canceled
+	"57P01", // admin_shutdown
+	"57P02", // crash_shutdown
+	"57P03", // cannot_connect_now
+}
+
+// checkErrors verifies the SQLSTATEs. Clients derive their statements from acknowledged DDL, so an error
+// about a definition, or the lack of an expected one, means that the node used an old definition.
+func checkErrors(h history) (found []finding) {
+	for _, o := range h.ops {
+		if o.mustFail != "" && o.outcome == committed {
+			found = append(found, finding{checkerVisibility, "missing error: " + o.workload, "expected " + o.mustFail, []*op{o}})
+		}
+		for _, s := range o.steps {
+			if s.code == "" || s.code == o.mustFail || s.code == o.tolerated || slices.Contains(transient, s.code) {
+				continue
+			}
+			checker := checkerErrors
+			if slices.Contains([]string{"22", "23", "3D", "3F", "42"}, s.code[:2]) {
+				checker = checkerVisibility
+			}
+			found = append(found, finding{checker, "unexpected " + s.code + ": " + o.workload, s.result, []*op{o}})
+		}
+	}
+	return found
+}

@@ -1,0 +1,95 @@
+package chaos
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// outcome is what a client knows about its transaction.
+type outcome int
+
+const (
+	failed    outcome = iota // A definite error, or COMMIT was never sent.
+	committed                // The server acknowledged the commit.
+	unknown                  // The commit ended with 40003 or a lost connection.
+)
+
+func (o outcome) String() string { return [...]string{"failed", "committed", "unknown"}[o] }
+
+// connectionLost stands in for the SQLSTATE of a statement whose result did not arrive.
+const connectionLost = "lost"
+
+// step is one statement and its result. All times are measured from the start of the round.
+type step struct {
+	sql        string
+	start, end time.Duration
+	code       string // SQLSTATE or connectionLost; empty on success.
+	result     string // Last row, command tag or error message.
+}
+
+// hold is an interval in which a client was entitled to rely on an exclusive lock or a worker ID.
+type hold struct {
+	lock     string
+	from, to time.Duration
+}
+
+// value is a number that must be unique within its source.
+type value struct {
+	source string
+	n      int64
+}
+
+// version identifies one definition of a register: the ID of the operation that wrote it, or 0 for the
+// initial definition.
+type version struct {
+	register string
+	id       int64
+}
+
+// op is one transaction, with the facts that the checkers need.
+type op struct {
+	id         int64
+	workload   string
+	node       int
+	start, end time.Duration
+	outcome    outcome
+	steps      []step
+
+	creates []string // Markers that exist if the transaction committed.
+	drops   []string // Markers that existed before, and are gone if the transaction committed.
+	hold    *hold    // Counts only if the transaction committed.
+	values  []value
+	wrote   *version
+	read    *version
+
+	mustFail  string // SQLSTATE that acknowledged DDL requires of the last statement.
+	tolerated string // SQLSTATE that concurrent DDL or an expired lease may cause.
+}
+
+// String formats the operation with one line for each statement.
+func (o *op) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "op %d (%s) on %s: %s\n", o.id, o.workload, seqdserver.NodeID(o.node), o.outcome)
+	for _, s := range o.steps {
+		fmt.Fprintf(&b, "  %8.4f %8.4f  %s  => %s\n", s.start.Seconds(), s.end.Seconds(), s.sql, strings.TrimSpace(s.code+" "+s.result))
+	}
+	return b.String()
+}
+
+// history is the record of one round.
+type history struct {
+	ops      []*op
+	markers  map[string]bool // Rows and objects that exist at the end; nil if they could not be read.
+	notified map[int64]bool  // IDs of the operations whose notification reached a listener.
+}
+
+// finding is a violation of a guarantee.
+type finding struct {
+	checker string
+	kind    string // Constant phrase by which the summary groups findings.
+	detail  string
+	ops     []*op
+}

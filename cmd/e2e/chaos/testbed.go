@@ -1,0 +1,134 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"seqd/cmd/e2e/harness/netlab"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+const nodes = 3
+
+// testbed is the cluster, with the network and the disks that faults break.
+type testbed struct {
+	*seqdserver.Cluster
+	dir     string
+	lab     *netlab.Lab
+	mounted []string
+	logs    []*os.File
+	// noNetwork and noDisks say why partitions and full disks are unavailable; nil if they are available.
+	noNetwork, noDisks error
+}
+
+// startTestbed starts a cluster in dir. With root, each node gets a network namespace and a tmpfs.
+// The caller must call close, even after an error.
+func startTestbed(dir string) (*testbed, error) {
+	b := &testbed{dir: dir}
+	b.noDisks = b.mountDisks()
+	b.lab, b.noNetwork = netlab.New(nodes)
+	o := seqdserver.ClusterOptions{Nodes: nodes, DataDir: dir}
+	for node := range nodes {
+		log, err := os.OpenFile(b.logFile(node), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+		if err != nil {
+			return b, err
+		}
+		b.logs, o.Logs = append(b.logs, log), append(o.Logs, log)
+	}
+	if b.lab != nil {
+		if err := b.placeInLab(&o); err != nil {
+			return b, err
+		}
+	}
+	var err error
+	if b.Cluster, err = seqdserver.StartCluster(o); err != nil {
+		return b, err
+	}
+	return b, b.AwaitVoters()
+}
+
+func (b *testbed) logFile(node int) string {
+	return filepath.Join(b.dir, seqdserver.NodeID(node)+".log")
+}
+
+func (b *testbed) placeInLab(o *seqdserver.ClusterOptions) error {
+	ca, err := netlab.NewAuthority(b.dir)
+	if err != nil {
+		return err
+	}
+	o.Args = []string{"--allow-unauthenticated"}
+	for i := range nodes {
+		flags, err := ca.Flags(seqdserver.NodeID(i), b.lab.Addr(i))
+		if err != nil {
+			return err
+		}
+		o.Hosts = append(o.Hosts, seqdserver.Host{Addr: b.lab.Addr(i), Prefix: b.lab.Prefix(i), Args: flags})
+	}
+	o.CommandArgs, err = ca.Flags("admin", "127.0.0.1")
+	return err
+}
+
+const diskSize = "size=512m"
+
+func (b *testbed) mountDisks() error {
+	for i := range nodes {
+		path := filepath.Join(b.dir, seqdserver.NodeID(i))
+		if err := os.Mkdir(path, 0o700); err != nil {
+			return err
+		}
+		if err := syscall.Mount("tmpfs", path, "tmpfs", 0, diskSize+",mode=700"); err != nil {
+			return fmt.Errorf("mounting a tmpfs needs root: %w", err)
+		}
+		b.mounted = append(b.mounted, path)
+	}
+	return nil
+}
+
+// fillDisk shrinks the node's file system to the space that is in use.
+func (b *testbed) fillDisk(node int) (err error) {
+	for range seqdserver.Attempts() { // The remount fails if the node has written more meanwhile.
+		var s syscall.Statfs_t
+		if err = syscall.Statfs(b.mounted[node], &s); err != nil {
+			return err
+		}
+		if err = b.resizeDisk(node, fmt.Sprintf("nr_blocks=%d", s.Blocks-s.Bfree)); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func (b *testbed) freeDisk(node int) error { return b.resizeDisk(node, diskSize) }
+
+func (b *testbed) resizeDisk(node int, size string) error {
+	return syscall.Mount("tmpfs", b.mounted[node], "tmpfs", syscall.MS_REMOUNT, size)
+}
+
+// exited reports whether the node's process has ended.
+func (b *testbed) exited(node int) bool {
+	select {
+	case <-b.Nodes[node].Done():
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *testbed) close() (err error) {
+	if b.Cluster != nil {
+		err = b.Close()
+	}
+	for _, log := range b.logs {
+		err = errors.Join(err, log.Close())
+	}
+	for _, path := range b.mounted {
+		err = errors.Join(err, syscall.Unmount(path, syscall.MNT_DETACH))
+	}
+	if b.lab != nil {
+		err = errors.Join(err, b.lab.Close())
+	}
+	return err
+}
