@@ -234,6 +234,9 @@ func (b *Backend) once(ctx context.Context, kind byte, c engine.Command, q *requ
 	if err := codec.Encodable(codec.Entry{Command: c}); err != nil {
 		return err // so that encoding can't fail below
 	}
+	if err := b.checkFormat(ctx, c); err != nil {
+		return err
+	}
 	counter, err := b.requests.begin(ctx)
 	if err != nil {
 		return err

@@ -193,7 +193,7 @@ var errUnknownKind = sqlstate.New(sqlstate.StatementCompletionUnknown, "")
 
 // log proposes an entry, and waits until it is applied here, the node ends, or stalled is closed.
 func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, err error) {
-	if codec.FormatOf(e) > n.fsm.Format() && e.Format == 0 {
+	if codec.RequiredFormat(e) > n.fsm.Format() && e.Format == 0 {
 		return r, codec.ErrOldFormat(n.fsm.Format())
 	}
 	b, err := codec.EncodeEntry(e)

@@ -1,0 +1,24 @@
+package forward
+
+import (
+	"context"
+
+	"seqd/engine"
+	"seqd/raftfsm/codec"
+)
+
+// checkFormat rejects a command that needs a newer format than the cluster has. A follower cannot
+// leave this check to the leader, which may run a release that cannot even decode the command.
+func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
+	required := codec.RequiredFormat(codec.Entry{Command: c})
+	if b.route.Load().self || required <= max(1, b.node.Format()) {
+		return nil
+	}
+	if err := b.CatchUp(ctx); err != nil { // the leader may have just raised the format
+		return err
+	}
+	if format := b.node.Format(); required > format {
+		return codec.ErrOldFormat(format)
+	}
+	return nil
+}
