@@ -16,8 +16,8 @@ type Run struct {
 	Block       sequence.Block
 	Fate        Fate
 	From, Until int64 // when the first and the last were taken, in milliseconds since 1970
-	// Taker is who took them. Of values that were taken and then not given it is only the node, and of those
-	// that the leader has skipped nobody.
+	// Taker is who took them. It names only the node for values from a node cache that were discarded,
+	// and is zero for values that the leader skipped.
 	Taker Taker
 }
 

@@ -26,6 +26,9 @@ type SequenceUse struct {
 	// Warned is one more than how many values were left when the log last warned that the sequence ends,
 	// 0: never.
 	Warned uint64 `json:",omitempty"`
+	// Estimated is set if the counts of a node are missing, for example because it was killed. Values
+	// and Skipped are then approximate.
+	Estimated bool `json:",omitempty"`
 }
 
 // AddCounts adds two counts of values. A sequence may have twice as many values as a bigint can count, so the

@@ -11,7 +11,7 @@ import (
 func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Result) {
 	switch c.(type) {
 	case *engine.SkipAll:
-		a.skipped(index)
+		a.skipped(index, term)
 	case *engine.Recheck:
 		a.rechecked(index, term)
 	}
@@ -37,7 +37,7 @@ func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Resul
 				if !ok {
 					to = e.State
 				}
-				s.wasReset(index, e, to)
+				s.wasReset(index, term, e, to)
 			} else {
 				s.released(index, e)
 			}
@@ -80,14 +80,14 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 
 // wasReset makes the sequence go on from a new position. Everything reserved before is void. The values up to
 // set were skipped.
-func (s *Sequence) wasReset(index uint64, e *engine.Effect, set sequence.State) {
+func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.State) {
 	s.epoch.Store(e.Epoch)
 	s.redefine()
 	if s.term == 0 || s.term != s.a.lastTerm.Load() {
 		return
 	}
 	s.replace(e.Epoch)
-	s.countSet(set)
+	s.countSet(term, set)
 	s.reset(index, e.State) // also after Stop, or Release would undo the change
 	if s.term == s.a.term.Load() {
 		s.pump()
@@ -95,14 +95,14 @@ func (s *Sequence) wasReset(index uint64, e *engine.Effect, set sequence.State) 
 }
 
 // skipped makes all sequences go on from their new positions, after an engine.SkipAll.
-func (a *Allocator) skipped(index uint64) {
+func (a *Allocator) skipped(index, term uint64) {
 	for _, s := range a.handles() {
 		_, pos, ok := a.source.Sequence(s.id)
 		if !ok {
 			continue // dropped before
 		}
 		s.mu.Lock()
-		s.wasReset(index, &engine.Effect{Kind: engine.EffectReset, ID: s.id, Epoch: pos.Epoch, State: pos.State}, pos.State)
+		s.wasReset(index, term, &engine.Effect{Kind: engine.EffectReset, ID: s.id, Epoch: pos.Epoch, State: pos.State}, pos.State)
 		s.mu.Unlock()
 	}
 }

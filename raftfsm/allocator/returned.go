@@ -25,13 +25,17 @@ const returnedMost = 64
 func (s *Sequence) Return(r Returned) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.serving() != nil || r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
+	if s.serving() != nil {
+		return
+	}
+	// No session received these values. They count as skipped unless untake makes them available again.
+	s.use.back += int64(r.Block.Count())
+	s.count(-int64(r.Block.Count()))
+	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
 		s.def.Order != engine.OrderNode || len(s.returned) == returnedMost {
 		return
 	}
 	s.returned = append(s.returned, r.Block)
-	s.use.back += int64(r.Block.Count())
-	s.count(-int64(r.Block.Count()))
 	for {
 		i := slices.IndexFunc(s.returned, func(b sequence.Block) bool {
 			return s.state.IsCalled && b.Last == s.state.LastValue && b.Increment == s.def.Params.Increment

@@ -51,8 +51,11 @@ func (s *Sequence) listUse() {
 }
 
 // countSet notes that a command sets the position anew. That of a sequence which has given no value yet
-// is where it begins, and skips none. s.mu is held.
-func (s *Sequence) countSet(to sequence.State) {
+// is where it begins, and skips none. term is that of the command. s.mu is held.
+func (s *Sequence) countSet(term uint64, to sequence.State) {
+	if term != s.term || term != s.a.term.Load() {
+		return // s.state is the exact position only during this node's own leadership
+	}
 	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled {
 		now := time.Now().UnixMilli()
 		s.use.set = append(s.use.set, engine.Run{Block: sequence.SkippedBlock(s.def.Params, s.state, n),

@@ -96,7 +96,7 @@ func New(c Config) *Backend {
 	b.tasks.Go(b.keepGrant)
 	b.tasks.Go(b.keep)
 	if b.usage != nil {
-		b.tasks.Go(b.shareUses)
+		b.startReports()
 	}
 	return b
 }

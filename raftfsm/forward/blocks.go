@@ -10,13 +10,15 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
 	"seqd/raftfsm/usage"
 )
 
 // Of sequences with the label audit=blocks it is kept who took which values (engine.Run). Each node notes
 // the runs of its sessions and reports them to the leader, about once a second. The leader puts them into
-// the log. So a node that is killed takes with it what its sessions took in its last second or two, and
-// sequences without the label cost nothing.
+// the log before it answers, and the node keeps them until then (usage.Table.Queue). So a node loses runs
+// only if it is killed, and sequences without the label cost nothing.
 
 // blocks are runs that are not in the log yet.
 type blocks struct {
@@ -25,7 +27,6 @@ type blocks struct {
 	told  int64                              // when takeBlocks was called last, in milliseconds since 1970
 
 	writing sync.Mutex // held by keepBlocks
-	pending map[engine.SequenceID][]engine.Run
 	swept   time.Time
 }
 
@@ -33,8 +34,6 @@ const (
 	// mostTaken is how many runs of a sequence are noted between two reports. Those beyond it are one, of
 	// which only the values are known.
 	mostTaken = 2000
-	// mostPending is how many wait for the log if that takes nothing.
-	mostPending = 100_000
 	// manyTaken is how many runs tell no more which session it was.
 	manyTaken = 100
 	// keepBlocksFor is how long writing them to the log may take.
@@ -68,7 +67,8 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 	if len(list) == mostTaken {
 		list = b.identify(list)
 	}
-	if len(list) >= mostTaken {
+	// Discarded values have room of their own: without that record they would be reported as given.
+	if len(list) >= mostTaken && (r.Fate == engine.Given || len(list) >= 2*mostTaken) {
 		last := &list[len(list)-1]
 		if last.Fate != engine.Unkept {
 			list = append(list, engine.Run{Block: r.Block, Fate: engine.Unkept, From: now})
@@ -127,49 +127,59 @@ func (b *Backend) identify(runs []engine.Run) []engine.Run {
 	return engine.JoinRuns(runs)
 }
 
-// keepBlocks writes runs to the log, and drops the oldest where there are too many. This node must lead.
-func (b *Backend) keepBlocks(more ...usage.Taken) error {
-	k := &b.blocks
-	k.writing.Lock()
-	defer k.writing.Unlock()
-	catalog, changes := b.node.Catalog(), map[engine.OID][]engine.Write{}
-	// What setval has skipped comes first: it may have been given within the same millisecond after a setval back.
-	for _, t := range slices.Concat(b.usage.TakeSkipped(), more, b.takeBlocks()) {
-		if db, ok := catalog.DatabaseByOID(t.ID.Database); ok && db.Audited(t.ID.Sequence) && len(k.pending[t.ID]) < mostPending {
-			if k.pending == nil {
-				k.pending = map[engine.SequenceID][]engine.Run{}
-			}
-			k.pending[t.ID] = append(k.pending[t.ID], t.Runs...)
+// keepBlocks commits the runs of another node's report together with this node's outbox, and drops the
+// oldest pages where there are too many. This node must lead. After any error, including an unknown
+// outcome, the outbox keeps its runs and the other node must send its own again.
+func (b *Backend) keepBlocks(reported ...usage.Taken) error {
+	b.blocks.writing.Lock()
+	defer b.blocks.writing.Unlock()
+	b.usage.Queue(b.takeBlocks()...)
+	for {
+		queued, end, more := b.usage.Queued()
+		if err := b.commitRuns(append(queued, reported...)); err != nil {
+			return err
 		}
-	}
-	for id, runs := range k.pending {
-		if db, ok := catalog.DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
-			changes[id.Database] = append(changes[id.Database], b.pages(db, id.Sequence, runs)...)
-		} else {
-			delete(k.pending, id)
+		if b.usage.Dequeue(end); !more {
+			return nil
 		}
+		reported = nil
 	}
-	if time.Since(k.swept) > sweepBlocksEvery {
+}
+
+// commitRuns commits runs with one entry for each database. It does not depend on b.ctx, because a
+// leader that is stopping still accepts reports after Close. b.blocks.writing is held.
+func (b *Backend) commitRuns(list []usage.Taken) error {
+	if !b.node.Serving() {
+		return allocator.ErrNotServing // the catalog may be too old to show which sequences are audited
+	}
+	runs := map[engine.SequenceID][]engine.Run{}
+	if k := &b.blocks; time.Since(k.swept) > sweepBlocksEvery {
 		k.swept = time.Now()
 		for _, u := range b.usage.List(0) {
-			if db, ok := catalog.DatabaseByOID(u.ID.Database); ok && len(k.pending[u.ID]) == 0 && db.Audited(u.ID.Sequence) {
-				changes[u.ID.Database] = append(changes[u.ID.Database], b.pages(db, u.ID.Sequence, nil)...)
-			}
+			runs[u.ID] = nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, keepBlocksFor)
+	for _, t := range list {
+		runs[t.ID] = append(runs[t.ID], t.Runs...)
+	}
+	catalog, changes := b.node.Catalog(), map[engine.OID][]engine.Write{}
+	for id, runs := range runs {
+		if db, ok := catalog.DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
+			changes[id.Database] = append(changes[id.Database], b.pages(db, id.Sequence, runs)...)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), keepBlocksFor)
 	defer cancel()
 	for database, writes := range changes {
 		if len(writes) == 0 {
 			continue
 		}
-		if _, err := b.Commit(ctx, 0, &engine.Commit{Database: database, Writes: writes}); err != nil {
-			return err // they stay pending
+		result, err := b.node.CommitWith(ctx, 0, codec.Request{}, &engine.Commit{Database: database, Writes: writes})
+		if err != nil {
+			return err
 		}
-		for id := range k.pending {
-			if id.Database == database {
-				delete(k.pending, id)
-			}
+		if result.Err != nil {
+			return result.Err
 		}
 	}
 	return nil

@@ -159,7 +159,7 @@ func (s *Sequence) startRefill() {
 			s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
 			s.b.reporter.stocked(s)
 		default: // this node may have handed out greater values
-			s.Unused(f.Block, engine.SkippedByNode)
+			s.Unused(0, f.Block, engine.SkippedByNode, true)
 		}
 	}()
 }
@@ -188,7 +188,7 @@ func (s *Sequence) passed() {
 	defer k.mu.Unlock()
 	k.serial++
 	for _, left := range k.blocks {
-		s.Unused(left, engine.SkippedByNode)
+		s.Unused(0, left, engine.SkippedByNode, true)
 	}
 	k.blocks, k.left = nil, 0
 	k.any.Store(false)

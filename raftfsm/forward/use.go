@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -24,15 +25,17 @@ import (
 type reporter struct {
 	who atomic.Pointer[func(session uint32) engine.Holder] // see Identify
 
-	number atomic.Uint64 // of the last report
+	stop    context.CancelFunc // ends shareUses
+	stopped chan struct{}      // closed when shareUses has returned
 
 	mu    sync.Mutex
 	skips usage.Report       // those that are in no report yet
 	stock map[*Sequence]bool // the sequences of which this node may have a stock
 
-	// The rest belongs to the goroutine of shareUses.
+	// The rest belongs to the goroutine of shareUses, and to reportLast after that has returned.
 	last         usage.Report // the report that is sent, again and again until there is an answer
 	sent         bool         // there was none yet
+	queuedEnd    uint64       // position in the outbox after the runs of last
 	life, serial uint64       // of the last copy
 }
 
@@ -41,6 +44,8 @@ const (
 	usesEvery = time.Second
 	// oldLeaderPause is the time until the next report to a leader that does not know reports.
 	oldLeaderPause = 10 * time.Second
+	// reportRetry is the time until a report is sent again while the leader is changing.
+	reportRetry = 50 * time.Millisecond
 	// mostSkips is how many sequences a report has at most.
 	mostSkips = 10_000
 )
@@ -55,11 +60,18 @@ func (b *Backend) holder(session uint32) engine.Holder {
 	return engine.Holder{}
 }
 
-// Unused tells that values which a session or this node had taken will not be handed out.
-func (s *Sequence) Unused(b sequence.Block, why engine.SkipReason) {
-	s.skip(b.Count(), why)
+// Unused records that values were discarded from the cache of a session, or from the node cache if
+// session is 0. counted reports whether the statistics have counted them as allocated.
+func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool) {
+	if counted {
+		s.skip(b.Count(), why)
+	}
 	if db, ok := s.b.node.Catalog().DatabaseByOID(s.id.Database); ok && s.b.usage != nil && db.Audited(s.id.Sequence) {
-		s.b.note(s.id, engine.Run{Block: b, Fate: engine.Skipped(why), Taker: engine.Taker{Node: s.b.name}})
+		taker := engine.Taker{PID: session}
+		if session == 0 {
+			taker.Node = s.b.name
+		}
+		s.b.note(s.id, engine.Run{Block: b, Fate: engine.Skipped(why), Taker: taker})
 	}
 }
 
@@ -68,11 +80,16 @@ func (s *Sequence) skip(n uint64, why engine.SkipReason) {
 	if s.b.usage == nil || n == 0 {
 		return
 	}
-	r := &s.b.reporter
+	s.b.reporter.addSkips(usage.Skip{ID: s.id, Count: n, Reason: why})
+}
+
+func (r *reporter) addSkips(skips ...usage.Skip) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.skips.Skips) < mostSkips {
-		r.skips.Add(usage.Skip{ID: s.id, Count: n, Reason: why})
+	for _, s := range skips {
+		if len(r.skips.Skips) < mostSkips {
+			r.skips.Add(s)
+		}
 	}
 }
 
@@ -113,44 +130,64 @@ func (r *reporter) held() (list []usage.Skip) {
 	return list
 }
 
+// startReports starts shareUses. reportLast stops it.
+func (b *Backend) startReports() {
+	m := &b.reporter
+	m.addSkips(b.usage.TakeDeferred()...)
+	ctx, stop := context.WithCancel(b.ctx)
+	m.stop, m.stopped = stop, make(chan struct{})
+	b.tasks.Go(func() {
+		defer close(m.stopped)
+		b.shareUses(ctx)
+	})
+}
+
 // shareUses counts while this node leads, and reports to the leader otherwise.
-func (b *Backend) shareUses() {
-	for b.ctx.Err() == nil {
-		pause := usesEvery
+func (b *Backend) shareUses(ctx context.Context) {
+	for ctx.Err() == nil {
 		r := b.route.Load()
-		switch {
-		case r.self:
-			b.countUses()
-			_ = b.keepBlocks(b.unanswered()...) // what the log does not take now waits for it
-		case r.client != nil:
-			pause = b.report(r)
-		}
+		err := b.share(ctx, r, false)
 		_ = b.usage.Save(false) // statistics are no reason to trouble anybody
-		if pause == 0 {
+		pause := usesEvery
+		switch {
+		case err == nil && !r.self:
 			continue // the leader has kept the report waiting
+		case sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported:
+			pause = oldLeaderPause
+		case errors.Is(err, allocator.ErrNotServing):
+			pause = reportRetry
 		}
 		wait := time.NewTimer(pause)
 		select {
 		case <-wait.C:
 		case <-r.over:
-		case <-b.ctx.Done():
+		case <-ctx.Done():
 		}
 		wait.Stop()
 	}
 }
 
-// unanswered takes back the report that this node has sent to the leader before it, and that nobody has
-// answered. It counts the skips, and returns the rest.
-func (b *Backend) unanswered() []usage.Taken {
-	m := &b.reporter
-	if !m.sent {
-		return nil
+// share passes this node's skips and audit records to the leader, which may be this node. If last is
+// set, the leader answers at once.
+func (b *Backend) share(ctx context.Context, r *route, last bool) error {
+	switch {
+	case r.self:
+		b.withdrawReport()
+		b.countUses()
+		return b.keepBlocks()
+	case r.client == nil:
+		return errNobody
 	}
-	m.sent = false
-	for _, s := range m.last.Skips {
-		b.usage.Unused(s.ID, s.Count, s.Reason)
+	return b.report(ctx, r, last)
+}
+
+// withdrawReport takes back the skips of a report that no leader has answered. Its audit records are
+// still in the outbox.
+func (b *Backend) withdrawReport() {
+	if m := &b.reporter; m.sent {
+		m.sent = false
+		m.addSkips(m.last.Skips...)
 	}
-	return m.last.Taken
 }
 
 // countUses has the table count, and say who the sessions of this node are. The node must lead.
@@ -158,33 +195,40 @@ func (b *Backend) countUses() {
 	b.usage.Count(b.node.Uses)
 	b.usage.Hold(b.gateway, b.reporter.held())
 	b.usage.Abandon()
-	for _, s := range b.reporter.takeSkips() {
-		b.usage.Unused(s.ID, s.Count, s.Reason)
+	if skips := b.reporter.takeSkips(); !b.usage.Unused(skips...) {
+		b.reporter.addSkips(skips...) // for the next leader
 	}
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == 0 }) {
 		b.usage.Name(owner, b.holder(uint32(owner)))
 	}
 }
 
-// reportLast tells the leader what its sessions had cached when this node stops, and that it has nothing in
-// stock any more.
+// reportLast delivers the remaining skips and audit records of a node that is stopping, and tells the
+// leader that the node cache is empty. Whatever it cannot deliver is saved with the statistics, and is
+// delivered after the next start.
 func (b *Backend) reportLast() {
-	r := b.route.Load()
-	if b.usage == nil || r.self || r.client == nil {
-		if b.usage != nil && r.self {
-			b.countUses()
-			_ = b.keepBlocks()
-		}
+	if b.usage == nil {
 		return
 	}
-	last := usage.Report{Number: b.reporter.number.Add(1), Skips: b.reporter.takeSkips(), Taken: b.takeBlocks(), Last: true}
-	body, err := json.Marshal(&last)
-	if err != nil {
-		return
-	}
+	m := &b.reporter
+	m.stop()
+	<-m.stopped
+	b.usage.Queue(b.takeBlocks()...)
 	ctx, cancel := context.WithTimeout(b.ctx, returnLimit)
 	defer cancel()
-	_, _ = b.ask(ctx, r, kindReport, &request{entry: body}) // what nobody hears of counts as given
+	for ctx.Err() == nil {
+		repeated := m.sent // an unanswered report is sent again unchanged, so another one must follow it
+		err := b.share(ctx, b.route.Load(), true)
+		queued, _, _ := b.usage.Queued()
+		if len(queued) == 0 && (err != nil || !repeated) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+			break
+		}
+		if err != nil {
+			time.Sleep(reportRetry)
+		}
+	}
+	b.withdrawReport()
+	b.usage.Defer(m.takeSkips())
 }
 
 // answer is the answer to a report.
@@ -193,38 +237,40 @@ type answer struct {
 	Who []uint32 // the sessions that the next report is to name
 }
 
-// report sends a report, and returns how long to wait before the next one.
-func (b *Backend) report(r *route) (pause time.Duration) {
+// report sends a report to the leader. Until one is answered, it sends the same report again.
+func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	m := &b.reporter
+	b.usage.Queue(b.takeBlocks()...)
+	more := false
 	if !m.sent {
-		m.last.Skips, m.last.Taken, m.sent = m.takeSkips(), b.takeBlocks(), true
-		m.last.Number = m.number.Add(1)
+		m.last.Skips, m.sent = m.takeSkips(), true
+		m.last.Taken, m.queuedEnd, more = b.usage.Queued()
+		m.last.Number++
 	}
-	m.last.Life, m.last.Serial, m.last.Held = m.life, m.serial, m.held()
+	m.last.Life, m.last.Serial, m.last.Held, m.last.Last = m.life, m.serial, m.held(), last || more
 	body, err := json.Marshal(&m.last)
 	if err != nil {
-		return oldLeaderPause
+		return err
 	}
 	ctx, cancel := b.callContext(r, false, len(body))
 	defer cancel()
+	defer context.AfterFunc(stop, cancel)()
 	p, err := b.ask(ctx, r, kindReport, &request{entry: body})
 	if err != nil {
-		if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-			return oldLeaderPause
-		}
-		return usesEvery
+		return err
 	}
 	var a answer
-	if json.Unmarshal([]byte(p.body.string()), &a) != nil {
-		return oldLeaderPause
+	if err := json.Unmarshal([]byte(p.body.string()), &a); err != nil {
+		return err
 	}
+	b.usage.Dequeue(m.queuedEnd)
 	b.usage.Merge(a.Copy)
 	m.life, m.serial = a.Life, a.Serial
 	m.sent, m.last.Names = false, make(map[uint32]engine.Holder, len(a.Who))
 	for _, session := range a.Who {
 		m.last.Names[session] = b.holder(session)
 	}
-	return 0
+	return nil
 }
 
 // report answers kindReport. It keeps the report waiting for a second, so that somebody who looks at the
@@ -244,10 +290,17 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	for session, h := range r.Names {
 		b.usage.Name(gateway|uint64(session), h)
 	}
-	if b.usage.Told(q.gateway, &r) && len(r.Taken) > 0 {
-		_ = b.keepBlocks(r.Taken...) // what the log does not take now waits for it
+	if len(r.Taken) > 0 && !b.usage.Knows(q.gateway, r.Number) {
+		if err := b.keepBlocks(r.Taken...); err != nil {
+			return nil, err
+		}
 	}
-	if !r.Last {
+	if !b.usage.Told(q.gateway, &r) {
+		return nil, allocator.ErrNotServing
+	}
+	if r.Last {
+		b.usage.Leave(q.gateway)
+	} else {
 		b.usage.Visit(ctx, q.gateway, over)
 	}
 	if s.node.Serving() {
@@ -261,8 +314,8 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// SequenceUses returns the statistics of the sequences of a database that somebody has used. They are
-// exact. If the leader is of a release that has none, they are what this node knows.
+// SequenceUses returns the statistics of the sequences of a database that somebody has used. If the
+// leader runs a release without statistics, it returns this node's last copy, marked as estimated.
 func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses []engine.SequenceUse, err error) {
 	if b.usage == nil {
 		return nil, nil
@@ -281,7 +334,9 @@ func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses [
 		},
 	})
 	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-		return b.usage.List(database), nil
+		uses = b.usage.List(database)
+		markEstimated(uses)
+		return uses, nil
 	}
 	return uses, err
 }
@@ -292,14 +347,24 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 		return nil, allocator.ErrNotServing
 	}
 	b.countUses()
-	b.usage.Gather(ctx)
+	complete := b.usage.Gather(ctx)
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
 		b.usage.Gather(ctx) // a report was on its way when it was asked who they are
 	}
 	if err := b.keepBlocks(); err != nil {
 		return nil, err
 	}
-	return b.usage.List(database), b.node.Confirm(ctx)
+	uses := b.usage.List(database)
+	if !complete {
+		markEstimated(uses)
+	}
+	return uses, b.node.Confirm(ctx)
+}
+
+func markEstimated(uses []engine.SequenceUse) {
+	for i := range uses {
+		uses[i].Estimated = true
+	}
 }
 
 func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {

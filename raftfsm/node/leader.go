@@ -93,6 +93,8 @@ func (n *Node) serve() {
 		return // raft has deposed this node and is about to say so, or the node is closing
 	}
 	waited := time.Now()
+	last := n.waiter.Record() // a leader ends its lease in the entry that commits the exact positions
+	released := last.Holder != "" && last.Millis == 0 && !n.onlyVoter()
 	if !n.takeLease(term) {
 		return
 	}
@@ -107,7 +109,7 @@ func (n *Node) serve() {
 	}
 	n.workers.Start()
 	if n.config.Usage != nil {
-		n.config.Usage.Begin(n.identity.Cluster, n.fsm)
+		n.config.Usage.Begin(n.identity.Cluster, n.fsm, released)
 	}
 	n.allocator.Start(term)
 	n.gate.open(term)

@@ -15,6 +15,8 @@ type Copy struct {
 	Serial  uint64 // the copy has all changes up to this one
 	More    bool   // and there are others
 	Rows    []*row
+	// Queued holds the audit records that a leader could not commit before its leadership ended.
+	Queued []Taken `json:",omitempty"`
 }
 
 // copyMost is how many rows are in one Copy.
@@ -32,6 +34,9 @@ func (t *Table) Since(life, serial uint64) Copy {
 		first = e
 	}
 	c := Copy{Cluster: t.cluster, Life: t.life, Serial: t.serial}
+	if !t.leads {
+		c.Queued = t.outbox.batch()
+	}
 	for e := first; e != nil; e = e.Prev() {
 		if len(c.Rows) == copyMost {
 			c.Serial, c.More = c.Rows[copyMost-1].Serial, true
@@ -50,10 +55,10 @@ func (t *Table) Merge(c Copy) {
 	if t.leads || c.Life == t.life {
 		return // it is from before this node led
 	}
-	if t.cluster != c.Cluster {
-		t.forget() // the file was of another cluster
-		t.cluster = c.Cluster
+	if t.cluster != "" && t.cluster != c.Cluster {
+		t.forget()
 	}
+	t.cluster, t.handedOver = c.Cluster, c.Queued
 	for _, r := range c.Rows {
 		t.put(r)
 	}
@@ -81,7 +86,7 @@ type Report struct {
 	Taken []Taken `json:",omitempty"`
 	// Life and Serial are those of the last Copy.
 	Life, Serial uint64
-	Last         bool `json:",omitempty"` // the node stops, and can't wait
+	Last         bool `json:",omitempty"` // answer at once: the node is stopping, or has more to report
 }
 
 // Taken are runs of a sequence.
@@ -90,25 +95,34 @@ type Taken struct {
 	Runs []engine.Run
 }
 
-// Skip is an argument list for Table.Unused.
+// Skip is a number of values of a sequence that were discarded, and the reason.
 type Skip struct {
 	ID     engine.SequenceID
 	Count  uint64
 	Reason engine.SkipReason
 }
 
-// Told takes over the skips of a node's report. It returns false if it knows the report already.
+// Knows reports whether Told has accepted a report with this number, or a later one, from a gateway.
+func (t *Table) Knows(gateway, number uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.reports[gateway] >= number
+}
+
+// Told counts the skips of a node's report, unless it has counted them before. It counts nothing, and
+// returns false, if this node is not the leader. The report must then go to the next leader.
 func (t *Table) Told(gateway uint64, r *Report) bool {
 	t.mu.Lock()
-	known := t.reports[gateway] >= r.Number
-	t.reports[gateway] = max(r.Number, t.reports[gateway])
-	t.hold(gateway, r.Held)
-	t.mu.Unlock()
-	if known {
+	defer t.mu.Unlock()
+	if !t.leads {
 		return false
 	}
-	for _, s := range r.Skips {
-		t.Unused(s.ID, s.Count, s.Reason)
+	if r.Number > t.reports[gateway] {
+		t.reports[gateway] = r.Number
+		t.countSkips(r.Skips)
+	}
+	if r.Number == t.reports[gateway] {
+		t.hold(gateway, r.Held)
 	}
 	return true
 }

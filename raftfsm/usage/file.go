@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"slices"
 	"time"
 )
 
-// FileName is the name of the file in the data folder. Nothing but the statistics depends on it: who
-// deletes it begins them anew.
+// FileName is the name of the file in the data directory. Deleting it resets the statistics, and loses
+// the audit records that the node could not deliver before it stopped.
 const FileName = "usage"
 
 // fileFormat is the version of the file. One that can't be read is as good as none.
@@ -31,8 +32,10 @@ const restFor = 100
 
 // content is what is in the file, behind a line with the format and a checksum.
 type content struct {
-	Cluster string
-	Rows    []*row
+	Cluster  string
+	Rows     []*row
+	Queued   []Taken `json:",omitempty"` // the outbox
+	Deferred []Skip  `json:",omitempty"`
 }
 
 // Open reads the file, and has Save write it. Call it before anything else.
@@ -52,7 +55,8 @@ func (t *Table) Open(path string) {
 	if body = body[:size]; crc32.ChecksumIEEE(body) != sum || json.Unmarshal(body, &c) != nil {
 		return
 	}
-	t.cluster = c.Cluster
+	t.cluster, t.deferred = c.Cluster, c.Deferred
+	t.queue(c.Queued...)
 	for _, r := range c.Rows {
 		if r == nil {
 			continue
@@ -79,7 +83,7 @@ func (t *Table) Save(now bool) error {
 		t.mu.Unlock()
 		return nil
 	}
-	c := content{Cluster: t.cluster}
+	c := content{Cluster: t.cluster, Queued: slices.Clone(t.outbox.list), Deferred: t.deferred}
 	for e := t.order.Back(); e != nil; e = e.Prev() {
 		r := *e.Value.(*row)
 		c.Rows = append(c.Rows, &r)

@@ -100,11 +100,21 @@ func (t *Table) Hold(gateway uint64, list []Skip) {
 	t.mu.Unlock()
 }
 
-// Abandon counts as skipped what nodes had that do not report any more.
+// Abandon counts as skipped what nodes had that do not report any more. Such a node may have discarded
+// cached values without reporting them, so the counts of all sequences with caches become estimates.
 func (t *Table) Abandon() {
 	late := t.visits.late()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if len(late) == 0 || !t.leads {
+		return
+	}
+	for id, e := range t.rows {
+		if seq, _, ok := t.state.Sequence(id); ok && (seq.Params.Cache > 1 || seq.Order == engine.OrderNode) {
+			e.Value.(*row).Estimated = true
+			t.changed(e)
+		}
+	}
 	for _, gateway := range late {
 		for _, id := range t.stocked[gateway] {
 			if e := t.rows[id]; e != nil {

@@ -6,14 +6,16 @@
 // has changed (raftfsm/forward/use.go), and one of them goes on from there when it becomes the leader.
 // Each node writes its table to a file, so that the numbers outlive a restart.
 //
-// The exact positions in the table tell a new leader how many of the reserved values were never given: up
-// to the last look of its predecessor, what is behind counts as skipped.
+// A leader that stops or transfers its leadership passes its final table to the nodes that are waiting for
+// a copy. If a new leader finds that a replicated position differs from the one in its table, it cannot know
+// what happened in between, and marks the counts of that sequence as estimated.
 package usage
 
 import (
 	"container/list"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,18 +34,20 @@ type Table struct {
 
 	counting sync.Mutex // held by Count
 
-	mu      sync.Mutex
-	leads   bool
-	cluster string
-	rows    map[engine.SequenceID]*list.Element // of *row
-	order   list.List                           // the row that changed last is the first
-	serial  uint64                              // of the last change
-	unnamed map[uint64][]*row                   // by owner, those who have drawn and are not known yet
-	reports map[uint64]uint64                   // the last report of each gateway
-	file    file
-	skipped []Taken                        // see TakeSkipped
-	stocked map[uint64][]engine.SequenceID // by gateway, the rows that have a stock of it
-	state   Source                         // see Begin
+	mu         sync.Mutex
+	leads      bool
+	cluster    string
+	rows       map[engine.SequenceID]*list.Element // of *row
+	order      list.List                           // the row that changed last is the first
+	serial     uint64                              // of the last change
+	unnamed    map[uint64][]*row                   // by owner, those who have drawn and are not known yet
+	reports    map[uint64]uint64                   // the last report of each gateway
+	file       file
+	outbox     outbox
+	handedOver []Taken                        // the outbox of the previous leader, from its final Copy
+	deferred   []Skip                         // see Defer
+	stocked    map[uint64][]engine.SequenceID // by gateway, the rows that have a stock of it
+	state      Source                         // see Begin
 
 	visits visits
 }
@@ -70,18 +74,23 @@ func New() *Table {
 
 // Source is the replicated state.
 type Source interface {
+	Catalog() *engine.Catalog
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
 // Begin is called when this node begins to lead, before it hands out values. All sequences go on from
-// their replicated positions then: what lies between the last known one and that was skipped.
-func (t *Table) Begin(cluster string, state Source) {
+// their replicated positions then: see reconcile. released reports whether the previous leader
+// committed its exact positions.
+func (t *Table) Begin(cluster string, state Source, released bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cluster != "" && t.cluster != cluster {
 		t.forget() // the file was of another cluster
 	}
 	t.leads, t.cluster, t.state = true, cluster, state
+	t.queue(t.handedOver...)
+	t.handedOver = nil
+	t.visits.reset()
 	clear(t.unnamed)
 	clear(t.reports)
 	clear(t.stocked)
@@ -93,15 +102,7 @@ func (t *Table) Begin(cluster string, state Source) {
 			delete(t.rows, id)
 			continue
 		}
-		if n := sequence.Skipped(seq.Params, r.Position.State, pos.State); n > 0 && pos.Epoch == r.Position.Epoch {
-			reason := engine.SkippedByLeader
-			if r.stored {
-				reason = engine.SkippedByCrash
-			}
-			r.addSkipped(reason, n)
-			now := t.date().UnixMilli()
-			t.skip(id, engine.Run{Block: sequence.SkippedBlock(seq.Params, r.Position.State, n), Fate: engine.Skipped(reason),
-				From: now, Until: now})
+		if t.reconcile(r, seq, pos, released) {
 			t.changed(e)
 		}
 		r.Position, r.owner, r.stored = pos, 0, false
@@ -109,7 +110,35 @@ func (t *Table) Begin(cluster string, state Source) {
 	}
 }
 
+// reconcile accounts for the values between the position in a row and the replicated one, and reports
+// whether the two differ. If the previous leader committed its exact positions, it had allocated these
+// values. Otherwise it had reserved them, and may have allocated some in its last second. mu is held.
+func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool) bool {
+	known := r.Position
+	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
+		return false
+	}
+	r.Estimated = true
+	switch n := sequence.Skipped(seq.Params, known.State, pos.State); {
+	case n == 0 || known.Epoch != pos.Epoch:
+	case released:
+		r.Values, r.By = engine.AddCounts(r.Values, int64(min(n, math.MaxInt64))), engine.Holder{}
+	default:
+		reason := engine.SkippedByLeader
+		if r.stored {
+			reason = engine.SkippedByCrash
+		}
+		r.addSkipped(reason, n)
+		now := t.date().UnixMilli()
+		t.queueSkipped(r.ID, engine.Run{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
+			From: now, Until: now})
+	}
+	return true
+}
+
+// forget discards what the file of another cluster contained.
 func (t *Table) forget() {
+	t.outbox = outbox{first: t.outbox.first + uint64(len(t.outbox.list))}
 	clear(t.rows)
 	t.order.Init()
 }
@@ -142,7 +171,7 @@ func (t *Table) count(uses []allocator.Use) {
 		r.Skipped[engine.SkippedByNode] += u.Returned
 		for _, run := range u.Set {
 			r.addSkipped(engine.SkippedBySetval, run.Block.Count())
-			t.skip(u.ID, run)
+			t.queueSkipped(u.ID, run)
 		}
 		if u.Drawn == 0 {
 			continue
@@ -192,25 +221,6 @@ func (t *Table) catchUp(database engine.OID) {
 	}
 }
 
-// skip remembers values that were skipped for TakeSkipped.
-func (t *Table) skip(id engine.SequenceID, run engine.Run) {
-	if len(t.skipped) < mostSkipped {
-		t.skipped = append(t.skipped, Taken{id, []engine.Run{run}})
-	}
-}
-
-// mostSkipped is how many of them are remembered.
-const mostSkipped = 10_000
-
-// TakeSkipped returns the values that were skipped since the last call, by a crash or a setval.
-func (t *Table) TakeSkipped() []Taken {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	list := t.skipped
-	t.skipped = nil
-	return list
-}
-
 // End is called when this node does not lead any more, after the last Count.
 func (t *Table) End() {
 	t.mu.Lock()
@@ -236,11 +246,21 @@ func (t *Table) changed(e *list.Element) {
 	t.order.MoveToFront(e)
 }
 
-// Unused notes that n values which somebody had taken will not be given.
-func (t *Table) Unused(id engine.SequenceID, n uint64, why engine.SkipReason) {
+// Unused counts values that were allocated to a session or node and then discarded. It counts nothing,
+// and returns false, if this node is not the leader.
+func (t *Table) Unused(skips ...Skip) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unused(id, int64(n), why)
+	if t.leads {
+		t.countSkips(skips)
+	}
+	return t.leads
+}
+
+func (t *Table) countSkips(skips []Skip) {
+	for _, s := range skips {
+		t.unused(s.ID, int64(s.Count), s.Reason)
+	}
 }
 
 func (t *Table) unused(id engine.SequenceID, n int64, why engine.SkipReason) {
@@ -306,6 +326,7 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
 			shown := *r
 			shown.Values = max(0, r.Values-r.held())
+			shown.Estimated = r.Estimated || slices.ContainsFunc(r.Stocks, func(s stock) bool { return s.Lost })
 			shown.rates(now)
 			uses = append(uses, shown.SequenceUse)
 		}

@@ -21,13 +21,15 @@ func (s state) Sequence(q engine.SequenceID) (*engine.Sequence, engine.Position,
 	return &engine.Sequence{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}, engine.Position(s), q == id
 }
 
+func (state) Catalog() *engine.Catalog { return engine.NewCatalog() }
+
 func at(v int64) engine.Position {
 	return engine.Position{State: sequence.State{LastValue: v, IsCalled: v > 0}, Epoch: 3}
 }
 
 func begin(v int64) *Table {
 	t := New()
-	t.Begin("c", state(at(v)))
+	t.Begin("c", state(at(v)), false)
 	return t
 }
 
@@ -65,9 +67,9 @@ func TestSuccessor(t *testing.T) {
 	first, second := begin(0), New()
 	draw(first, 3, 3, 7)
 	first.Name(7, engine.Holder{Role: "shop"})
-	first.Unused(id, 1, engine.SkippedBySession)
+	first.Unused(Skip{id, 1, engine.SkippedBySession})
 	copied(t, first, second)
-	second.Begin("c", state(at(35)))
+	second.Begin("c", state(at(35)), false)
 	draw(second, 1, 36, 9)
 	u := one(t, second)
 	if u.Values != 3 || u.Skipped != [engine.SkipReasons]int64{engine.SkippedByLeader: 32, engine.SkippedBySession: 1} ||
@@ -86,7 +88,7 @@ func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileName)
 	table := New()
 	table.Open(path)
-	table.Begin("c", state(at(0)))
+	table.Begin("c", state(at(0)), false)
 	draw(table, 1, 1, 7)
 	if err := table.Save(false); err != nil {
 		t.Fatal(err)
@@ -94,7 +96,7 @@ func TestFile(t *testing.T) {
 	open := func(cluster string) []engine.SequenceUse {
 		again := New()
 		again.Open(path)
-		again.Begin(cluster, state(at(33)))
+		again.Begin(cluster, state(at(33)), false)
 		return again.List(0)
 	}
 	if list := open("c"); len(list) != 1 || list[0].Values != 1 || list[0].Skipped[engine.SkippedByCrash] != 32 {
@@ -215,7 +217,7 @@ func TestHeldOutlivesTheLeader(t *testing.T) {
 		next := New()
 		copied(t, table, next)
 		table = next
-		table.Begin("c", state(at(64)))
+		table.Begin("c", state(at(64)), false)
 		table.Told(100, &Report{Number: 2 + i, Held: []Skip{{ID: id, Count: 29 - i}}})
 		if u := one(t, table); u.Values != int64(8+i) || u.Skipped[engine.SkippedByNode] != 27 {
 			t.Errorf("successor %d: %+v", i+1, u)
@@ -226,7 +228,7 @@ func TestHeldOutlivesTheLeader(t *testing.T) {
 // TestSetBehindTheAllocator: a position is right, too, if the log has set it and the allocator says nothing.
 func TestSetBehindTheAllocator(t *testing.T) {
 	table, replicated := New(), state(at(33))
-	table.Begin("c", &replicated)
+	table.Begin("c", &replicated, false)
 	draw(table, 1, 1, 7)
 	if u := one(t, table); u.Position != at(1) {
 		t.Errorf("a reservation has moved it to %+v", u.Position)

@@ -26,8 +26,9 @@ type visits struct {
 }
 
 type visit struct {
-	asked uint64 // visits.asked when it came
-	at    time.Time
+	asked    uint64 // the report was built after this many calls of Gather
+	answered uint64 // visits.asked when the report was answered
+	at       time.Time
 }
 
 // Visit keeps a gateway's report waiting. It returns when somebody looks, when over is closed, or after a
@@ -38,7 +39,16 @@ func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{})
 	if v.last == nil {
 		v.last = map[uint64]visit{}
 	}
-	v.last[gateway] = visit{v.asked, time.Now()}
+	built := v.asked
+	if last, ok := v.last[gateway]; ok {
+		built = last.answered
+	}
+	v.last[gateway] = visit{built, built, time.Now()}
+	defer v.answer(gateway)
+	if built < v.asked { // the report may be older than the last Gather, so ask for another one
+		v.mu.Unlock()
+		return
+	}
 	if v.came != nil {
 		close(v.came)
 		v.came = nil
@@ -58,8 +68,19 @@ func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{})
 	}
 }
 
-// Gather returns when all nodes that report have reported anew, or after a moment.
-func (t *Table) Gather(ctx context.Context) {
+// answer notes that a gateway will build its next report after all calls of Gather so far.
+func (v *visits) answer(gateway uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if last, ok := v.last[gateway]; ok {
+		last.answered = v.asked
+		v.last[gateway] = last
+	}
+}
+
+// Gather returns when all nodes that report have reported anew, or after a moment. It reports whether
+// all of them did.
+func (t *Table) Gather(ctx context.Context) bool {
 	v := &t.visits
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -87,8 +108,22 @@ func (t *Table) Gather(ctx context.Context) {
 		}
 		v.mu.Lock()
 		if over {
-			return
+			return false
 		}
+	}
+	return true
+}
+
+// Leave is called instead of Visit for a report that needs an immediate answer. Gather does not wait for
+// the gateway until it visits again.
+func (t *Table) Leave(gateway uint64) {
+	v := &t.visits
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	delete(v.last, gateway)
+	if v.came != nil {
+		close(v.came)
+		v.came = nil
 	}
 }
 
@@ -99,6 +134,13 @@ func (v *visits) complete(asked uint64) bool {
 		}
 	}
 	return true
+}
+
+// reset forgets the visits of an earlier leadership.
+func (v *visits) reset() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	clear(v.last)
 }
 
 // late returns the gateways that do not report any more, once.

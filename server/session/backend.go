@@ -102,7 +102,8 @@ type Sequence interface {
 	// epoch. It returns false if nobody knows it. The audit log needs it.
 	Replaced(ctx context.Context, epoch uint64) (sequence.State, bool)
 	// Unused tells the statistics that values which were fetched will not be given to anybody.
-	Unused(b sequence.Block, why engine.SkipReason)
+	// counted is false for values from a transaction's private position, which the statistics omit.
+	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
 	// Took notes that a session took values of a sequence whose runs are kept (engine.Run).
 	Took(session uint32, b sequence.Block)
 	// Position returns the exact position (SELECT * FROM seq). It does not wait for locks.
