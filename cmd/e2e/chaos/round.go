@@ -155,7 +155,7 @@ func (r *round) runClients(during func()) {
 // disturb injects and heals the fault. Its time limits only affect how well the fault is aimed.
 func (r *round) disturb(n roles, duration time.Duration) {
 	p := r.phases
-	r.expect("no progress before the fault", retry(r.progress))
+	r.expect("no progress before the fault", r.awaitProgress(0))
 	close(p.aiming)
 	waitAtMost(&p.ready, 5*time.Second)
 	r.note("%s starts, for %v", r.fault.name, duration)
@@ -169,18 +169,26 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	r.note("healing")
 	r.expect("healing the fault failed", r.fault.heal(r.bed, n))
 	r.note("fault healed")
+	healed := r.now()
 	close(p.healed)
 	waitAtMost(&p.done, 12*time.Second) // A new leader grants advisory locks only after 8 s.
+	r.expect("no progress after the fault", r.awaitProgress(healed))
 }
 
-// progress returns an error until the main workloads have committed. It keeps the checkers from passing
-// on an empty history.
-func (r *round) progress() error {
+// awaitProgress waits until each of the main workloads has started and committed a transaction since the
+// given time. It keeps the checkers from passing on an empty history.
+func (r *round) awaitProgress(since time.Duration) error {
+	return retry(func() error { return r.progress(since) })
+}
+
+func (r *round) progress(since time.Duration) error {
 	missing := []string{"insert", "counter", "nextval", "write ", "probe ", "create ", "use ", workerWorkload}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, o := range r.history.ops {
-		missing = slices.DeleteFunc(missing, func(w string) bool { return o.outcome == committed && strings.HasPrefix(o.workload, w) })
+		if o.outcome == committed && o.start >= since {
+			missing = slices.DeleteFunc(missing, func(w string) bool { return strings.HasPrefix(o.workload, w) })
+		}
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("these workloads have not committed: %q", missing)
