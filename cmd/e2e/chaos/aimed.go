@@ -16,6 +16,7 @@ type phases struct {
 	injected  chan struct{}
 	healing   chan struct{} // The fault is about to end.
 	healed    chan struct{}
+	healedAt  time.Duration // Valid once healed is closed.
 }
 
 func newPhases() *phases {
@@ -58,6 +59,9 @@ func (r *round) planAimed(victim int) {
 	}
 	for i := range 4 * nodes {
 		r.aimAtCommit(i % nodes)
+	}
+	for i := range 2 * nodes {
+		r.aimAtLease(fmt.Sprintf("pool%d", i), i%nodes, other())
 	}
 	for _, g := range registers {
 		r.aimAtProbe(g, victim)
@@ -137,6 +141,38 @@ func (r *round) aimAtWriter(table string, victim, rival int) {
 		ready()
 		r.await(r.phases.injected)
 		c.swapLedger(table)
+	})
+}
+
+// aimAtLease lets a worker ID expire during the fault. A rival then requests it, and the old holder
+// tries to renew it until some time after the fault.
+func (r *round) aimAtLease(pool string, holder, rival int) {
+	// pause waits briefly, and returns false once the fault has been over for the duration of a lease.
+	pause := func(c *client) bool {
+		sleep(r.ctx, c.upTo(workerLease/4))
+		select {
+		case <-r.phases.healed:
+			return r.now() < r.phases.healedAt+workerLease
+		default:
+			return true
+		}
+	}
+	r.aim(holder, func(c *client, ready func()) {
+		late := sync.OnceFunc(func() {
+			ready()
+			sleep(r.ctx, workerLease+c.upTo(workerLease))
+		})
+		c.leaseWorkerID(pool, func() bool {
+			late()
+			return pause(c)
+		})
+	})
+	r.aim(rival, func(c *client, ready func()) {
+		ready()
+		r.await(r.phases.injected)
+		for sleep(r.ctx, workerLease); pause(c); {
+			c.leaseWorkerID(pool, func() bool { return false })
+		}
 	})
 }
 

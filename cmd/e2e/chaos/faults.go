@@ -119,6 +119,8 @@ var faults = []fault{
 	diskFault("full-disk-leader", leader, true),
 	diskFault("full-disk-followers", followers, false),
 	diskFault("full-disk-all", everyNode, true),
+	{name: "full-disk-all-long", disk: true, hitsLeader: true, long: true,
+		inject: on(everyNode, (*testbed).fillDisk), heal: on(everyNode, (*testbed).freeDisk)},
 }
 
 // duration chooses how long the fault lasts, given a random fraction in [0, 1).

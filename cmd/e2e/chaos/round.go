@@ -169,10 +169,10 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	r.note("healing")
 	r.expect("healing the fault failed", r.fault.heal(r.bed, n))
 	r.note("fault healed")
-	healed := r.now()
+	p.healedAt = r.now()
 	close(p.healed)
 	waitAtMost(&p.done, 12*time.Second) // A new leader grants advisory locks only after 8 s.
-	r.expect("no progress after the fault", r.awaitProgress(healed))
+	r.expect("no progress after the fault", r.awaitProgress(p.healedAt))
 }
 
 // awaitProgress waits until each of the main workloads has started and committed a transaction since the

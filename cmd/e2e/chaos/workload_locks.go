@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 )
 
@@ -92,7 +91,12 @@ func (r *round) planLocks() {
 		})
 	}
 	for i := range 2 * nodes {
-		r.background(i%nodes, (*client).leaseWorkerID)
+		r.background(i%nodes, func(c *client) {
+			c.leaseWorkerID("pool", func() bool {
+				sleep(r.ctx, c.upTo(workerLease/4))
+				return c.oneIn(2)
+			})
+		})
 	}
 }
 
@@ -103,26 +107,26 @@ const (
 
 // leaseWorkerID follows docs/worker-ids.md: the client relies on its number until the lease duration has
 // passed since it sent the last successful lease or renew, or until it sends release.
-func (c *client) leaseWorkerID() {
+// It renews the lease each time that keep returns true.
+func (c *client) leaseWorkerID(pool string, keep func() bool) {
+	const expired = "55000"
 	t := c.start(workerWorkload)
 	defer t.finish()
-	t.tolerated = "55000" // The lease has expired.
+	t.tolerated = expired
 	sent := c.r.now()
-	if !t.decide(fmt.Sprintf("SELECT number, token FROM seqd.lease('pool', '%d ms')", workerLease.Milliseconds())) {
+	if !t.decide(fmt.Sprintf("SELECT number, token FROM seqd.lease('%s', '%d ms')", pool, workerLease.Milliseconds())) {
 		return
 	}
 	number, token := string(t.row[0]), t.number()
 	t.values = []value{{"worker token", token}}
-	t.hold = &hold{lock: "worker ID " + number, from: c.r.now(), to: sent + workerLease}
-	args := "('pool', " + number + ", " + strconv.FormatInt(token, 10) + ")"
-	for c.oneIn(2) {
-		sleep(c.r.ctx, c.upTo(workerLease/4))
-		if sent = c.r.now(); t.exec("SELECT seqd.renew" + args) {
+	t.hold = &hold{lock: "worker ID " + number + " of " + pool, from: c.r.now(), to: sent + workerLease}
+	args := fmt.Sprintf("('%s', %s, %d)", pool, number, token)
+	for c.conn != nil && lastCode(t.op) != expired && keep() {
+		if sent, t.aborted = c.r.now(), false; t.exec("SELECT seqd.renew" + args) {
 			t.hold.to = sent + workerLease
 		}
 	}
 	if !t.aborted && !c.oneIn(4) { // The other leases expire.
-		sleep(c.r.ctx, c.upTo(workerLease/10))
 		t.hold.to = min(t.hold.to, c.r.now())
 		t.exec("SELECT seqd.release" + args)
 	}
