@@ -28,7 +28,7 @@ const (
 	FirstNormalObjectID OID = 16384      // OIDs below it are reserved for objects that initdb makes
 	FirstTemporaryOID   OID = 0xf0000000 // OIDs from here on belong to temporary objects, see Temp
 	firstVersion            = 1          // the Version of all objects that initdb makes, see NewCatalog
-	maxObjectSize           = 16 << 20   // bytes; an object must fit in one record of a snapshot
+	maxObjectSize           = 16 << 20   // bytes
 )
 
 // Class is a kind of object. Its number is the OID of PostgreSQL's catalog for that kind.

@@ -146,7 +146,8 @@ func (v *draft) admit(o Object) *sqlstate.Error {
 	case taken:
 		return ErrExists(o.Key().Class, name)
 	case o.size() > maxObjectSize:
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the definition of an object is too large: %d bytes, the limit is %d", o.size(), maxObjectSize)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the definition of an object is too large: %d bytes, the limit is %d", o.size(), maxObjectSize).
+			WithHint("Shorten the definition, or keep long text in a table.")
 	}
 	return nil
 }

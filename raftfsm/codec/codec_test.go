@@ -213,7 +213,7 @@ func someStore(seed uint64, entries int) (*engine.Store, Header) {
 func someCluster() *Cluster {
 	id := engine.SequenceID{Database: 5, Sequence: 16384}
 	return &Cluster{
-		Format: 5, Largest: 1 << 63,
+		Format: 6, Largest: 1 << 63,
 		Pieces: []Piece{{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}},
 			Rows: []engine.ChangeRows{{Table: 16386, Expect: 70, Relied: 71, Touch: true, Clear: true, Locked: true,
 				Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 3}}}}}},

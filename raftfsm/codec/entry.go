@@ -17,7 +17,11 @@ import (
 // EntryVersion is the newest format of log entries that this program knows. It
 // reads this and all earlier ones, and writes an entry in the oldest one that has
 // all that it says (FormatOf).
-const EntryVersion = 5
+const EntryVersion = 6
+
+// LargeFormat is the first format in which all members read snapshot records of any length, and
+// accept requests from other nodes that are longer than 16 MiB. It adds nothing to log entries.
+const LargeFormat = 6
 
 // FormatOf returns the oldest format that can express an entry. The cluster's format
 // (Cluster.Format) must not be older when the entry is proposed, because a member that does not

@@ -18,14 +18,14 @@ const packedFormat = 3
 const (
 	// packFrom is the length from which compressing is worth the time.
 	packFrom = 16 << 10
-	// unpackedMost is more than any entry has.
+	// unpackedMost is the length up to which all releases decompress an entry. Longer entries stay as they are.
 	unpackedMost = 1 << 30
 )
 
 // Pack compresses an entry if it is long and if the cluster's format allows that. Otherwise it
 // returns the entry as it is.
 func Pack(entry []byte, format uint64) []byte {
-	if format < packedFormat || len(entry) < packFrom {
+	if format < packedFormat || len(entry) < packFrom || len(entry) > unpackedMost {
 		return entry
 	}
 	b := bytes.NewBuffer(append(make([]byte, 0, len(entry)/4), packedFormat, typePacked))
@@ -37,7 +37,8 @@ func Pack(entry []byte, format uint64) []byte {
 	if err != nil || b.Len()+entryTrailer >= len(entry) {
 		return entry
 	}
-	return binary.LittleEndian.AppendUint32(b.Bytes(), crc32.Checksum(b.Bytes(), castagnoli))
+	// The log keeps the result in memory and counts its length, so it must not pin the larger buffer.
+	return bytes.Clone(binary.LittleEndian.AppendUint32(b.Bytes(), crc32.Checksum(b.Bytes(), castagnoli)))
 }
 
 // unpack returns the entry that Pack compressed.

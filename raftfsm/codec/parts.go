@@ -19,7 +19,11 @@ import (
 // each database.
 //
 // A node that differs little from the newest one of its range is written as that one with other
-// entries.
+// entries. A large node is split in the same way: each record adds some entries to the node of the
+// record before it.
+
+// partBytes is the size at which a node is split, and up to which the writer buffers its entries.
+const partBytes = 1 << 20
 
 // partWriter writes nodes, and remembers which it has written.
 type partWriter struct {
@@ -29,10 +33,15 @@ type partWriter struct {
 	newest  map[partRange]int
 	alike   map[partContent]int // the newest node whose content has that checksum
 
-	// The entries of the node that is being written, one behind the other, and where each ends.
+	// The node that is being written, its first entries in encoded form, and where each of those ends.
+	kind    engine.PartKind
+	node    engine.Part
 	entries []byte
 	ends    []int
-	object  func(engine.Object)
+
+	large, other []byte // an entry that is not in entries, and an entry of another node
+	encoded      []byte // the result of object
+	object       func(engine.Object)
 }
 
 type writtenPart struct {
@@ -56,7 +65,7 @@ type partContent struct {
 func (w *recordWriter) databases(s *engine.Store) {
 	p := &partWriter{recordWriter: w, numbers: map[engine.Part]int{}, newest: map[partRange]int{}, alike: map[partContent]int{}}
 	p.object = func(o engine.Object) {
-		p.entries = appendMessage(p.entries, partObject, func(b []byte) []byte { return appendObject(b, o) })
+		p.encoded = appendMessage(p.encoded, partObject, func(b []byte) []byte { return appendObject(b, o) })
 	}
 	for db := range s.Catalog().Databases {
 		var roots [engine.PartKinds]int
@@ -102,49 +111,78 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 			}
 		}
 	}
-	p.entries, p.ends = p.entries[:0], p.ends[:0]
-	for i := range bits.OnesCount64(there) {
-		p.appendEntry(kind, x, i)
-		p.ends = append(p.ends, len(p.entries))
-	}
 	where := partRange{kind, uint8(level), first}
-	content := partContent{where, there, crc32.Checksum(p.entries, castagnoli)}
+	content := partContent{where, there, p.begin(kind, x)}
 	for n := p.alike[content]; n != 0; n = p.written[n-1].alike {
-		if p.same(kind, p.written[n-1].part, there) == there {
+		if p.same(p.written[n-1].part, there) == there {
 			p.numbers[x] = n
 			return n
 		}
 	}
 	base, fresh := p.newest[where], there
 	if base != 0 {
-		fresh &^= p.same(kind, p.written[base-1].part, there)
+		fresh &^= p.same(p.written[base-1].part, there)
 	}
 	if fresh == there {
 		base = 0
 	}
-	p.write(where, there, fresh, base)
+	for {
+		if fresh = p.write(where, there, fresh, base); fresh == 0 {
+			break
+		}
+		p.written = append(p.written, writtenPart{}) // an incomplete node, which only the next record uses
+		base = len(p.written)
+	}
 	p.written = append(p.written, writtenPart{x, p.alike[content]})
 	n := len(p.written)
 	p.numbers[x], p.newest[where], p.alike[content] = n, n, n
 	return n
 }
 
-// appendEntry adds an entry of a node to entries.
-func (p *partWriter) appendEntry(kind engine.PartKind, x engine.Part, i int) {
+// begin makes x the node that is being written, and returns the checksum of its entries.
+func (p *partWriter) begin(kind engine.PartKind, x engine.Part) uint32 {
+	p.kind, p.node, p.entries, p.ends = kind, x, p.entries[:0], p.ends[:0]
+	count := bits.OnesCount64(x.There())
+	for i := 0; i < count && len(p.entries) < partBytes; i++ {
+		p.entries = p.appendEntry(p.entries, x, i)
+		p.ends = append(p.ends, len(p.entries))
+	}
+	sum := crc32.Checksum(p.entries, castagnoli)
+	for i := len(p.ends); i < count; i++ {
+		sum = crc32.Update(sum, castagnoli, p.entry(i))
+	}
+	return sum
+}
+
+// entry returns the i-th entry of the node that is being written. The result is valid until the next call.
+func (p *partWriter) entry(i int) []byte {
+	switch {
+	case i >= len(p.ends):
+		p.large = p.appendEntry(p.large[:0], p.node, i)
+		return p.large
+	case i == 0:
+		return p.entries[:p.ends[0]]
+	}
+	return p.entries[p.ends[i-1]:p.ends[i]]
+}
+
+// appendEntry appends the i-th entry of x, which has the kind of the node that is being written.
+func (p *partWriter) appendEntry(b []byte, x engine.Part, i int) []byte {
 	switch _, level := x.Range(); {
 	case level > 0:
-		p.entries = appendUint(p.entries, partChild, uint64(p.numbers[x.Child(i)]))
-	case kind == engine.PositionParts:
-		p.entries = appendMessage(p.entries, partPosition, func(b []byte) []byte { return appendWhere(b, x.Position(i)) })
-	case kind == engine.RowParts:
-		p.entries = appendMessage(p.entries, partRow, func(b []byte) []byte { return append(b, x.Row(i).Values...) })
-		p.entries = appendUint(p.entries, partOrigin, x.Row(i).Origin)
-	case kind == engine.HeapParts:
+		return appendUint(b, partChild, uint64(p.numbers[x.Child(i)]))
+	case p.kind == engine.PositionParts:
+		return appendMessage(b, partPosition, func(b []byte) []byte { return appendWhere(b, x.Position(i)) })
+	case p.kind == engine.RowParts:
+		b = appendMessage(b, partRow, func(b []byte) []byte { return append(b, x.Row(i).Values...) })
+		return appendUint(b, partOrigin, x.Row(i).Origin)
+	case p.kind == engine.HeapParts:
 		r, root := x.Rows(i)
-		p.entries = appendMessage(p.entries, partRowsOf, func(b []byte) []byte { return appendRowsOf(b, r, p.numbers[root]) })
-	default:
-		x.Objects(i, p.object)
+		return appendMessage(b, partRowsOf, func(b []byte) []byte { return appendRowsOf(b, r, p.numbers[root]) })
 	}
+	p.encoded = b
+	x.Objects(i, p.object)
+	return p.encoded
 }
 
 func appendWhere(b []byte, pos engine.Position) []byte {
@@ -154,43 +192,45 @@ func appendWhere(b []byte, pos engine.Position) []byte {
 
 // same tells which entries of the node that is being written another node of its range has, too.
 // there has a bit for each entry that the node has; the result has one for each that is equal.
-func (p *partWriter) same(kind engine.PartKind, other engine.Part, there uint64) (same uint64) {
-	end := len(p.entries)
-	i, start := 0, 0
-	for rest := there; rest != 0; rest &= rest - 1 {
+func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
+	theirs := other.There()
+	for rest := there & theirs; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
-		if theirs := other.There(); theirs&bit != 0 {
-			p.appendEntry(kind, other, bits.OnesCount64(theirs&(bit-1)))
-			if bytes.Equal(p.entries[start:p.ends[i]], p.entries[end:]) {
-				same |= bit
-			}
-			p.entries = p.entries[:end]
+		p.other = p.appendEntry(p.other[:0], other, rank(theirs, bit))
+		if bytes.Equal(p.entry(rank(there, bit)), p.other) {
+			same |= bit
 		}
-		start = p.ends[i]
-		i++
 	}
 	return same
 }
 
-func (p *partWriter) write(where partRange, there, fresh uint64, base int) {
+// rank returns the index of the entry that bit stands for, in a node with the entries there.
+func rank(there, bit uint64) int { return bits.OnesCount64(there & (bit - 1)) }
+
+// write writes one record with as many of the fresh entries as fit in partBytes, and at least one if
+// there are any. It returns the fresh entries that remain.
+func (p *partWriter) write(where partRange, there, fresh uint64, base int) (remaining uint64) {
+	size := 0
+	for remaining = fresh; remaining != 0; remaining &= remaining - 1 {
+		if size += len(p.entry(rank(there, remaining&-remaining))); size > partBytes && remaining != fresh {
+			break
+		}
+	}
+	fresh &^= remaining
 	p.record(tagPart, func(b []byte) []byte {
 		b = appendUint(b, 1, uint64(where.kind))
 		b = appendUint(b, 2, uint64(where.first))
 		b = appendUint(b, 3, uint64(where.level))
-		b = appendUint(b, 4, there)
+		b = appendUint(b, 4, there&^remaining)
 		if base != 0 {
 			b = appendUint(appendUint(b, 5, uint64(base)), 6, fresh)
 		}
-		i, start := 0, 0
-		for rest := there; rest != 0; rest &= rest - 1 {
-			if fresh&rest&-rest != 0 {
-				b = append(b, p.entries[start:p.ends[i]]...)
-			}
-			start = p.ends[i]
-			i++
+		for rest := fresh; rest != 0; rest &= rest - 1 {
+			b = append(b, p.entry(rank(there, rest&-rest))...)
 		}
 		return b
 	})
+	return remaining
 }
 
 // part reads a record Part.

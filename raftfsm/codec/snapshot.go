@@ -9,6 +9,7 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+	"math"
 	"slices"
 
 	"seqd/engine"
@@ -22,7 +23,8 @@ import (
 //   - Version 4 says once what several databases share.
 //   - Version 5 has the rows of tables.
 //   - Version 6 has views, and the Origin of rows.
-const SnapshotVersion = 6
+//   - Version 7 has records of any length.
+const SnapshotVersion = 7
 
 // oldestSnapshot is the oldest version that a release has written. Release 0.1.0 writes it before
 // the first leader of a cluster has raised the format.
@@ -46,8 +48,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 4
 	case f < viewsFormat:
 		return 5
+	case f < LargeFormat:
+		return 6
 	}
-	return 6
+	return 7
 }
 
 const snapshotMagic = "seqdsnap"
@@ -73,8 +77,15 @@ const (
 	tagEnd      byte = 0xff
 )
 
-// maxRecord bounds a record: the engine holds no object that comes near it.
-const maxRecord = 64 << 20
+// maxRecord returns the greatest length of a record in a version of snapshots, in bytes. Some records
+// cannot be split and have no bound of their own: a row, the comments and labels of one object, and the
+// result of a transaction.
+func maxRecord(version int) int {
+	if version < 7 {
+		return 64 << 20
+	}
+	return math.MaxInt
+}
 
 // readAtOnce bounds what a reader allocates before it has seen that much of a record.
 const readAtOnce = 1 << 20
@@ -129,7 +140,7 @@ type Header struct {
 // Equal states under equal headers give equal bytes.
 func WriteSnapshot(out io.Writer, h Header, s *engine.Store, cluster *Cluster) error {
 	sum := crc32.New(castagnoli)
-	w := &recordWriter{out: bufio.NewWriter(io.MultiWriter(out, sum))}
+	w := &recordWriter{out: bufio.NewWriter(io.MultiWriter(out, sum)), version: int(snapshotVersion(cluster))}
 	w.raw(append([]byte(snapshotMagic), snapshotVersion(cluster)))
 	c := s.Catalog()
 	w.record(tagHeader, func(b []byte) []byte {
@@ -217,11 +228,12 @@ func (w *recordWriter) cluster(c *Cluster) {
 }
 
 type recordWriter struct {
-	out   *bufio.Writer
-	head  [1 + binary.MaxVarintLen64]byte
-	body  []byte
-	count uint64
-	err   error
+	out     *bufio.Writer
+	version int
+	head    [1 + binary.MaxVarintLen64]byte
+	body    []byte
+	count   uint64
+	err     error
 }
 
 func (w *recordWriter) raw(b []byte) {
@@ -235,8 +247,8 @@ func (w *recordWriter) record(tag byte, write func([]byte) []byte) {
 		return
 	}
 	w.body = write(w.body[:0])
-	if len(w.body) > maxRecord {
-		w.err = fmt.Errorf("snapshot record of %d bytes is too large", len(w.body))
+	if len(w.body) > maxRecord(w.version) {
+		w.err = fmt.Errorf("a snapshot record of %d bytes is too large for nodes of older releases; upgrade all nodes", len(w.body))
 		return
 	}
 	w.head[0] = tag
@@ -323,7 +335,7 @@ func (r *recordReader) record() (tag byte, body []byte, err error) {
 		return 0, nil, err
 	}
 	length, err := binary.ReadUvarint(r)
-	if err != nil || length > maxRecord {
+	if err != nil || length > uint64(maxRecord(r.version)) {
 		return 0, nil, ErrDamaged
 	}
 	r.body = r.body[:0]
