@@ -93,6 +93,8 @@ type Config struct {
 	// version is the newest format that the node says it knows; 0: the truth.
 	version int
 	pieces  int // how many changes a log entry has at most; 0: the default
+	// logBudget replaces the constant of that name, for tests.
+	logBudget int64
 }
 
 // Notifications passes notifications to the sessions of this node. Its methods are called while the
@@ -153,6 +155,7 @@ type Node struct {
 	waiter   *lease.Waiter
 	grants   *lease.Grants
 	receipts *receipts
+	bounded  *boundedLog
 	voids    voids
 	// rechecked is the result of Rechecked.
 	rechecked  atomic.Uint64

@@ -17,9 +17,6 @@ import (
 // keepSnapshots is how many snapshots stay on disk.
 const keepSnapshots = 2
 
-// logCacheSize is how many entries raft finds without asking the store.
-const logCacheSize = 1024
-
 func (n *Node) logger(name string) *raftLogger {
 	return &raftLogger{out: n.config.Logger.With("part", name), name: name}
 }
@@ -53,7 +50,7 @@ func (n *Node) raftConfig() *raft.Config {
 func (n *Node) openStorage() (err error) {
 	if n.config.Ephemeral {
 		n.identity = newIdentity(n.config.NodeID)
-		n.snapshots = raft.NewInmemSnapshotStore()
+		n.snapshots = newMemorySnapshots()
 		return nil
 	}
 	if n.config.Seams.Disk != nil {
@@ -168,6 +165,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 		return fmt.Errorf("data directory %s belongs to a cluster of the nodes %v: it needs a cluster port", n.config.DataDir, n.servers())
 	}
 	n.observeRaft()
+	n.boundLog()
 	n.started.Store(true)
 	if n.onlyVoter() {
 		n.trans.electAtOnce(id, address)
@@ -185,16 +183,14 @@ func (n *Node) openLogs() (*installable, raft.StableStore, error) {
 		m := raft.NewInmemStore()
 		logs, stable = m, m
 	} else {
-		cache, err := raft.NewLogCache(logCacheSize, n.store)
-		if err != nil {
-			return nil, nil, err
-		}
-		logs, stable = cache, &voteStore{StableStore: n.store}
+		logs, stable = n.store, &voteStore{StableStore: n.store}
 		if err := n.contents.tidyLog(n.store); err != nil {
 			return nil, nil, err
 		}
 	}
-	n.receipts = &receipts{LogStore: logs, now: n.clock}
+	last, sizes := n.contents.entrySizes()
+	n.bounded = newBoundedLog(logs, n.config.leastLogBudget(), last, sizes)
+	n.receipts = &receipts{LogStore: n.bounded, now: n.clock}
 	store, err := newInstallable(n.receipts, n.snapshots)
 	return store, stable, err
 }

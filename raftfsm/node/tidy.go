@@ -54,3 +54,11 @@ func (c *contents) tidyLog(logs raft.LogStore) error {
 	}
 	return logs.DeleteRange(from, to)
 }
+
+// entrySizes returns the index of the last entry that tidyLog keeps, and the sizes of all that it keeps.
+func (c *contents) entrySizes() (last uint64, sizes []int) {
+	if c == nil || c.first == 0 {
+		return 0, nil
+	}
+	return c.last, c.sizes[max(0, len(c.sizes)-int(c.last-c.first+1)):] // A simulated disk has no sizes.
+}

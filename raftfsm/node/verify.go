@@ -32,6 +32,7 @@ type contents struct {
 	litter   []string           // folders below snapshots that nobody needs
 
 	first, last uint64 // entries that follow each other up to the newest; 0: none counts
+	sizes       []int  // of the entries up to last, in bytes
 	bytes       int64  // of all records of the log file
 	sum         uint32 // of the same
 	notes       []string
@@ -49,7 +50,7 @@ func (c *contents) record(bucket string, key, value []byte) error {
 		if c.last == 0 || index != c.last+1 {
 			c.first = index
 		}
-		c.last = index
+		c.last, c.sizes = index, append(c.sizes, len(value))
 	}
 	return nil
 }
