@@ -45,6 +45,14 @@ func write(w Write) (k Key, o Object, expect uint64) {
 	panic("engine: unknown write")
 }
 
+// SizeOf returns the approximate size in bytes of the object that w stores, or 0 if w drops one.
+func SizeOf(w Write) int {
+	if _, o, _ := write(w); o != nil {
+		return o.size()
+	}
+	return 0
+}
+
 // apply executes writes, and returns the objects that they replaced or dropped, nil for a new
 // one. It does not check versions. Tx uses it for the transaction's private view, Store for
 // the commit, so that a transaction sees what will be committed. All changed objects give

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
@@ -20,6 +21,10 @@ const (
 	pieceWrites = 4096
 	// pieceRows is how many bytes of rows one entry has at most, unless a single row has more.
 	pieceRows = 256 << 10
+	// pieceObjects is how many bytes of definitions one entry has at most, unless a single one has more.
+	pieceObjects = 1 << 20
+	// maxRow is the size of the largest row in bytes. A row cannot be split, and must fit in the log store.
+	maxRow = 1 << 30
 )
 
 func (c *Config) pieceWrites() int {
@@ -34,7 +39,31 @@ func (c *Config) isLarge(commit *engine.Commit) bool {
 	for i := range commit.Rows {
 		size += sizeOfRows(&commit.Rows[i])
 	}
-	return len(commit.Writes) > c.pieceWrites() || size > pieceRows
+	return c.firstPiece(commit.Writes) < len(commit.Writes) || size > pieceRows
+}
+
+// firstPiece returns how many of the writes go into one entry.
+func (c *Config) firstPiece(writes []engine.Write) int {
+	writes, size := writes[:min(len(writes), c.pieceWrites())], 0
+	for i, w := range writes {
+		if size += engine.SizeOf(w); size > pieceObjects && i > 0 {
+			return i
+		}
+	}
+	return len(writes)
+}
+
+// checkRowSizes rejects a row that no log entry can hold.
+func checkRowSizes(list []engine.ChangeRows) error {
+	for i := range list {
+		for _, row := range list[i].Put {
+			if len(row.Values) > maxRow {
+				return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", len(row.Values), maxRow).
+					WithHint("Store the values in several rows.")
+			}
+		}
+	}
+	return nil
 }
 
 // rowSize is about how many bytes a row takes in an entry besides its values.
@@ -75,6 +104,9 @@ func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 
 // logPieces proposes an entry in pieces. It does so for one transaction at a time.
 func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
+	if err := checkRowSizes(c.Rows); err != nil {
+		return r, err
+	}
 	select {
 	case n.pieces <- struct{}{}:
 		defer func() { <-n.pieces }()
@@ -83,12 +115,13 @@ func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled 
 	}
 	n.large++
 	e.Join = codec.PieceID(e.Term, n.large)
-	rest, size := c.Writes, n.config.pieceWrites()
+	rest, size := c.Writes, n.config.firstPiece(c.Writes)
 	rows := divideRows(c.Rows)
 	for len(rest) > size || len(rows) > 1 {
 		piece := &codec.Piece{ID: e.Join}
 		if len(rest) > size {
 			piece.Writes, rest = rest[:size], rest[size:]
+			size = n.config.firstPiece(rest)
 		} else {
 			piece.Rows, rows = rows[0], rows[1:]
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"seqd/engine"
@@ -42,5 +43,30 @@ func TestLargeTransactionsGoInPieces(t *testing.T) {
 	}
 	if got := count(open(t, Config{DataDir: dir})); got != 95 {
 		t.Errorf("%d sequences after a restart", got)
+	}
+}
+
+// TestLongDefinitionsGoInPieces checks that a transaction with few but long objects is split, too.
+func TestLongDefinitionsGoInPieces(t *testing.T) {
+	const comments = 5
+	n := open(t, Config{Ephemeral: true})
+	c := &engine.Commit{Database: engine.PostgresDatabase}
+	text := strings.Repeat("x", pieceObjects*2/3)
+	for i := range comments {
+		id := create(t, n, fmt.Sprint("s", i), nil)
+		c.Writes = append(c.Writes, &engine.Put{Object: &engine.Comment{Class: engine.ClassRelation, OID: id.Sequence, Text: text}})
+	}
+	before := n.raft.LastIndex()
+	if r, err := n.Propose(t.Context(), c); err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
+	}
+	if entries := n.raft.LastIndex() - before; entries < comments {
+		t.Errorf("the transaction took %d entries, want one for each comment", entries)
+	}
+	d, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
+	for s := range d.Sequences {
+		if got, _ := d.Comment(engine.ClassRelation, s.OID, 0); got != text {
+			t.Errorf("the comment on %s has %d bytes", s.Name, len(got))
+		}
 	}
 }
