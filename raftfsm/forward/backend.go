@@ -247,7 +247,7 @@ func (b *Backend) once(ctx context.Context, kind byte, c engine.Command, q *requ
 		request: func() *request {
 			again := *q
 			again.entry, _ = codec.EncodeEntry(codec.Entry{Request: b.requests.id(counter), Command: c})
-			again.entry = codec.Pack(again.entry, b.node.Format())
+			again.entry, again.work = codec.Pack(again.entry, b.node.Format()), len(again.entry)
 			return &again
 		},
 		local: func(ctx context.Context) (err error) {

@@ -55,6 +55,7 @@ type request struct {
 
 	owners []uint64   // kindNext: the sessions; 32 bits each
 	entry  []byte     // kindSetVal, kindCommit, kindBranch, kindDropDB; kindReport: the report as JSON
+	work   int        // length of entry before compression; not sent
 	count  uint32     // kindOIDs, kindAhead
 	size   uint64     // kindRange
 	keys   []ownedKey // kindLockKey, kindUnlockKey: one; kindKeepKeys

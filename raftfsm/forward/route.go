@@ -8,6 +8,7 @@ import (
 
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
 )
 
@@ -118,8 +119,14 @@ var errNobody = errors.New("no leader is known")
 // statusDone it returns an error.
 func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*reply, error) {
 	q.gateway, q.applied = b.gateway, b.node.Applied()
+	body := q.encode(kind)
+	if len(body) > peer.OldMaxBody && b.node.Format() < codec.LargeFormat {
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
+			"a transaction of %d bytes is too large to forward while the cluster has nodes of an older release", len(body)).
+			WithHint("Upgrade all nodes, split the transaction, or run it on the leader.")
+	}
 	b.calls.Add(1)
-	answer, err := r.client.Call(ctx, kind, q.encode(kind))
+	answer, err := r.client.Call(ctx, kind, body)
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +265,7 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 		o.before(r)
 	}
 	q := o.request()
-	call, cancel := b.callContext(r, o.waits, len(q.entry))
+	call, cancel := b.callContext(r, o.waits, q.work)
 	defer cancel()
 	type result struct {
 		reply *reply
@@ -292,14 +299,14 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 		return sqlstate.Errorf(sqlstate.InternalError, "the answer of the node at %s can't be read: %w", r.addr, err)
 	}
 	if o.once || o.kind == kindLock || o.kind == kindLockKey {
-		b.await(ctx, got.reply.applied, b.maxWait+peer.Allowance(len(q.entry)))
+		b.await(ctx, got.reply.applied, b.maxWait+peer.Allowance(q.work))
 	}
 	return nil
 }
 
 // callContext returns the context of one call. It ends with the route. If the call waits for no
-// other session it also ends after some time. size is that of a log entry in the request, which
-// has to reach the leader and then the other nodes.
+// other session it also ends after some time. size is the uncompressed length of a log entry in the
+// request, which has to reach the leader and then be replicated and applied.
 func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, context.CancelFunc) {
 	if waits {
 		return context.WithCancel(r.ctx)

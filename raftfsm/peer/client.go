@@ -39,7 +39,8 @@ type attempt struct {
 // the request back if it is still queued. Otherwise it makes the handler's ctx end.
 func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody)
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody).
+			WithHint("Split the transaction, or run it on the leader.")
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, notSent(err)

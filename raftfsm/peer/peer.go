@@ -114,8 +114,12 @@ var (
 	ErrClosed = errors.New("the cluster port is closed")
 )
 
-// MaxBody is the most bytes that a call or its reply may have.
-const MaxBody = 16 << 20
+// MaxBody is the most bytes that a call or its reply may have. It is this large because one call
+// carries a whole transaction. A reader allocates memory only for the bytes that have arrived.
+const MaxBody = 1<<31 - 1
+
+// OldMaxBody is the MaxBody of releases up to 0.3.0, which close the connection on a longer call.
+const OldMaxBody = 16 << 20
 
 const (
 	handshakeTimeout = 1500 * time.Millisecond // dialling, TLS and preface together

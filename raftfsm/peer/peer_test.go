@@ -69,7 +69,7 @@ func TestCall(t *testing.T) {
 		t.Error("one address and stream, two clients")
 	}
 	ctx := soon(t)
-	for _, n := range []int{0, 1, 24, smallBody, smallBody + 1, growStep, growStep + 1, 1 << 20, MaxBody} {
+	for _, n := range []int{0, 1, 24, smallBody, smallBody + 1, growStep, growStep + 1, 1 << 20, OldMaxBody + 1} {
 		body := make([]byte, n)
 		for i := range body {
 			body[i] = byte(i * 7)
@@ -86,9 +86,6 @@ func TestCall(t *testing.T) {
 	var e *sqlstate.Error
 	if !errors.As(err, &e) || e.Code != sqlstate.UndefinedTable || e.Message != "no such thing" || e.Detail != "d" || e.Hint != "h" || e.Position != 7 {
 		t.Errorf("%#v", err)
-	}
-	if _, err := c.Call(ctx, kindEcho, make([]byte, MaxBody+1)); sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded {
-		t.Error(err)
 	}
 }
 
