@@ -116,10 +116,14 @@ func CopyAt(err error, position int) *Error {
 }
 
 // From turns any error into an *Error. It returns the one in the error's chain or, if there is
-// none, a new one with the code XX000 and the error's text. It returns nil for nil.
+// none, a new one with the code XX000 and the error's text. It returns nil for nil. An unknown
+// outcome takes precedence over any error that wraps it.
 func From(err error) *Error {
 	if err == nil {
 		return nil
+	}
+	if e := findUnknown(err); e != nil {
+		return e
 	}
 	var e *Error
 	if errors.As(err, &e) {

@@ -1,0 +1,56 @@
+package sqlstate
+
+// Outcome is the result of an attempt to change durable state.
+type Outcome byte
+
+// The three outcomes.
+const (
+	Committed    Outcome = iota // The change has been made.
+	NotCommitted                // The change has not been made and never will be.
+	Unknown                     // The change has been made, may still be made, or never will be.
+)
+
+// OutcomeOf returns the outcome of a change that ended with err. The outcome is Unknown if any error
+// in err's tree has SQLSTATE 40003, so wrapping an error cannot turn Unknown into NotCommitted.
+func OutcomeOf(err error) Outcome {
+	switch {
+	case err == nil:
+		return Committed
+	case findUnknown(err) != nil:
+		return Unknown
+	}
+	return NotCommitted
+}
+
+// UnknownOutcome returns the error for a change whose outcome is Unknown. The cause, which may be nil,
+// appears only as text in the detail. It is not wrapped, because a caller that found a cancellation or
+// a retryable error in the chain would conclude that nothing happened.
+func UnknownOutcome(cause error) *Error {
+	if OutcomeOf(cause) == Unknown {
+		return From(cause)
+	}
+	e := New(StatementCompletionUnknown, "the outcome of the statement is unknown").
+		WithHint("The change may have been committed, or may still be. Check before you retry.")
+	if cause != nil {
+		e = e.WithDetail("The wait for the commit ended: %s.", From(cause).Message)
+	}
+	return e
+}
+
+// findUnknown returns the first error with SQLSTATE 40003 in err's tree, or nil if there is none.
+func findUnknown(err error) *Error {
+	if e, ok := err.(*Error); ok && e.Code == StatementCompletionUnknown {
+		return e
+	}
+	switch err := err.(type) {
+	case interface{ Unwrap() error }:
+		return findUnknown(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, err := range err.Unwrap() {
+			if e := findUnknown(err); e != nil {
+				return e
+			}
+		}
+	}
+	return nil
+}
