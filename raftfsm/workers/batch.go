@@ -19,7 +19,6 @@ const Most = 10_000
 
 // change is a request that changes the state.
 type change struct {
-	ctx      context.Context
 	database engine.OID
 	request  engine.WorkerRequest
 	leased   *engine.WorkerID // the outcome of this one, once it is committed
@@ -28,19 +27,34 @@ type change struct {
 
 // change puts a request into the queue, and returns its outcome.
 func (p *Pools) change(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
-	c := &change{ctx: ctx, database: database, request: q, done: make(chan error, 1)}
+	c := &change{database: database, request: q, done: make(chan error, 1)}
 	p.mu.Lock()
 	p.put(c)
 	p.mu.Unlock()
+	var err error
 	select {
-	case err := <-c.done:
-		if err != nil || c.leased == nil {
-			return nil, err
-		}
-		return []engine.LeasedID{{WorkerID: *c.leased, Remaining: c.leased.Millis}}, nil
+	case err = <-c.done:
 	case <-ctx.Done():
-		return nil, context.Cause(ctx) // a number that it has taken comes back when its time is over
+		if p.withdraw(c) {
+			return nil, context.Cause(ctx)
+		}
+		err = <-c.done // A change that has been proposed cannot be canceled.
 	}
+	if err != nil || c.leased == nil {
+		return nil, err
+	}
+	return []engine.LeasedID{{WorkerID: *c.leased, Remaining: c.leased.Millis}}, nil
+}
+
+// withdraw removes a change from the queue. It reports false if a batch has already taken the change.
+func (p *Pools) withdraw(c *change) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.queue, c)
+	if i >= 0 {
+		p.queue = slices.Delete(p.queue, i, i+1)
+	}
+	return i >= 0
 }
 
 // put puts a change into the queue. mu must be held.
@@ -107,8 +121,6 @@ func (p *Pools) next() *batch {
 		switch {
 		case c.database != b.database:
 			rest = append(rest, c)
-		case c.ctx.Err() != nil:
-			c.done <- context.Cause(c.ctx)
 		case !ok:
 			c.done <- sqlstate.Errorf(sqlstate.InvalidCatalogName, "database %d does not exist", b.database)
 		default:
@@ -217,12 +229,17 @@ func (b *batch) list() []engine.Write {
 	})
 }
 
-// settle ends a batch, and answers its requests.
+// settle ends a batch, and answers its requests. A batch whose outcome is unknown may commit at any
+// later time, so the leases that it ends must never be renewed again.
 func (p *Pools) settle(b *batch, err error) {
 	p.mu.Lock()
-	if err == nil {
+	if outcome := sqlstate.OutcomeOf(err); outcome != sqlstate.NotCommitted {
 		for l := range b.ended {
-			delete(p.renewed, l)
+			if outcome == sqlstate.Unknown {
+				p.renewed[l] = revoked
+			} else {
+				delete(p.renewed, l)
+			}
 		}
 		for _, c := range b.changes {
 			if c.request.Do == engine.WorkerLease {

@@ -17,6 +17,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -59,6 +60,10 @@ type lease struct {
 	token    int64
 }
 
+// revoked is the renewal time of a lease that can no longer be renewed. It is so long ago that the
+// lease has expired.
+const revoked = time.Duration(math.MinInt64 / 2)
+
 // New returns Pools that know of no leadership yet.
 func New(c Config) *Pools { return &Pools{config: c} }
 
@@ -89,7 +94,7 @@ func (p *Pools) Sweep() {
 		}
 		for id := range db.WorkerIDs {
 			if id.Number != engine.LastToken && p.free(database, id) {
-				p.put(&change{ctx: context.Background(), database: database, done: make(chan error, 1)})
+				p.put(&change{database: database, done: make(chan error, 1)})
 				break
 			}
 		}
@@ -131,7 +136,7 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 	held := false
 	if db, ok := p.config.Catalog().DatabaseByOID(database); ok {
 		now, _ := db.WorkerID(id.Pool, id.Number)
-		held = now != nil && now.Token == id.Token
+		held = now != nil && now.Token == id.Token && p.renewed[name] != revoked
 	}
 	if held {
 		p.renewed[name] = p.config.Now()

@@ -23,6 +23,9 @@ type cluster struct {
 	index uint64
 	date  time.Time
 	down  bool
+	// stalled makes commits end with an unknown outcome. They are collected in late.
+	stalled bool
+	late    []*engine.Commit
 }
 
 var errDown = errors.New("no leader")
@@ -51,6 +54,10 @@ func newCluster(t *testing.T) *cluster {
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
+			if c.stalled {
+				c.late = append(c.late, x)
+				return sqlstate.UnknownOutcome(nil)
+			}
 			c.index++
 			if r := c.store.Apply(c.index, x); r.Err != nil {
 				return r.Err
@@ -267,6 +274,39 @@ func TestLeasesOfACopy(t *testing.T) {
 		ids, err := c.Do(t.Context(), 20000, engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Millis: 1000}})
 		if err != nil || ids[0].Number != 1 {
 			t.Errorf("%v, %v", ids, err)
+		}
+	})
+}
+
+// A lease that a stalled commit replaces must not be renewed, because the commit may still be applied.
+func TestUnknownOutcomeEndsTheReplacedLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		old := c.lease("p", time.Second)
+		time.Sleep(2 * time.Second)
+		c.stalled = true
+		_, err := c.do(engine.WorkerLease, engine.LeasedID{WorkerID: engine.WorkerID{Pool: "p", Millis: 60_000}})
+		if sqlstate.OutcomeOf(err) != sqlstate.Unknown {
+			t.Fatalf("lease during the stall: %v, want 40003", err)
+		}
+		if _, err := c.do(engine.WorkerRenew, old); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
+			t.Errorf("renewal of the replaced lease: %v, want 55000", err)
+		}
+		c.stalled = false
+		c.index++
+		c.store.Apply(c.index, c.late[0])
+		c.want("after the late commit", "p", 0)
+	})
+}
+
+func TestCancelWaitsForAProposedLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // The commit takes 5 ms.
+		defer cancel()
+		ids, err := c.Do(ctx, database, engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Millis: 1000}})
+		if err != nil || len(ids) != 1 {
+			t.Errorf("got %v, %v; want the lease that was committed", ids, err)
 		}
 	})
 }
