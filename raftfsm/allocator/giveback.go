@@ -167,4 +167,4 @@ func (a *Allocator) giveBackQuiet() {
 	a.settle(list, err != nil, isUnknown(err))
 }
 
-func isUnknown(err error) bool { return sqlstate.CodeOf(err) == sqlstate.StatementCompletionUnknown }
+func isUnknown(err error) bool { return sqlstate.OutcomeOf(err) == sqlstate.Unknown }

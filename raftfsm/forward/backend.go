@@ -243,7 +243,7 @@ func (b *Backend) once(ctx context.Context, kind byte, c engine.Command, q *requ
 	}
 	defer func() { b.requests.end(counter) }()
 	return b.run(ctx, &operation{
-		kind: kind, once: true,
+		kind: kind, changes: true,
 		request: func() *request {
 			again := *q
 			again.entry, _ = codec.EncodeEntry(codec.Entry{Request: b.requests.id(counter), Command: c})

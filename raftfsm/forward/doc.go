@@ -113,14 +113,6 @@ type Client interface {
 	Call(ctx context.Context, kind byte, body []byte) ([]byte, error)
 }
 
-// errUnknown says that nobody knows whether a change was made.
-func errUnknown(cause error) *sqlstate.Error {
-	e := sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
-		WithHint("The change may have been made or not: look before you repeat it.")
-	e.Cause = cause
-	return e
-}
-
 // errNoLeader says that nothing happened, because no leader could be asked. It adds the reason if
 // that is known.
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
@@ -129,7 +121,9 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	if why := b.node.Trouble(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
-	e.Cause = cause
+	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown { // operation.outcome decides whether that matters
+		e.Cause = cause
+	}
 	return e
 }
 

@@ -232,7 +232,7 @@ func (n *fakeNode) ProposeWith(_ context.Context, id codec.Request, cmd engine.C
 	c.grown = make(chan struct{})
 	c.mu.Unlock()
 	if id.Counter != 0 && c.faults.hits(func(f *faults) int { return f.unknown }) {
-		return engine.Result{}, errUnknown(nil)
+		return engine.Result{}, sqlstate.UnknownOutcome(nil)
 	}
 	r := <-done
 	return r.Result, nil

@@ -170,7 +170,7 @@ func (s *Sequence) ask(r *route, f *flight) error {
 		return err
 	}
 	if err := p.body.fetches(f.fetches); err != nil {
-		return sqlstate.Errorf(sqlstate.InternalError, "the answer of the node at %s can't be read: %w", r.addr, err)
+		return r.unreadable(err)
 	}
 	s.keepUp(p.applied, f.fetches)
 	return nil

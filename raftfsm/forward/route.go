@@ -42,6 +42,11 @@ func (r *route) replaced() bool {
 	}
 }
 
+// unreadable returns the error for an answer that could not be decoded.
+func (r *route) unreadable(err error) error {
+	return sqlstate.Errorf(sqlstate.InternalError, "could not decode the answer of the node at %s: %w", r.addr, err)
+}
+
 // follow keeps the route up to date.
 func (b *Backend) follow() {
 	for {
@@ -102,10 +107,10 @@ func kindOf(err error) failure {
 	switch {
 	case err == nil:
 		return failedForGood
+	case sqlstate.OutcomeOf(err) == sqlstate.Unknown, errors.Is(err, peer.ErrLost):
+		return failedLost
 	case errors.Is(err, allocator.ErrNotServing), errors.Is(err, peer.ErrNotSent), errors.Is(err, errNobody):
 		return failedSafe
-	case errors.Is(err, peer.ErrLost), sqlstate.CodeOf(err) == sqlstate.StatementCompletionUnknown:
-		return failedLost
 	case errors.Is(err, allocator.ErrBlocked):
 		return failedBlocked
 	}
@@ -132,7 +137,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	}
 	p := &reply{from: r}
 	if err := p.decode(answer); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.InternalError, "the answer of the node at %s can't be read: %w", r.addr, err)
+		return nil, r.unreadable(err)
 	}
 	switch p.status {
 	case statusNotServing:
@@ -143,7 +148,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	case statusBlocked:
 		return nil, allocator.ErrBlocked
 	case statusUnknown:
-		return nil, errUnknown(nil)
+		return nil, sqlstate.UnknownOutcome(nil)
 	case statusRefused:
 		if p.err.Code == sqlstate.UndefinedTable {
 			b.await(b.ctx, p.applied, lagMax) // so that this node has dropped it, too
@@ -201,7 +206,7 @@ type operation struct {
 	local   func(ctx context.Context) error // does it on this node, which serves
 	answer  func(*reply)                    // reads statusDone
 	waits   bool                            // on the leader it may wait for other sessions, for as long as they like
-	once    bool                            // it changes something: request carries an ID
+	changes bool                            // it changes replicated state, so its outcome can be unknown
 	before  func(*route)                    // if set, called before the leader is asked
 	// unblock waits for a lock because of which the operation was not begun. If it is nil, run
 	// returns ErrBlocked. lost is trouble.lost.
@@ -246,10 +251,11 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 }
 
 // outcome returns the error with which an operation ends. If an earlier attempt may have had an
-// effect, the error of the last attempt proves nothing, and the outcome is unknown.
+// effect, the error of the last attempt proves nothing, and the outcome is unknown. The same is true
+// if the leader's answer could not be decoded.
 func (o *operation) outcome(t *trouble, err error) error {
-	if err != nil && o.once && t.lost {
-		return errUnknown(err)
+	if err != nil && o.changes && (t.lost || errors.Is(err, errMalformed)) {
+		return sqlstate.UnknownOutcome(err)
 	}
 	return err
 }
@@ -281,13 +287,13 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	select {
 	case got = <-done:
 	case <-ctx.Done():
-		// An operation with a request ID may be under way, as a commit is in PostgreSQL, and it
-		// does not wait for other sessions. So this waits for its outcome.
-		if !o.once {
+		// A change cannot be canceled once it was sent, like a commit in PostgreSQL. It does not
+		// wait for other sessions, so wait for its outcome.
+		if !o.changes {
 			cancel()
 		}
 		got = <-done
-		if !o.once && kindOf(got.err) != failedForGood {
+		if !o.changes && kindOf(got.err) != failedForGood {
 			return allocator.Canceled(ctx)
 		}
 	}
@@ -296,9 +302,9 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	}
 	o.answer(got.reply)
 	if err := got.reply.body.end(); err != nil {
-		return sqlstate.Errorf(sqlstate.InternalError, "the answer of the node at %s can't be read: %w", r.addr, err)
+		return r.unreadable(err)
 	}
-	if o.once || o.kind == kindLock || o.kind == kindLockKey {
+	if o.changes || o.kind == kindLock || o.kind == kindLockKey {
 		b.await(ctx, got.reply.applied, b.maxWait+peer.Allowance(q.work))
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) (ids []engine.LeasedID, err error) {
 	err = b.run(ctx, &operation{
 		kind:    kindWorkers,
+		changes: q.Do == engine.WorkerLease || q.Do == engine.WorkerRelease,
 		request: func() *request { return &request{id: engine.SequenceID{Database: database}, workers: q} },
 		local: func(ctx context.Context) (err error) {
 			ids, err = b.node.Workers(ctx, database, q)

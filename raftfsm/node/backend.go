@@ -118,6 +118,9 @@ func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 	}
 	if unheard {
 		r, err := n.propose(ctx, 0, codec.Request{}, &engine.Recheck{})
+		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
+			return allocator.ErrNotServing // A Recheck changes nothing, so the caller can retry.
+		}
 		if err != nil {
 			return err
 		}

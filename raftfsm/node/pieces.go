@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm"
@@ -126,7 +124,7 @@ func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled 
 			piece.Rows, rows = rows[0], rows[1:]
 		}
 		if _, err := n.log(codec.Entry{Term: e.Term, Piece: piece}, stalled); err != nil {
-			if errors.Is(err, errUnknownKind) {
+			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 				err = allocator.ErrNotServing // whatever became of the piece, nothing was changed
 			}
 			return r, err

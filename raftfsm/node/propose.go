@@ -19,14 +19,6 @@ import (
 // enqueueTimeout is how long a proposal waits for raft to take it.
 const enqueueTimeout = 5 * time.Second
 
-// errUnknown says that a command may or may not be applied.
-func errUnknown(cause error) *sqlstate.Error {
-	e := sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
-		WithHint("The change may have been made or not: look before you repeat it.")
-	e.Cause = cause
-	return e
-}
-
 // gate lets proposals through while the node serves, and counts those that are under way. It lets
 // a proposal in and counts it in one step. So none can slip in between close and the wait for the
 // last one (awaitProposals).
@@ -114,7 +106,7 @@ func (n *Node) ProposeWith(ctx context.Context, id codec.Request, c engine.Comma
 func (n *Node) awaitNodes(r raftfsm.Response) error {
 	// Nobody knows whether the first attempt of a repeated request was waited for.
 	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoGrants && !n.grants.Wait(r.Index, n.down) {
-		return errUnknown(raft.ErrRaftShutdown)
+		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
 }
@@ -153,7 +145,7 @@ func (n *Node) propose(ctx context.Context, owner uint64, id codec.Request, c en
 		return n.logCommit(e, owner, commit, stalled)
 	}
 	r, err = n.log(e, stalled)
-	if reserve && errors.Is(err, errUnknownKind) {
+	if reserve && sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 		err = allocator.ErrNotServing // a lost reservation is a gap, no more
 	}
 	return r, err
@@ -189,8 +181,6 @@ func (n *Node) logCommit(e codec.Entry, owner uint64, c *engine.Commit, stalled 
 	return r, err
 }
 
-var errUnknownKind = sqlstate.New(sqlstate.StatementCompletionUnknown, "")
-
 // log proposes an entry, and waits until it is applied here, the node ends, or stalled is closed.
 func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if codec.RequiredFormat(e) > n.fsm.Format() && e.Format == 0 {
@@ -213,14 +203,14 @@ func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, 
 	r, ok := f.Response().(raftfsm.Response)
 	switch {
 	case !ok:
-		return r, errUnknown(nil)
+		return r, sqlstate.UnknownOutcome(nil)
 	case r.Fenced:
 		return r, allocator.ErrNotServing
 	case r.Late != nil:
 		select {
 		case r = <-r.Late:
 		case <-n.down:
-			return r, errUnknown(raft.ErrRaftShutdown)
+			return r, sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 		}
 	}
 	return r, nil
@@ -250,7 +240,7 @@ func outcome(err error) *sqlstate.Error {
 		errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return allocator.ErrNotServing
 	}
-	return errUnknown(err)
+	return sqlstate.UnknownOutcome(err)
 }
 
 // stall is the state "the log store waits for disk space".

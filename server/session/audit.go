@@ -64,7 +64,7 @@ func (s *view) record(list iter.Seq[changes.Change], role string, err error) {
 // auditable tells whether a change has to be recorded that ended with err. It has to if the change
 // happened, and if nobody knows whether it did.
 func (s *view) auditable(err error) bool {
-	return s.audit != nil && (err == nil || sqlstate.CodeOf(err) == sqlstate.StatementCompletionUnknown)
+	return s.audit != nil && sqlstate.OutcomeOf(err) != sqlstate.NotCommitted
 }
 
 // auditCommit records what a transaction has changed. err is the result of its commit.

@@ -74,7 +74,7 @@ func (c *script) Interrupt()                                      {}
 func (c *script) SetEncoding(*charset.Encoding)                   {}
 func (c *script) SetKeepAlive(net.KeepAliveConfig, time.Duration) {}
 
-func open(t *testing.T, m *memory, c *script) *Session {
+func open(t *testing.T, m Backend, c *script) *Session {
 	t.Helper()
 	s, err := New(Config{
 		Backend: m, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),

@@ -24,9 +24,9 @@ func TestTransactionStatus(t *testing.T) {
 		t.Fatal(first, second, third)
 	}
 	status(second, "in progress")
-	d.xids.end(second, false)
-	d.xids.end(second, true) // too late
-	d.xids.end(third, true)
+	d.xids.end(second, sqlstate.NotCommitted)
+	d.xids.end(second, sqlstate.Committed) // too late
+	d.xids.end(third, sqlstate.Committed)
 	status(first, "in progress")
 	status(second, "aborted")
 	status(third, "committed")
@@ -43,10 +43,10 @@ func TestTransactionStatus(t *testing.T) {
 		t.Errorf("own snapshot: %s", s)
 	}
 	for range maxAborted {
-		d.xids.end(d.xids.assign(), false)
+		d.xids.end(d.xids.assign(), sqlstate.NotCommitted)
 	}
 	status(second, "") // forgotten, and not taken for committed
-	if n := len(d.xids.aborted); n != maxAborted || len(d.xids.order) != n {
+	if n := len(d.xids.failed); n != maxAborted || len(d.xids.order) != n {
 		t.Errorf("%d and %d are remembered", n, len(d.xids.order))
 	}
 	status(first, "in progress")

@@ -1,0 +1,103 @@
+package session
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
+)
+
+// interrupted is a backend that interrupts the session while a commit or setval is in progress.
+type interrupted struct {
+	*memory
+	interrupt func() // Called during each change; nil while the test sets up.
+	unknown   bool   // The change is made, but the backend reports an unknown outcome.
+}
+
+func (b *interrupted) finish(err error) error {
+	if b.interrupt == nil {
+		return err
+	}
+	b.interrupt()
+	if b.unknown {
+		return sqlstate.UnknownOutcome(context.Canceled)
+	}
+	return err
+}
+
+func (b *interrupted) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
+	r, err := b.memory.Commit(ctx, owner, c)
+	return r, b.finish(err)
+}
+
+func (b *interrupted) Sequence(id engine.SequenceID) Sequence {
+	return interruptedSequence{b.memory.Sequence(id), b}
+}
+
+type interruptedSequence struct {
+	Sequence
+	b *interrupted
+}
+
+func (s interruptedSequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
+	epoch, err := s.Sequence.SetVal(ctx, owner, state)
+	return epoch, s.b.finish(err)
+}
+
+// An interrupt during a commit must never be reported as an error that means "nothing happened".
+func TestInterruptDuringCommit(t *testing.T) {
+	shutdown := sqlstate.Fatalf(sqlstate.AdminShutdown, "terminating connection due to administrator command")
+	for _, sql := range []string{
+		"begin; insert into t values (1); commit",
+		"create sequence made",
+		"select setval('s', 1000)",
+		"insert into t select generate_series(1, 1000) returning *",
+	} {
+		for _, c := range []struct {
+			name      string
+			interrupt func(*Session)
+			unknown   bool
+			want      string // The first error, if any.
+		}{
+			{"cancel, committed", (*Session).Cancel, false, ""},
+			{"cancel, unknown", (*Session).Cancel, true, "ERROR 40003"},
+			{"shutdown, unknown", func(s *Session) { s.Terminate(shutdown) }, true, "FATAL 40003"},
+		} {
+			m, conn := newMemory(), &script{}
+			play(t, m, simple("create table t (x int); create sequence s"))
+			b := &interrupted{memory: m, unknown: c.unknown}
+			s := open(t, b, conn)
+			conn.in, b.interrupt = append(conn.in, simple(sql)), func() { c.interrupt(s) }
+			_, _ = s.Run() // The answers show how the session ended.
+			got := ""
+			if i := slices.IndexFunc(conn.answers, isError); i >= 0 {
+				got = conn.answers[i][:len("ERROR 40003")]
+			}
+			if got != c.want {
+				t.Errorf("%s (%s): got error %q, want %q", sql, c.name, got, c.want)
+			}
+		}
+	}
+}
+
+func isError(answer string) bool {
+	return strings.HasPrefix(answer, "ERROR ") || strings.HasPrefix(answer, "FATAL ")
+}
+
+func TestStatusOfATransactionWithUnknownOutcome(t *testing.T) {
+	conn := &script{}
+	s := open(t, &interrupted{memory: newMemory(), interrupt: func() {}, unknown: true}, conn)
+	id := s.directory.xids.next
+	conn.in = append(conn.in, simple("create sequence s"))
+	if _, err := s.Run(); err != io.EOF {
+		t.Fatal(err)
+	}
+	if status, err := s.directory.TransactionStatus(id); status != "" || err != nil {
+		t.Errorf("pg_xact_status is %q, %v; want NULL", status, err)
+	}
+}
