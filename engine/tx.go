@@ -300,6 +300,9 @@ func (t *Tx) Drop(k Key) error {
 		return nil
 	}
 	t.forget(k)
+	if r := t.rows[k.OID]; r != nil && k.Class == ClassRelation {
+		r.dropped = true
+	}
 	if seq, ok := old.(*Sequence); ok {
 		return t.DropSequence(seq)
 	}

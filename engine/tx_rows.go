@@ -16,6 +16,8 @@ type txRows struct {
 	whole bool
 	// rewritten tells that all rows are the transaction's own, as after TRUNCATE.
 	rewritten bool
+	// dropped reports that the transaction itself has dropped the table.
+	dropped bool
 }
 
 // over returns what the transaction's changes make of other committed rows than it has seen. It returns
@@ -170,7 +172,8 @@ func (t *Tx) Truncate(table OID) {
 func (t *Tx) rowChanges() (list []ChangeRows) {
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
-		if _, there := t.Database().TableByOID(table); !there || IsTemporary(table) {
+		// Changes to a table that another transaction has dropped stay in the list, so that the commit fails.
+		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}
 		c := ChangeRows{Table: table, Touch: t.redefines(table), Locked: !r.whole}

@@ -49,3 +49,28 @@ func TestRowsBesideEachOther(t *testing.T) {
 		t.Error("a scan would begin again behind this number")
 	}
 }
+
+// A commit must fail, not succeed in part, if another transaction has dropped a table that it changed.
+func TestChangesToADroppedTable(t *testing.T) {
+	for _, byOther := range []bool{true, false} {
+		s, table := rowsStore(t)
+		tx := Begin(s.Catalog(), PostgresDatabase, nil)
+		_ = tx.RelyOn(table, nil)
+		tx.Insert(table, "row")
+		_ = tx.Put(&Schema{OID: table + 1, Name: "made", Owner: BootstrapSuperuser})
+		dropper := tx
+		if byOther {
+			dropper = Begin(s.Catalog(), PostgresDatabase, nil)
+		}
+		if err := dropper.Drop(RelationKey(table)); err != nil {
+			t.Fatal(err)
+		}
+		if byOther {
+			s.Apply(3, dropper.Commit())
+			tx.Refresh(s.Catalog())
+		}
+		if r := s.Apply(4, tx.Commit()); (r.Err != nil) != byOther {
+			t.Errorf("table dropped by another transaction: %t; commit error: %v", byOther, r.Err)
+		}
+	}
+}
