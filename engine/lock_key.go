@@ -27,8 +27,8 @@ type LockKey struct {
 // asks the leader for the lock again and again.
 func (k LockKey) Kept() bool { return k.Class != LockName }
 
-// OfTransaction tells whether a lock of this kind only saves a transaction from being refused at its
-// commit. If it is lost, nobody has to know.
+// OfTransaction reports whether a lock of this kind protects only the transaction's own changes. If it
+// is lost, the commit fails, but the session is not terminated.
 func (k LockKey) OfTransaction() bool { return k.Class == LockName || k.Class == LockTable }
 
 // TableKey returns the key of a table.

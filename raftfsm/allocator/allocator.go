@@ -134,6 +134,7 @@ func (a *Allocator) Start(term uint64) {
 		s.term = 0
 		s.mu.Unlock()
 	}
+	a.locks.openReclaims(a.now())
 	a.lastTerm.Store(term)
 	a.term.Store(term)
 	go a.flush(ctx, a.ended)

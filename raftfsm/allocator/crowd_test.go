@@ -30,7 +30,7 @@ func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 		if err := ended(t, done[owner], "the next"); err != nil {
 			t.Fatal(err)
 		}
-		a.UnlockKeys(owner)
+		a.unlockKeys(owner)
 	}
 	return a.locks.looked
 }

@@ -34,6 +34,7 @@ type keyWaiter struct {
 	at     time.Duration // the clock when it began to wait
 	stack  *stack        // gets the lock, under ticket; nil: it is one of LockKey
 	ticket uint64
+	again  bool // the owner has held the lock before
 
 	lock     *keyLock
 	finished bool
@@ -46,8 +47,8 @@ type KeyRequest struct {
 	Exclusive bool
 	// With Try LockKey does not wait, and tells whether it got the key.
 	Try bool
-	// Again says that an earlier leader had given the key to the owner. So the owner need not wait
-	// while others ask for the keys that they had (see GraceKeys). Again implies Try.
+	// Again renews a key that the owner holds, or reclaims one that it held under the previous leader
+	// (see reclaim.go). Again implies Try.
 	Again bool
 }
 
@@ -58,15 +59,21 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 	if err := a.Confirm(ctx); err != nil {
 		return false, err // a new leader may have given the key to somebody else
 	}
+	var impatient <-chan time.Time
 	for {
 		w, grace, err := a.locks.wantKey(a, owner, key, r)
 		switch {
 		case err != nil:
 			return false, err
 		case grace != nil: // in the grace period nobody can say whether the key is free
+			if r.Try && impatient == nil {
+				impatient = time.After(tryGrace)
+			}
 			select {
 			case <-grace:
 				continue
+			case <-impatient:
+				return false, nil
 			case <-ctx.Done():
 				return false, canceled(ctx)
 			}
@@ -128,31 +135,10 @@ func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) 
 	a.locks.settle(k)
 }
 
-// UnlockKeys gives back all keys that owner has by LockKey.
-func (a *Allocator) UnlockKeys(owner uint64) {
-	a.locks.mu.Lock()
-	defer a.locks.mu.Unlock()
-	for k := range a.locks.owned[owner] {
-		a.locks.hold(k, owner, keyHold{stacked: k.holders[owner].stacked})
-		a.locks.settle(k)
-	}
-}
-
-// For the time d after GraceKeys only owners that had a key before get it. Others wait until all
-// owners have had the time to ask for theirs again. Call it before Start.
-func (a *Allocator) GraceKeys(d time.Duration) {
-	over := make(chan struct{})
-	a.locks.mu.Lock()
-	a.locks.grace = over
-	a.locks.mu.Unlock()
-	time.AfterFunc(d, func() {
-		a.locks.mu.Lock()
-		if a.locks.grace == over {
-			a.locks.grace = nil
-		}
-		a.locks.mu.Unlock()
-		close(over)
-	})
+// holds reports whether owner holds a key that it took with LockKey.
+func (l *locks) holds(owner uint64, key engine.LockKey, mode engine.LockModes) bool {
+	k := l.keys[key]
+	return k != nil && k.holders[owner].single&mode != 0
 }
 
 // wantKey takes a key, or queues for it: w.done is closed when w has the key. w is nil if the key
@@ -164,10 +150,14 @@ func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyReq
 	if a.term.Load() == 0 {
 		return nil, nil, ErrNotServing
 	}
-	if l.grace != nil && !r.Again && !key.OfTransaction() {
-		return nil, l.grace, nil
+	if l.reclaims.grace != nil && !r.Again && !key.OfTransaction() {
+		return nil, l.reclaims.grace, nil
 	}
-	w, err = l.want(&keyWaiter{owner: owner, modes: engine.KeyMode(r.Exclusive), at: a.now()}, key, r)
+	mode, now := engine.KeyMode(r.Exclusive), a.now()
+	if r.Again && !l.holds(owner, key, mode) && !l.reclaims.allow(key, mode, now) {
+		return nil, nil, nil
+	}
+	w, err = l.want(&keyWaiter{owner: owner, modes: mode, at: now}, key, r)
 	return w, nil, err
 }
 
@@ -178,7 +168,7 @@ func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter
 		k = &keyLock{key: key, holders: map[uint64]keyHold{}}
 		l.keys[key] = k
 	}
-	w.lock = k
+	w.lock, w.again = k, r.Again
 	_, holds := k.holders[w.owner]
 	switch {
 	case k.compatible(w) && (holds || r.Again || !behind(w, k.queue)):
@@ -257,6 +247,9 @@ func (l *locks) give(w *keyWaiter) {
 		h.stacked |= w.modes
 	}
 	l.hold(w.lock, w.owner, h)
+	if !w.again && w.modes != engine.AwaitingWriter {
+		l.reclaims.note(w.lock.key, w.modes, w.at)
+	}
 	if w.finished = true; w.done != nil {
 		close(w.done)
 	}
@@ -330,7 +323,7 @@ func (l *locks) resetKeys() {
 	}
 	clear(l.stacks)
 	clear(l.owned)
-	l.grace = nil
+	l.reclaims.endGrace()
 }
 
 // waiting implements wait.

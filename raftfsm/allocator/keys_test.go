@@ -75,7 +75,7 @@ func TestKeysAreServedInOrder(t *testing.T) {
 		}
 		a.UnlockKey(1, key(7), true)
 		waits(t, exclusive, "exclusive while shared is still held")
-		a.UnlockKeys(1)
+		a.unlockKeys(1)
 		if err := ended(t, exclusive, "exclusive"); err != nil {
 			t.Fatal(err)
 		}
@@ -132,7 +132,7 @@ func TestKeysDeadlock(t *testing.T) {
 			"Process 3 waits for ExclusiveLock on advisory lock [5,0,1,1]; blocked by process 1.") {
 			t.Errorf("%v: %s", err, e.Detail)
 		}
-		a.UnlockKeys(3)
+		a.unlockKeys(3)
 		if err := ended(t, two, "2 for 3"); err != nil {
 			t.Error(err)
 		}
@@ -145,7 +145,7 @@ func TestKeysDeadlock(t *testing.T) {
 func TestKeysGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{Now: func() time.Duration { return 0 }})
-		a.GraceKeys(time.Second)
+		a.GraceKeys([]string{"silent"})
 		a.Start(2)
 		defer a.Stop()
 		ctx := t.Context()
@@ -154,14 +154,24 @@ func TestKeysGrace(t *testing.T) {
 		if got, err := a.LockKey(ctx, 1, key(7), KeyRequest{Exclusive: true, Again: true}); !got || err != nil {
 			t.Fatal(got, err)
 		}
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * LockLease)
 		waits(t, other, "another session, behind the one that was back")
 		if got, err := a.LockKey(ctx, 3, key(7), KeyRequest{Exclusive: true, Again: true}); got || err != nil {
 			t.Errorf("too late, and still given: %v", err)
 		}
-		a.UnlockKeys(1)
+		a.unlockKeys(1)
 		if err := ended(t, other, "another session"); err != nil {
 			t.Fatal(err)
 		}
 	})
+}
+
+// unlockKeys releases all keys that owner took with LockKey.
+func (a *Allocator) unlockKeys(owner uint64) {
+	a.locks.mu.Lock()
+	defer a.locks.mu.Unlock()
+	for k := range a.locks.owned[owner] {
+		a.locks.hold(k, owner, keyHold{stacked: k.holders[owner].stacked})
+		a.locks.settle(k)
+	}
 }

@@ -13,14 +13,14 @@ import (
 // locks knows which owner holds which sequence and which key, and who waits for whom. An owner
 // waits for one thing at a time, since a session does one thing at a time.
 type locks struct {
-	mu      sync.Mutex
-	held    map[uint64][]*Sequence
-	waits   map[uint64]wait // by owner: what it waits for because of a lock
-	keys    map[engine.LockKey]*keyLock
-	owned   map[uint64]map[*keyLock]struct{} // the keys that an owner holds
-	stacks  map[uint64]*stack                // by owner
-	changed [1024]uint64                     // see changedAt
-	grace   chan struct{}                    // see GraceKeys; nil: none, or over
+	mu       sync.Mutex
+	held     map[uint64][]*Sequence
+	waits    map[uint64]wait // by owner: what it waits for because of a lock
+	keys     map[engine.LockKey]*keyLock
+	owned    map[uint64]map[*keyLock]struct{} // the keys that an owner holds
+	stacks   map[uint64]*stack                // by owner
+	changed  [1024]uint64                     // see changedAt
+	reclaims reclaims
 	// looked counts how many blockers were looked at in searches for deadlocks. Only tests read
 	// it.
 	looked uint64
@@ -65,7 +65,11 @@ func (a *Allocator) Unlock(owner uint64) {
 	a.locks.mu.Unlock()
 	for _, s := range list {
 		s.mu.Lock()
-		if s.locker == owner {
+		switch {
+		case s.locker != owner:
+		case s.lock != nil && s.lock.pins > 0:
+			s.lock.released = true
+		default:
 			s.setLocker(0)
 			s.pump()
 		}
@@ -81,7 +85,9 @@ func (s *Sequence) setLocker(owner uint64) {
 
 // setLocked notes who has the sequence locked; 0: nobody. s.mu and locks.mu are held.
 func (s *Sequence) setLocked(owner uint64) {
-	s.locker = owner
+	if s.locker = owner; owner == 0 {
+		s.lock = nil
+	}
 	s.lockedBy.Store(owner)
 }
 
@@ -91,6 +97,17 @@ func (l *locks) claim(owner uint64, s *Sequence) {
 	s.setLocked(owner)
 	l.held[owner] = append(l.held[owner], s)
 	l.mu.Unlock()
+}
+
+// noteGrant records the position at which owner was granted the lock. s.mu is held.
+func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
+	switch {
+	case s.lock == nil:
+		s.lock = &sequenceLock{seq: s, at: at}
+	case s.lock.released: // The owner's next transaction takes over a lock that is still pinned.
+		s.lock.at, s.lock.released = at, false
+		s.a.locks.claim(owner, s)
+	}
 }
 
 // release undoes a claim; s.mu is held.

@@ -288,7 +288,7 @@ func TestLocksAreListed(t *testing.T) {
 		if len(list) != 4 {
 			t.Errorf("%d locks: %+v", len(list), list)
 		}
-		l.a.UnlockKeys(2)
+		l.a.unlockKeys(2)
 		l.a.Unlock(1)
 		synctest.Wait()
 		if list = l.a.Locks(); len(list) != 1 || list[0].Owner != 3 || !list[0].Granted {

@@ -191,6 +191,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			return false
 		}
 		w.position = s.position()
+		s.noteGrant(w.owner, w.position)
 		w.finish(nil)
 	case wantFree:
 		s.tell()

@@ -8,7 +8,7 @@ import (
 	"seqd/engine"
 )
 
-// A transaction's locks on tables, rows and unique keys are a stack, since ROLLBACK TO gives back the
+// A transaction's locks on tables, rows, unique keys and names are a stack, since ROLLBACK TO gives back the
 // newest. Its node and the leader both keep the stack. Each lock has the ticket of the request that took
 // it, so the ticket of the topmost names the whole stack. Every request and the commit name it: that is
 // how it is noticed that locks were lost.
@@ -76,11 +76,11 @@ type stack struct {
 	locks  []stacked
 	waiter *keyWaiter
 	lease  *time.Timer
-	// pins counts the commits under way, and unpinned is closed behind the last. With ended all locks
-	// are given back then.
+	// pins counts the commands in progress that rely on the stack, and unpinned is closed after the
+	// last. All locks but the first keep are released then.
 	pins     int
 	unpinned chan struct{}
-	ended    bool
+	keep     int
 }
 
 // stacked is a lock in a stack. added are the modes that the owner did not have before.
@@ -193,7 +193,7 @@ func (l *locks) request(a *Allocator, log Log, s *stack, q RowRequest, r *RowAns
 	l.cut(s, max(height, 0))
 	switch q.Do {
 	case RowsRegain:
-		r.Lost = !l.regain(log, s, q)
+		r.Lost = !l.regain(log, s, q, a.now())
 		return nil, nil
 	case RowsNumber:
 		k := l.keys[q.Locks[0].Key]
@@ -213,12 +213,15 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 	return log.Contents().Rows(table.Database, engine.OID(table.Number))
 }
 
-// regain gives a transaction the locks that it has lost, with another leader or by a long silence. They
-// must be free, and no transaction that had one of the tables locked may have committed since, or
-// have got numbers for rows that this one may have, too.
-func (l *locks) regain(log Log, s *stack, q RowRequest) bool {
+// regain gives a transaction the locks that it held under the previous leader (see reclaim.go). In
+// addition, no transaction that locked one of the tables may have committed since, or have got numbers
+// for rows that this one may have, too.
+func (l *locks) regain(log Log, s *stack, q RowRequest, now time.Duration) bool {
+	if q.Sure < l.reclaims.predecessor {
+		return false
+	}
 	for _, x := range q.Locks {
-		ok := l.seize(s, x)
+		ok := l.reclaims.allow(x.Key, x.Modes, now) && l.seize(s, x)
 		if k := l.keys[x.Key]; ok && k != nil && x.Key.Class == engine.LockTable {
 			ok = rowsOf(log, x.Key).LastUsed() <= q.Sure && (x.Next == 0 || !k.numbered)
 			k.next = engine.LaterNumber(k.next, x.Next)
@@ -256,7 +259,7 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 // way that is put off.
 func (l *locks) cut(s *stack, height int) {
 	if s.pins > 0 {
-		s.ended = true
+		s.keep = min(s.keep, height)
 		return
 	}
 	if w := s.waiter; w != nil && l.withdraw(w) {
@@ -285,15 +288,20 @@ func (l *locks) tidy(s *stack, lease time.Duration) {
 			s.lease.Stop()
 		}
 	case lease == 0:
-	case s.lease != nil:
-		s.lease.Reset(lease)
 	default:
-		s.lease = time.AfterFunc(lease, func() {
+		if s.lease != nil {
+			s.lease.Stop()
+		}
+		var timer *time.Timer
+		timer = time.AfterFunc(lease, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.cut(s, 0)
-			l.tidy(s, 0)
+			if s.lease == timer { // or the lease was renewed while this function waited for the mutex
+				l.cut(s, 0)
+				l.tidy(s, 0)
+			}
 		})
+		s.lease = timer
 	}
 }
 
@@ -301,63 +309,4 @@ func (l *locks) tidy(s *stack, lease time.Duration) {
 // places, so the index may be a later one.
 func (l *locks) changedAt(key engine.LockKey) *uint64 {
 	return &l.changed[(key.Number+31*uint64(key.Schema))%uint64(len(l.changed))]
-}
-
-// Pin keeps the locks that a commit relies on until unpin, whatever becomes of its session. If they are
-// lost, unpin is nil, and the commit must not be executed. The caller calls unpin when the commit has been
-// applied, or can't be any more in this term: with its log index if it has succeeded, which gives the
-// locks back, and else with 0.
-//
-// A commit without a ticket names the versions of whole tables, which the log checks. It has these tables
-// locked meanwhile, so that it does not pass a transaction that relies on its own locks.
-func (a *Allocator) Pin(owner uint64, c *engine.Commit) (unpin func(index uint64), err error) {
-	l := &a.locks
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if a.term.Load() == 0 {
-		return nil, ErrNotServing
-	}
-	s := l.stackOf(owner)
-	defer l.tidy(s, 0)
-	if s.height(c.Ticket) < 0 {
-		return nil, nil
-	}
-	if c.Ticket == 0 {
-		for _, x := range c.Rows {
-			if x.Locked || !l.seize(s, RowLock{Key: engine.TableKey(c.Database, x.Table), Modes: engine.KeyMode(x.Touch)}) {
-				l.cut(s, 0)
-				return nil, nil
-			}
-		}
-		s.ended = true
-	}
-	if s.pins++; s.pins == 1 {
-		s.unpinned = make(chan struct{})
-	}
-	return func(index uint64) { l.unpin(s, index) }, nil
-}
-
-func (l *locks) unpin(s *stack, index uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, x := range s.locks {
-		at := l.changedAt(x.lock.key)
-		*at = max(*at, index)
-	}
-	s.ended = s.ended || index != 0
-	if s.pins--; s.pins > 0 {
-		return
-	}
-	close(s.unpinned)
-	if s.ended {
-		s.ended = false
-		l.cut(s, 0)
-	}
-	l.tidy(s, 0)
-}
-
-// Refused returns a commit that the log refuses in place of one whose locks are lost. The log has to do
-// that, and not this node, because it may have executed the same request before.
-func Refused(c *engine.Commit) *engine.Commit {
-	return &engine.Commit{Database: c.Database, Rows: []engine.ChangeRows{{Table: c.Rows[0].Table, Expect: neverLogged}}}
 }

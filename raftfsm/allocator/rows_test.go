@@ -69,8 +69,8 @@ func (x *transaction) awaits(key engine.LockKey, modes engine.LockModes) (done *
 }
 
 func (x *transaction) pin() func(uint64) {
-	unpin, err := x.a.Pin(x.owner, &engine.Commit{Database: someTable.Database, Ticket: x.top, Rows: []engine.ChangeRows{{Table: 16400, Touch: true}}})
-	if err != nil {
+	unpin, err := x.a.Pin(Held{Owner: x.owner, Top: x.top}, &engine.Commit{Database: someTable.Database, Ticket: x.top, Rows: []engine.ChangeRows{{Table: 16400, Touch: true}}})
+	if err != nil && err != ErrLocksLost {
 		x.t.Fatal(err)
 	}
 	return unpin
@@ -103,10 +103,9 @@ func TestLostLocksCommitNothing(t *testing.T) {
 			x.t.Error("a lock that another has counts")
 		}
 		time.Sleep(2 * someLease)
-		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); r.Lost {
-			x.t.Fatal("a free lock can't be had again")
+		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); !r.Lost {
+			x.t.Error("a lock was reclaimed after another transaction had held it")
 		}
-		x.pin()(9)
 	})
 }
 

@@ -86,8 +86,8 @@ func New(c Config) *Backend {
 	}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	b.requests.init(c.Gateway)
-	b.locks.owners = map[uint64]*holder{}
-	b.keys.held, b.keys.wake = map[ownedKey]func(){}, make(chan struct{}, 1)
+	b.locks.owners, b.locks.taken = map[uint64]*holder{}, map[uint64]map[engine.SequenceID]engine.Position{}
+	b.keys.held, b.keys.wake = map[uint32]map[ownedKey]*keyGrant{}, make(chan struct{}, 1)
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
 	b.rows.stacks = map[uint64]*stack{}
 	b.grant.init()
@@ -171,105 +171,12 @@ func (b *Backend) serving() error {
 	return nil
 }
 
-// Commit makes a transaction's changes durable and visible on this node, or none of
-// them.
-func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
-	c = codec.Fit(c, b.node.Format())
-	if s := b.rows.of(owner); s != nil && len(c.Rows) > 0 {
-		return b.commitLocked(ctx, s, *c)
-	}
-	return b.commit(ctx, owner, c)
-}
-
-func (b *Backend) commit(ctx context.Context, owner uint64, c *engine.Commit) (r engine.Result, err error) {
-	err = b.once(ctx, kindCommit, c, &request{owner: uint32(owner)}, &r,
-		func(ctx context.Context, id codec.Request) (engine.Result, error) {
-			return b.node.CommitWith(ctx, owner, id, c)
-		})
-	if err == nil && r.Err != nil {
-		err = r.Err
-	}
-	return r, err
-}
-
 // MayNotify refuses as long as a member may be there that does not know notifications in a commit.
 func (b *Backend) MayNotify() error {
 	if f := b.node.Format(); f < codec.NotificationsFormat {
 		return codec.ErrOldFormat(f)
 	}
 	return nil
-}
-
-// CreateDatabase makes a database as a branch of another. The leader fills in c.Exact.
-func (b *Backend) CreateDatabase(ctx context.Context, owner uint64, c *engine.CreateDatabase) error {
-	return b.alone(ctx, kindBranch, c, owner, func(ctx context.Context, id codec.Request) (engine.Result, error) {
-		return b.node.CreateDatabase(ctx, id, c)
-	})
-}
-
-// DropDatabase removes a database with all that it holds.
-func (b *Backend) DropDatabase(ctx context.Context, owner uint64, c *engine.DropDatabase) error {
-	return b.alone(ctx, kindDropDB, c, owner, func(ctx context.Context, id codec.Request) (engine.Result, error) {
-		return b.node.ProposeWith(ctx, id, c)
-	})
-}
-
-// alone executes CREATE DATABASE or DROP DATABASE, which no transaction can hold, exactly once.
-func (b *Backend) alone(ctx context.Context, kind byte, c engine.Command, owner uint64,
-	local func(context.Context, codec.Request) (engine.Result, error)) error {
-	var r engine.Result
-	err := b.once(ctx, kind, c, &request{owner: uint32(owner)}, &r, local)
-	if err == nil && r.Err != nil {
-		err = r.Err
-	}
-	return err
-}
-
-// once executes a command that must not be executed twice. However often it is tried, the command
-// goes into the log under one request ID, and the log executes it once. result is what the log
-// answered. An error means that the log has not executed the command, or, with 40003, that nobody
-// knows.
-func (b *Backend) once(ctx context.Context, kind byte, c engine.Command, q *request, result *engine.Result,
-	local func(context.Context, codec.Request) (engine.Result, error)) error {
-	if err := codec.Encodable(codec.Entry{Command: c}); err != nil {
-		return err // so that encoding can't fail below
-	}
-	if err := b.checkFormat(ctx, c); err != nil {
-		return err
-	}
-	counter, err := b.requests.begin(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { b.requests.end(counter) }()
-	return b.run(ctx, &operation{
-		kind: kind, changes: true,
-		request: func() *request {
-			again := *q
-			again.entry, _ = codec.EncodeEntry(codec.Entry{Request: b.requests.id(counter), Command: c})
-			again.entry, again.work = codec.Pack(again.entry, b.node.Format()), len(again.entry)
-			return &again
-		},
-		local: func(ctx context.Context) (err error) {
-			*result, err = local(ctx, b.requests.id(counter))
-			return err
-		},
-		answer: func(p *reply) { *result = p.body.result() },
-		unblock: func(ctx context.Context, lost bool) error {
-			if lost {
-				return b.AwaitUnlock(ctx, uint64(q.owner), q.id)
-			}
-			// Nothing was proposed under this ID. While it is in use, windowMax bounds how many
-			// new ones there can be. The wait for the lock may be long, so the ID is given up and
-			// a new one is taken later.
-			b.requests.end(counter)
-			err := b.AwaitUnlock(ctx, uint64(q.owner), q.id)
-			if err == nil {
-				counter, err = b.requests.begin(ctx)
-			}
-			return err
-		},
-	})
 }
 
 // Checkpoint compacts the logs of this node and the leader. After it the next nextval of every

@@ -174,7 +174,7 @@ func (b *Backend) commitRuns(list []usage.Taken) error {
 		if len(writes) == 0 {
 			continue
 		}
-		result, err := b.node.CommitWith(ctx, 0, codec.Request{}, &engine.Commit{Database: database, Writes: writes})
+		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Held{}, &engine.Commit{Database: database, Writes: writes})
 		if err != nil {
 			return err
 		}

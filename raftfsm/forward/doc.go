@@ -23,8 +23,8 @@
 //     only after ConfirmEpochs, asked since the client's request arrived: they may be
 //     void without this node knowing. It needs the leader no more than a few times a
 //     second (see lease.Grants).
-//   - Locks live in the leader's memory and are lost with it. That costs a
-//     transaction a 40001 at its commit at the worst, never a wrong result.
+//   - Locks live in the leader's memory and can be lost. Every change lists the locks of its session,
+//     and fails with 40001 unless the session has held all of them without interruption.
 //   - What a session changed has been applied on its own node when it is told so.
 package forward
 
@@ -85,16 +85,17 @@ type Node interface {
 	// Uses returns what has happened to sequences since the last call.
 	Uses() []allocator.Use
 	Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error)
-	ProposeWith(context.Context, codec.Request, engine.Command) (engine.Result, error)
-	// CommitWith is ProposeWith for a transaction of owner, which may hold locks.
-	CommitWith(ctx context.Context, owner uint64, id codec.Request, c *engine.Commit) (engine.Result, error)
-	CreateDatabase(context.Context, codec.Request, *engine.CreateDatabase) (engine.Result, error)
+	// Execute proposes a session's command if the session holds the locks that it lists. The log executes
+	// each request ID once.
+	Execute(context.Context, codec.Request, allocator.Held, engine.Command) (engine.Result, error)
+	// CheckLocks returns allocator.ErrLocksLost unless the session holds the locks that it lists.
+	CheckLocks(context.Context, allocator.Held) error
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
 	AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error
 	Unlock(owner uint64)
 	LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error)
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
-	UnlockKeys(owner uint64)
+	KeysReclaimed(node string) error
 	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
 	// Announce has followers apply the log up to an index soon.
 	Announce(index uint64)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,7 +17,6 @@ import (
 	"seqd/raftfsm"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
-	"seqd/raftfsm/peer"
 )
 
 // fakeCluster is raft reduced to its guarantees: one log, which the leader of the
@@ -70,6 +68,8 @@ type fakeNode struct {
 	server    *Server
 	backend   *Backend
 	lingers   atomic.Int64 // for how long it keeps the answer to the next request for a lock to itself
+	isolated  atomic.Bool  // its calls do not arrive
+	freeze    atomic.Int64 // for how long it is isolated, and does not read the answer, after its next call
 
 	mu        sync.Mutex
 	knows     int // the leader
@@ -87,7 +87,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 		n := &fakeNode{c: c, i: i, fsm: raftfsm.New("c"), knows: -1, changed: make(chan struct{}), responses: map[uint64]chan raftfsm.Response{}}
 		n.allocator = allocator.New(allocator.Config{Source: n.fsm, PrelogMax: 1 << 16,
 			Propose: func(ctx context.Context, cmd engine.Command) (engine.Result, error) {
-				return n.ProposeWith(ctx, codec.Request{}, cmd)
+				return n.Execute(ctx, codec.Request{}, allocator.Held{}, cmd)
 			},
 			Now: func() time.Duration { return time.Since(c.start) }})
 		n.fsm.Observe(fakeObserver{n.allocator, n})
@@ -96,7 +96,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 		c.tasks.Go(n.apply)
 	}
 	for _, n := range c.nodes {
-		n.backend = New(Config{Node: n, Gateway: uint64(100 + n.i), Dial: func(addr string) Client { return c.dial(n, addr) }})
+		n.backend = New(Config{Node: n, Name: fmt.Sprint(n.i), Gateway: uint64(100 + n.i), Dial: func(addr string) Client { return c.dial(n, addr) }})
 		n.server.Own(n.backend)
 	}
 	t.Cleanup(func() {
@@ -147,8 +147,16 @@ func (c *fakeCluster) lead(i int) {
 	barrier := uint64(len(c.log))
 	c.mu.Unlock()
 	_ = n.fsm.WaitApplied(c.ctx, barrier)
+	n.allocator.GraceKeys(c.names())
 	n.allocator.Start(term)
 	n.serve(term)
+}
+
+func (c *fakeCluster) names() (list []string) {
+	for _, n := range c.nodes {
+		list = append(list, fmt.Sprint(n.i))
+	}
+	return list
 }
 
 func (n *fakeNode) Uses() []allocator.Use { return n.allocator.Uses() }
@@ -206,14 +214,34 @@ func (n *fakeNode) apply() {
 	}
 }
 
-// ProposeWith implements Node.
-func (n *fakeNode) ProposeWith(_ context.Context, id codec.Request, cmd engine.Command) (engine.Result, error) {
+// propose logs a command if the session holds its locks.
+func (n *fakeNode) propose(id codec.Request, h allocator.Held, cmd engine.Command) (engine.Result, error) {
+	unpin, err := n.allocator.Pin(h, cmd)
+	if err == allocator.ErrLocksLost {
+		r, err := n.log(id, allocator.Rejected(cmd))
+		if err == nil && !r.Repeated {
+			r.Result.Err = allocator.ErrLocksLost
+		}
+		return r.Result, err
+	}
+	if err != nil {
+		return engine.Result{}, err
+	}
+	r, err := n.log(id, cmd)
+	if r.Result.Err != nil {
+		r.Index = 0
+	}
+	unpin(r.Index)
+	return r.Result, err
+}
+
+func (n *fakeNode) log(id codec.Request, cmd engine.Command) (none raftfsm.Response, _ error) {
 	n.mu.Lock()
 	term := n.serving
 	n.mu.Unlock()
 	data, err := codec.EncodeEntry(codec.Entry{Term: term, Request: id, Command: cmd})
 	if err != nil {
-		return engine.Result{}, err
+		return none, err
 	}
 	done := make(chan raftfsm.Response, 1)
 	n.c.faults.sleep()
@@ -221,7 +249,7 @@ func (n *fakeNode) ProposeWith(_ context.Context, id codec.Request, cmd engine.C
 	c.mu.Lock()
 	if c.leader != n.i || c.term != term {
 		c.mu.Unlock()
-		return engine.Result{}, allocator.ErrNotServing
+		return none, allocator.ErrNotServing
 	}
 	index := uint64(len(c.log) + 1)
 	n.mu.Lock()
@@ -232,25 +260,31 @@ func (n *fakeNode) ProposeWith(_ context.Context, id codec.Request, cmd engine.C
 	c.grown = make(chan struct{})
 	c.mu.Unlock()
 	if id.Counter != 0 && c.faults.hits(func(f *faults) int { return f.unknown }) {
-		return engine.Result{}, sqlstate.UnknownOutcome(nil)
+		return none, sqlstate.UnknownOutcome(nil)
 	}
-	r := <-done
-	return r.Result, nil
+	return <-done, nil
 }
 
-// CommitWith implements Node.
-func (n *fakeNode) CommitWith(ctx context.Context, owner uint64, id codec.Request, c *engine.Commit) (engine.Result, error) {
-	return n.allocator.Commit(ctx, owner, c, func(c *engine.Commit) (engine.Result, error) { return n.ProposeWith(ctx, id, c) })
+// Execute implements Node.
+func (n *fakeNode) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+	switch c := c.(type) {
+	case *engine.Commit:
+		return n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return n.propose(id, h, c) })
+	case *engine.CreateDatabase:
+		return n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return n.propose(id, h, c) })
+	}
+	return n.propose(id, h, c)
+}
+
+func (n *fakeNode) CheckLocks(_ context.Context, h allocator.Held) error {
+	unpin, err := n.allocator.Pin(h, nil)
+	if err == nil {
+		unpin(0)
+	}
+	return err
 }
 
 func (n *fakeNode) Rechecked() uint64 { return 0 }
-
-// CreateDatabase implements Node.
-func (n *fakeNode) CreateDatabase(ctx context.Context, id codec.Request, c *engine.CreateDatabase) (engine.Result, error) {
-	return n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) {
-		return n.ProposeWith(context.Background(), id, c)
-	})
-}
 
 func (n *fakeNode) Catalog() *engine.Catalog   { return n.fsm.Catalog() }
 func (n *fakeNode) Contents() *engine.Contents { return n.fsm.Contents() }
@@ -329,7 +363,7 @@ func (n *fakeNode) Announce(uint64) {}
 func (n *fakeNode) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
-func (n *fakeNode) UnlockKeys(owner uint64) { n.allocator.UnlockKeys(owner) }
+func (n *fakeNode) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
 func (n *fakeNode) Checkpoint(context.Context) error {
 	n.mu.Lock()
 	n.snapshots++
@@ -349,51 +383,6 @@ func (n *fakeNode) pause(d time.Duration) {
 	n.paused = nil
 	n.mu.Unlock()
 	close(paused)
-}
-
-// fakeClient is the connection of one node to another.
-type fakeClient struct{ from, to *fakeNode }
-
-func (c *fakeCluster) dial(from *fakeNode, addr string) Client {
-	if c.connect != nil {
-		return c.connect(from, addr)
-	}
-	i := slices.IndexFunc(c.nodes, func(n *fakeNode) bool { return fmt.Sprint(n.i) == addr })
-	return &fakeClient{from, c.nodes[i]}
-}
-
-// Call implements Client. Requests overtake each other.
-func (x *fakeClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
-	f := x.from.c.faults
-	f.sleep()
-	if ctx.Err() != nil || f.hits(func(f *faults) int { return f.notSent }) {
-		return nil, fmt.Errorf("%w: dropped", peer.ErrNotSent)
-	}
-	type result struct {
-		b   []byte
-		err error
-	}
-	done := make(chan result, 1)
-	x.from.c.tasks.Go(func() {
-		x.to.mu.Lock()
-		paused := x.to.paused
-		x.to.mu.Unlock()
-		if paused != nil {
-			<-paused
-		}
-		b, err := x.to.server.Handle(ctx, kind, slices.Clone(body))
-		f.sleep()
-		done <- result{b, err}
-	})
-	select {
-	case r := <-done:
-		if f.hits(func(f *faults) int { return f.lost }) {
-			return nil, fmt.Errorf("%w: dropped", peer.ErrLost)
-		}
-		return r.b, r.err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", peer.ErrLost, ctx.Err())
-	}
 }
 
 // create makes a sequence by way of a node.

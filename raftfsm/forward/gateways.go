@@ -20,7 +20,8 @@ type gateways struct {
 	mu     sync.Mutex
 	own    uint64 // the ID of this node's own gateway; 0: none
 	byID   map[uint64]*gateway
-	asking map[uint64]chan struct{} // by owner; closed when its request for a lock has ended
+	asking map[uint64]chan struct{}  // by owner; closed when its request for a lock has ended
+	keys   map[leasedKey]*time.Timer // Each timer frees its key.
 }
 
 // gateway is one run of another node's process.
@@ -32,13 +33,11 @@ type gateway struct {
 	// its newest lock.
 	owners map[uint64]uint64
 	grace  *time.Timer
-	// keyOwners has the sessions that hold keys. When lease ends they all lose them.
-	keyOwners map[uint64]struct{}
-	lease     *time.Timer
 }
 
 func (g *gateways) init(n Node) {
 	g.node, g.byID, g.asking = n, map[uint64]*gateway{}, map[uint64]chan struct{}{}
+	g.keys = map[leasedKey]*time.Timer{}
 }
 
 // get returns a gateway; mu is held. It is remembered for good, for 100 bytes: its
@@ -46,7 +45,7 @@ func (g *gateways) init(n Node) {
 func (g *gateways) get(id uint64) *gateway {
 	w := g.byID[id]
 	if w == nil {
-		w = &gateway{number: uint64(len(g.byID) + 1), owners: map[uint64]uint64{}, keyOwners: map[uint64]struct{}{}}
+		w = &gateway{number: uint64(len(g.byID) + 1), owners: map[uint64]uint64{}}
 		g.byID[id] = w
 	}
 	return w

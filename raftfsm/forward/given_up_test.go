@@ -61,7 +61,6 @@ func TestGivenUpKey(t *testing.T) {
 		try := func(ctx context.Context, node int) (bool, error) {
 			return c.nodes[node].backend.LockKey(ctx, 7, key, true, true, func() {})
 		}
-		time.Sleep(2 * keyLease)
 		giveUp(t, c.nodes[0], func(ctx context.Context) error { _, err := try(ctx, 1); return err })
 		if got, err := try(t.Context(), 1); !got {
 			t.Fatal("the second attempt failed: ", err)

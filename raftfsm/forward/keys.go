@@ -2,8 +2,6 @@ package forward
 
 import (
 	"context"
-	"encoding/binary"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,19 +13,17 @@ import (
 // Keys (advisory locks) protect things that seqd does not know, so a session must hear of it if it
 // loses one. Three rules see to that:
 //
-//   - A node asks the leader for the keys of its sessions again and again. The leader frees the
-//     keys of a node that it does not hear from.
-//   - A new leader first gives keys only to sessions that had them, until all nodes have had the
-//     time to ask.
-//   - A session whose key could not be had again is told before another session can get the key.
+//   - A grant is valid for lockLifetime from the moment at which it was requested, and the node renews
+//     it every keepEvery. The leader frees a key only after the longer allocator.LockLease.
+//   - A new leader first grants keys only to the sessions that held them (see allocator.GraceKeys).
+//   - A grant that has expired is never trusted or renewed. Its session is notified.
 //
-// The times below assume, as the lease does, that clocks run at about the same rate.
+// Like the leader's lease, these rules assume that clocks run at about the same rate.
 const (
-	keepEvery = 2 * time.Second // how often a node asks again
-	keepMost  = 6 * time.Second // after so long without an answer sessions are told that their keys are lost
-	// keyLease is how long a leader keeps the keys of a node that it does not hear from. A new
-	// leader makes others wait as long (node.keyGrace).
-	keyLease = 8 * time.Second
+	keepEvery    = 2 * time.Second
+	lockLifetime = 6 * time.Second
+	// staleTries is how many outdated grants in a row make a request fail that must not wait.
+	staleTries = 3
 )
 
 // ownedKey is a key that a session holds or asks for.
@@ -37,51 +33,83 @@ type ownedKey struct {
 	exclusive bool
 }
 
-// keys has the keys that sessions of this node hold. The value of each is called when the key is
-// lost.
+// keyGrant is the leader's latest grant of a key.
+type keyGrant struct {
+	until time.Duration // Reading of the node's clock at which the grant expires.
+	from  *route        // Leader that made the grant.
+	lost  bool
+	tell  func() // Notifies the session of the loss.
+}
+
+// live reports whether the grant can still be used. A leader never frees the keys of its own sessions,
+// so their grants can be used late, provided that the same leadership confirms them. Without this
+// exception, pausing a single server would terminate its sessions.
+func (g *keyGrant) live(now time.Duration, r *route) bool {
+	return !g.lost && (now < g.until || r.self && r == g.from)
+}
+
+// keys has the keys that sessions of this node hold.
 type keys struct {
 	mu    sync.Mutex
-	held  map[ownedKey]func()
-	sure  time.Time     // all keys were confirmed by a round that began then
-	round chan struct{} // not nil: the leader is being asked for them again; closed at the end of that
-	wake  chan struct{} // gets a value when there may be a new leader, or a first key
-	soon  bool          // wake will get a value within keepEvery
+	held  map[uint32]map[ownedKey]*keyGrant // by owner
+	round chan struct{}                     // not nil: the keys are being renewed; closed at the end of that
+	wake  chan struct{}                     // gets a value when there may be a new leader, or a first key
+	soon  bool                              // wake will get a value within keepEvery
 }
 
 // LockKey gives a session of this node a key (see allocator.LockKey). It calls lost if the key
 // can't be kept. With try it does not wait, and got is false if the key can't be had now.
 func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (got bool, err error) {
 	k := ownedKey{uint32(owner), key, exclusive}
-	asked := time.Now()
-	elsewhere := false
-	err = b.run(ctx, &operation{
-		kind: kindLockKey, waits: true,
-		request: func() *request { return &request{owner: k.owner, keys: []ownedKey{k}, try: try} },
-		local: func(ctx context.Context) (err error) {
-			got, err = b.node.LockKey(ctx, owner, key, allocator.KeyRequest{Exclusive: exclusive, Try: try})
-			return err
-		},
-		answer: func(p *reply) { got = p.body.bool() },
-		before: func(*route) { elsewhere, asked = true, time.Now() },
-	})
-	switch {
-	case err != nil && elsewhere:
-		b.giveBack(k) // the leader may have given it, and its answer got lost
-	case got && key.Kept():
-		b.keys.keep(k, asked, lost)
+	for attempts := 1; ; attempts++ {
+		g := &keyGrant{tell: lost}
+		var index uint64
+		err = b.run(ctx, &operation{
+			kind: kindLockKey, waits: true,
+			request: func() *request { return &request{owner: k.owner, keys: []ownedKey{k}, try: try} },
+			local: func(ctx context.Context) (err error) {
+				got, err = b.node.LockKey(ctx, owner, key, allocator.KeyRequest{Exclusive: exclusive, Try: try})
+				return err
+			},
+			answer: func(p *reply) { got, index = p.body.bool(), p.applied },
+			before: func(r *route) error {
+				g.from, g.until = r, b.node.Now()+lockLifetime
+				return nil
+			},
+		})
+		if got {
+			err = b.caughtUp(ctx, index, err)
+		}
+		if err == nil && (!got || !key.Kept() || b.addKey(k, g)) {
+			return got, nil
+		}
+		if err == nil && try && attempts == staleTries {
+			err = b.errNoLeader(nil)
+		}
+		if err != nil {
+			if g.from != nil {
+				b.giveBack(k) // The leader may have granted the key.
+			}
+			return false, err
+		}
+		// The grant is outdated. If the session still holds the key, the next answer comes at once.
 	}
-	return got, err
 }
 
-// keep notes a key that the leader gave when it was asked at a time. Most keys are given back
-// soon, so nobody asks for them again before keepEvery.
-func (k *keys) keep(key ownedKey, asked time.Time, lost func()) {
+// addKey records a grant. It reports false if the grant is too old to be renewed in time, as after a
+// long wait or a pause, or if it came from a previous leader. Most keys are released soon, so the
+// first renewal is after keepEvery.
+func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
+	k := &b.keys
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.held) == 0 {
-		k.sure = asked
+	if g.until-b.node.Now() < lockLifetime-keepEvery || g.from != b.route.Load() {
+		return false
 	}
-	k.held[key] = lost
+	if k.held[key.owner] == nil {
+		k.held[key.owner] = map[ownedKey]*keyGrant{}
+	}
+	k.held[key.owner][key] = g
 	if !k.soon {
 		k.soon = true
 		time.AfterFunc(keepEvery, func() {
@@ -91,23 +119,51 @@ func (k *keys) keep(key ownedKey, asked time.Time, lost func()) {
 			k.look()
 		})
 	}
+	return true
 }
 
-// UnlockKey gives a key back.
+// heldKeys returns the keys of a session. It fails if one was lost or has expired. overdue reports that
+// a grant is past its lifetime, so that only the leader can confirm it.
+func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool, err error) {
+	var expired []ownedKey
+	b.keys.mu.Lock()
+	if held := b.keys.held[owner]; len(held) > 0 {
+		now, r := b.node.Now(), b.route.Load()
+		for key, g := range held {
+			if !g.live(now, r) {
+				expired = append(expired, key)
+			}
+			list, overdue = append(list, allocator.HeldKey{Key: key.key, Exclusive: key.exclusive}), overdue || now >= g.until
+		}
+	}
+	b.keys.mu.Unlock()
+	if len(expired) > 0 {
+		b.keys.lose(expired)
+		return nil, false, allocator.ErrLocksLost
+	}
+	return list, overdue, nil
+}
+
+// UnlockKey gives a key back. If the grant has expired, the session is first notified of the loss.
 func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	b.keys.mu.Lock()
-	delete(b.keys.held, k)
-	round := b.keys.round
+	g, round := b.keys.held[k.owner][k], b.keys.round
+	expired := g != nil && !g.lost && !g.live(b.node.Now(), b.route.Load())
+	if delete(b.keys.held[k.owner], k); len(b.keys.held[k.owner]) == 0 {
+		delete(b.keys.held, k.owner)
+	}
 	b.keys.mu.Unlock()
+	if expired {
+		g.tell()
+	}
 	if round != nil {
 		<-round // else the leader could be asked for the key again after it was given back
 	}
 	b.giveBack(k)
 }
 
-// giveBack tells the leader that a key is free. A leader that can't be reached frees it by itself
-// (keyLease).
+// giveBack tells the leader that a key is free. A leader that can't be reached frees it by itself.
 func (b *Backend) giveBack(k ownedKey) {
 	ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 	defer cancel()
@@ -129,42 +185,53 @@ func (k *keys) look() {
 	}
 }
 
-// begin starts a round of asking again, and returns the keys that are held.
-func (k *keys) begin() []ownedKey {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.round = make(chan struct{})
-	return slices.Collect(maps.Keys(k.held))
+// where returns the keys that are not lost and whose grants match. The caller holds k.mu.
+func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
+	for _, held := range k.held {
+		for key, g := range held {
+			if !g.lost && match(g) {
+				list = append(list, key)
+			}
+		}
+	}
+	return list
 }
 
-// end ends a round that began at began. complete says that the leader was asked for all keys. If
-// that has not happened for keepMost, all keys are lost.
-func (k *keys) end(began time.Time, complete bool) {
-	k.mu.Lock()
-	if complete {
-		k.sure = began
-	}
-	var late []ownedKey
-	if time.Since(k.sure) > keepMost {
-		late = slices.Collect(maps.Keys(k.held))
-	}
-	close(k.round)
-	k.round = nil
-	k.mu.Unlock()
-	for _, key := range late {
-		k.lose(key)
+// lose marks keys as lost and notifies their sessions. A lost key stays on the list until its session
+// unlocks it, so that the session cannot commit.
+func (k *keys) lose(list []ownedKey) {
+	for _, key := range list {
+		k.mu.Lock()
+		g := k.held[key.owner][key]
+		first := g != nil && !g.lost
+		if first {
+			g.lost = true
+		}
+		k.mu.Unlock()
+		if first {
+			g.tell()
+		}
 	}
 }
 
-// keep asks the leader for this node's keys again and again.
+// keep renews this node's keys until the Backend is closed. It tells each new leader when the node has
+// reclaimed all of them.
 func (b *Backend) keep() {
+	var told *route
 	for {
+		r := b.route.Load()
+		held, err := b.keepAll(r)
+		if err == nil && r != told {
+			if err = b.tellReclaimed(b.ctx, r); err == nil {
+				told = r
+			}
+		}
 		wait := keepEvery
-		switch held, complete := b.keepAll(); {
-		case !held:
-			wait = time.Hour // or until a session gets a key
-		case !complete:
+		switch {
+		case err != nil && (held || r.self || r.client != nil):
 			wait = retryEvery
+		case !held:
+			wait = time.Hour // or until a session gets a key, or the leader changes
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -178,33 +245,80 @@ func (b *Backend) keep() {
 	}
 }
 
-// keepAll asks for all keys again. held tells whether there are any, complete whether all were
-// asked for.
-func (b *Backend) keepAll() (held, complete bool) {
-	began, list := time.Now(), b.keys.begin()
-	held, complete = len(list) > 0, true
-	for len(list) > 0 {
-		n := min(len(list), maxKeys)
-		kept, err := b.keepSome(list[:n])
-		if err != nil {
-			complete = false
+// keepAll renews all keys. held reports whether there are any. After an error, the keys whose grants
+// have expired are lost.
+func (b *Backend) keepAll(r *route) (held bool, err error) {
+	k, now := &b.keys, b.node.Now()
+	limit := keepEvery
+	k.mu.Lock()
+	round := make(chan struct{})
+	k.round = round
+	list := k.where(func(g *keyGrant) bool {
+		if g.until > now {
+			limit = min(limit, g.until-now) // so that the session is notified on time
+		}
+		return true
+	})
+	k.mu.Unlock()
+	for some := range slices.Chunk(list, maxKeys) {
+		if err = b.keepSome(r, some, limit); err != nil {
 			break
 		}
-		for i, ok := range kept {
-			if !ok {
-				b.keys.lose(list[i])
-			}
-		}
-		list = list[n:]
 	}
-	b.keys.end(began, complete)
-	return held, complete
+	now = b.node.Now()
+	k.mu.Lock()
+	expired := k.where(func(g *keyGrant) bool { return err != nil && now >= g.until })
+	k.round = nil
+	k.mu.Unlock()
+	k.lose(expired)
+	close(round)
+	return len(list) > 0, err
 }
 
-func (b *Backend) keepSome(list []ownedKey) (kept []bool, err error) {
-	ctx, cancel := context.WithTimeout(b.ctx, keepEvery)
+// keepSome renews keys with one request. A renewal counts only if it arrives before the previous grant
+// expires, because the key may have been free in between otherwise.
+func (b *Backend) keepSome(r *route, list []ownedKey, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
-	r := b.route.Load()
+	asked := b.node.Now()
+	kept, err := b.askKeys(ctx, r, list)
+	if err != nil {
+		return err
+	}
+	var lost []ownedKey
+	b.keys.mu.Lock()
+	now := b.node.Now()
+	for i, key := range list {
+		switch g := b.keys.held[key.owner][key]; {
+		case g == nil:
+		case kept[i] && g.live(now, r):
+			g.from, g.until = r, asked+lockLifetime
+		default:
+			lost = append(lost, key)
+		}
+	}
+	b.keys.mu.Unlock()
+	b.keys.lose(lost)
+	return nil
+}
+
+// regainKeys reclaims a session's keys from a new leader, without waiting for the next renewal.
+func (b *Backend) regainKeys(ctx context.Context, owner uint64) error {
+	held, _, err := b.heldKeys(uint32(owner))
+	for some := range slices.Chunk(held, maxKeys) {
+		list := make([]ownedKey, len(some))
+		for i, k := range some {
+			list[i] = ownedKey{uint32(owner), k.Key, k.Exclusive}
+		}
+		if ctx.Err() != nil || b.keepSome(b.route.Load(), list, keepEvery) != nil {
+			break // The leader will find that the keys are missing.
+		}
+	}
+	return err
+}
+
+// askKeys asks the leader whether the sessions still hold their keys.
+func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept []bool, err error) {
 	switch {
 	case r.self:
 		for _, k := range list {
@@ -228,122 +342,25 @@ func (b *Backend) keepSome(list []ownedKey) (kept []bool, err error) {
 	return kept, p.body.end()
 }
 
-// lose forgets a key and tells its session that it is lost.
-func (k *keys) lose(key ownedKey) {
-	k.mu.Lock()
-	lost := k.held[key]
-	delete(k.held, key)
-	k.mu.Unlock()
-	if lost != nil {
-		lost()
+// tellReclaimed tells a leader that this node has reclaimed all of its keys.
+func (b *Backend) tellReclaimed(ctx context.Context, r *route) error {
+	switch {
+	case r.self:
+		return b.node.KeysReclaimed(b.name)
+	case r.client == nil:
+		return errNobody
 	}
+	ctx, cancel := context.WithTimeout(ctx, keepEvery)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	if _, err := b.ask(ctx, r, kindReclaimed, &request{node: b.name}); err != nil && !r.old.Load() {
+		return err
+	}
+	return nil
 }
 
-// maxKeys is how many keys one request is about at most.
-const maxKeys = 1 << 10
-
-func appendKeys(b []byte, list []ownedKey) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, k := range list {
-		b = appendBool(appendKey(binary.AppendUvarint(b, uint64(k.owner)), k.key), k.exclusive)
-	}
-	return b
-}
-
-func appendKey(b []byte, k engine.LockKey) []byte {
-	b = binary.AppendUvarint(append(b, byte(k.Class)), uint64(k.Database))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, k.Number), uint64(k.Schema))
-	return appendBytes(b, k.Name)
-}
-
-func (r *reader) key() engine.LockKey {
-	return engine.LockKey{
-		Class: engine.LockClass(r.byte()), Database: engine.OID(r.uint32()), Number: r.uint(),
-		Schema: engine.OID(r.uint32()), Name: r.string(),
-	}
-}
-
-func (r *reader) keys() []ownedKey {
-	list := make([]ownedKey, r.count(maxKeys))
-	if len(list) == 0 {
-		r.fail()
-	}
-	for i := range list {
-		list[i] = ownedKey{owner: r.uint32(), key: r.key(), exclusive: r.bool()}
-	}
-	return list
-}
-
-// lockKey answers kindLockKey.
-func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
-	k := q.keys[0]
-	owner := s.gateways.owner(q.gateway, k.owner)
-	done, err := s.gateways.asks(ctx, owner)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	got, err := s.node.LockKey(ctx, owner, k.key, allocator.KeyRequest{Exclusive: k.exclusive, Try: q.try})
-	if err != nil {
-		return nil, err
-	}
-	if got && ctx.Err() != nil {
-		s.node.UnlockKey(owner, k.key, k.exclusive) // the caller has given up and does not know that it has the key
-		return nil, allocator.Canceled(ctx)
-	}
-	if got {
-		s.gateways.keeps(q.gateway, owner)
-	}
-	return appendBool(nil, got), nil
-}
-
-// keepKeys answers kindKeepKeys.
-func (s *Server) keepKeys(ctx context.Context, q *request) ([]byte, error) {
-	var answer []byte
-	for _, k := range q.keys {
-		owner := s.gateways.owner(q.gateway, k.owner)
-		ok, err := s.node.LockKey(ctx, owner, k.key, allocator.KeyRequest{Exclusive: k.exclusive, Again: true})
-		if err != nil {
-			return nil, err
-		}
-		if ok {
-			s.gateways.keeps(q.gateway, owner)
-		}
-		answer = appendBool(answer, ok)
-	}
-	return answer, nil
-}
-
-// unlockKey answers kindUnlockKey.
-func (s *Server) unlockKey(_ context.Context, q *request) ([]byte, error) {
-	k := q.keys[0]
-	s.node.UnlockKey(s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive)
-	return nil, nil
-}
-
-// keeps notes that a session of a gateway has a key, and that the gateway lives.
-func (g *gateways) keeps(id, owner uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if id == g.own {
-		return
-	}
-	w := g.get(id)
-	w.keyOwners[owner] = struct{}{}
-	if w.lease == nil {
-		w.lease = time.AfterFunc(keyLease, func() { g.freeKeys(w) })
-	} else {
-		w.lease.Reset(keyLease)
-	}
-}
-
-// freeKeys frees the keys of a gateway that this node has not heard from.
-func (g *gateways) freeKeys(w *gateway) {
-	g.mu.Lock()
-	owners := w.keyOwners
-	w.keyOwners = map[uint64]struct{}{}
-	g.mu.Unlock()
-	for owner := range owners {
-		g.node.UnlockKeys(owner)
-	}
+// Depart tells the leader at addr that this node holds no keys. A leader that shuts down calls it after
+// Close and after the leadership transfer, so that its successor does not wait for it.
+func (b *Backend) Depart(ctx context.Context, addr string) {
+	_ = b.tellReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx}) // Otherwise the grace period runs out.
 }

@@ -58,7 +58,6 @@ func TestKeysAcrossLeaders(t *testing.T) {
 			}
 		}
 		for _, leader := range []int{1, 2, 0, 1} {
-			c.nodes[leader].allocator.GraceKeys(keyLease)
 			c.lead(leader)
 			time.Sleep(20 * time.Second)
 		}

@@ -1,25 +1,29 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 )
 
-// locks knows which sessions of this node may hold locks on another node that leads, or led.
+// locks has the locks on sequences that sessions of this node hold.
 type locks struct {
 	mu     sync.Mutex
-	owners map[uint64]*holder
+	owners map[uint64]*holder // Sessions that may hold locks on another node that leads, or led.
+	// taken has, for each session, the positions at which it first locked its sequences.
+	taken map[uint64]map[engine.SequenceID]engine.Position
 }
 
 // holder is a session that may hold locks.
 type holder struct {
-	routes   []*route // to all leaders that were asked for a lock
-	locked   map[engine.SequenceID]struct{}
+	routes   []*route      // to all leaders that were asked for a lock
 	released chan struct{} // not nil: the locks are being given back; closed when that is done
 }
 
@@ -29,6 +33,7 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 	if err := b.locks.begin(ctx, owner); err != nil {
 		return p, err
 	}
+	var index uint64
 	err = b.run(ctx, &operation{
 		kind: kindLock, waits: true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
@@ -36,13 +41,33 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 			p, err = b.node.Lock(ctx, owner, id)
 			return err
 		},
-		answer: func(r *reply) { p = r.body.position() },
-		before: func(r *route) { b.hold(owner, r) },
+		answer: func(r *reply) { p, index = r.body.position(), r.applied },
+		before: func(r *route) error {
+			if !r.self {
+				b.hold(owner, r)
+			}
+			return nil
+		},
 	})
 	if err == nil {
-		b.locks.has(owner, id)
+		b.locks.note(owner, id, p)
 	}
-	return p, err
+	return p, b.caughtUp(ctx, index, err)
+}
+
+// regainSequences locks a session's sequences again after the locks were lost. It fails if one of them
+// has been used in the meantime.
+func (b *Backend) regainSequences(ctx context.Context, owner uint64) error {
+	for _, s := range b.locks.sequences(owner) {
+		p, err := b.Lock(ctx, owner, s.ID)
+		if err == nil && !s.Unmoved(p) || sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
+			return allocator.ErrLocksLost
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AwaitUnlock waits until no other owner has the sequence locked, and until this node has applied
@@ -58,30 +83,36 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 	return b.caughtUp(ctx, index, err)
 }
 
-// has notes a lock that another node, which leads, gave to owner.
-func (l *locks) has(owner uint64, id engine.SequenceID) {
+// note records a lock on a sequence, unless the session had locked it before.
+func (l *locks) note(owner uint64, id engine.SequenceID, at engine.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h := l.owners[owner]
-	if h == nil {
-		return // this node leads: the allocator knows
+	if l.taken[owner] == nil {
+		l.taken[owner] = map[engine.SequenceID]engine.Position{}
 	}
-	if h.locked == nil {
-		h.locked = map[engine.SequenceID]struct{}{}
+	if _, known := l.taken[owner][id]; !known {
+		l.taken[owner][id] = at
 	}
-	h.locked[id] = struct{}{}
 }
 
-// had tells whether owner holds a lock on a sequence that another node, which leads, gave it.
+// had reports whether owner has locked a sequence.
 func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h := l.owners[owner]
-	if h == nil || h.released != nil {
-		return false
-	}
-	_, ok := h.locked[id]
+	_, ok := l.taken[owner][id]
 	return ok
+}
+
+// sequences lists the sequences that owner has locked, ordered by OID.
+func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
+	l.mu.Lock()
+	taken := l.taken[owner] // Only the owner changes this map.
+	l.mu.Unlock()
+	for id, at := range taken {
+		list = append(list, allocator.HeldSequence{ID: id, At: at})
+	}
+	slices.SortFunc(list, func(a, b allocator.HeldSequence) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
+	return list
 }
 
 // Locks implements session.Backend.
@@ -93,6 +124,7 @@ func (b *Backend) Unlock(owner uint64) {
 	b.node.Unlock(owner)
 	b.locks.mu.Lock()
 	defer b.locks.mu.Unlock()
+	delete(b.locks.taken, owner)
 	h := b.locks.owners[owner]
 	if h == nil || h.released != nil {
 		return

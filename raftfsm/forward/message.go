@@ -39,6 +39,8 @@ const (
 	kindReport      byte = 24 // a usage.Report; the answer comes after about a second
 	kindUses        byte = 25 // the statistics of a database's sequences
 	kindLockRows    byte = 26 // an allocator.RowRequest
+	kindExecute     byte = 27 // an allocator.Held, and a codec.Entry unless the locks are only to be checked
+	kindReclaimed   byte = 28 // see allocator.KeysReclaimed
 )
 
 // maxBatch is how many sessions one kindNext covers at most.
@@ -54,7 +56,7 @@ type request struct {
 	id      engine.SequenceID
 
 	owners []uint64   // kindNext: the sessions; 32 bits each
-	entry  []byte     // kindSetVal, kindCommit, kindBranch, kindDropDB; kindReport: the report as JSON
+	entry  []byte     // kindSetVal, kindCommit, kindBranch, kindDropDB, kindExecute; kindReport: the report as JSON
 	work   int        // length of entry before compression; not sent
 	count  uint32     // kindOIDs, kindAhead
 	size   uint64     // kindRange
@@ -64,6 +66,8 @@ type request struct {
 	returned []allocator.Returned // kindReturn
 	workers  engine.WorkerRequest // kindWorkers
 	rows     allocator.RowRequest // kindLockRows
+	held     allocator.Held       // kindExecute; the owner is not sent
+	node     string               // kindReclaimed
 }
 
 func (q *request) encode(kind byte) []byte {
@@ -91,6 +95,10 @@ func (q *request) encode(kind byte) []byte {
 		b = appendReturned(b, q.returned)
 	case kindLockRows:
 		b = appendRowRequest(b, &q.rows)
+	case kindExecute:
+		b = appendBytes(appendHeld(b, &q.held), q.entry)
+	case kindReclaimed:
+		b = appendBytes(b, q.node)
 	case kindWorkers:
 		b = appendWorkerID(append(b, byte(q.workers.Do)), &q.workers.ID)
 	}
@@ -123,6 +131,10 @@ func (q *request) decode(kind byte, b []byte) error {
 		q.returned = r.returned()
 	case kindLockRows:
 		q.rows = r.rowRequest()
+	case kindExecute:
+		q.held, q.entry = r.held(), r.bytes()
+	case kindReclaimed:
+		q.node = r.string()
 	case kindWorkers:
 		q.workers = engine.WorkerRequest{Do: engine.WorkerAction(r.byte()), ID: r.workerID()}
 	}

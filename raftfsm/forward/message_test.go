@@ -36,6 +36,11 @@ func someRequests() map[byte]request {
 		Locks: []allocator.RowLock{{Key: key.keys[0].key, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockKey: key, kindKeepKeys: key, kindUnlockKey: key, kindLockRows: rows}
+	execute, reclaimed := entry, q
+	execute.held = allocator.Held{Top: 9, Keys: []allocator.HeldKey{{Key: key.keys[0].key, Exclusive: true}},
+		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}}}}
+	reclaimed.node = "n1"
+	m[kindExecute], m[kindReclaimed] = execute, reclaimed
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"seqd/protocol/sqlstate"
@@ -27,6 +28,7 @@ type route struct {
 	ctx    context.Context // the context of calls; it ends afterGrace after over was closed
 	end    context.CancelFunc
 	attach sync.Once
+	old    atomic.Bool // the leader runs a release that does not know kindExecute and kindReclaimed
 }
 
 // afterGrace is how long this node waits for answers of a leader that it knows to lead no more. It
@@ -132,6 +134,10 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	}
 	b.calls.Add(1)
 	answer, err := r.client.Call(ctx, kind, body)
+	if kind >= kindExecute && sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		r.old.Store(true)
+		return nil, peer.ErrNotSent // The next attempt uses a request that this leader knows.
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +213,7 @@ type operation struct {
 	answer  func(*reply)                    // reads statusDone
 	waits   bool                            // on the leader it may wait for other sessions, for as long as they like
 	changes bool                            // it changes replicated state, so its outcome can be unknown
-	before  func(*route)                    // if set, called before the leader is asked
+	before  func(*route) error              // if set, called before each attempt; an error ends the operation
 	// unblock waits for a lock because of which the operation was not begun. If it is nil, run
 	// returns ErrBlocked. lost is trouble.lost.
 	unblock func(ctx context.Context, lost bool) error
@@ -261,14 +267,16 @@ func (o *operation) outcome(t *trouble, err error) error {
 }
 
 func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
-	switch {
-	case r.self:
-		return o.local(ctx)
-	case r.client == nil:
+	if !r.self && r.client == nil {
 		return errNobody
 	}
 	if o.before != nil {
-		o.before(r)
+		if err := o.before(r); err != nil {
+			return err
+		}
+	}
+	if r.self {
+		return o.local(ctx)
 	}
 	q := o.request()
 	call, cancel := b.callContext(r, o.waits, q.work)
@@ -304,7 +312,7 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	if err := got.reply.body.end(); err != nil {
 		return r.unreadable(err)
 	}
-	if o.changes || o.kind == kindLock || o.kind == kindLockKey {
+	if o.changes {
 		b.await(ctx, got.reply.applied, b.maxWait+peer.Allowance(q.work))
 	}
 	return nil

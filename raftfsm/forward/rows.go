@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 )
 
-// rowLocks has the locks on tables, rows and unique keys that transactions of this node hold: see
+// rowLocks has the locks on tables, rows, unique keys and names that transactions of this node hold: see
 // allocator.RowRequest.
 type rowLocks struct {
 	tickets atomic.Uint64
@@ -36,6 +35,7 @@ type stack struct {
 	next     map[engine.LockKey]uint32 // see allocator.RowLock
 	sure     uint64                    // see allocator.RowAnswer
 	seen     uint64                    // what the node must have applied before the next lock counts
+	until    time.Duration             // reading of the node's clock at which the last grant of the locks expires
 	doubt    bool                      // the leader may have given a lock whose answer has not come
 	lost     bool
 	regained int // how often
@@ -110,6 +110,7 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 	if try {
 		q.Do = allocator.RowsTry
 	}
+	until := b.node.Now() + lockLifetime
 	r, err := b.askHolding(ctx, s, &q)
 	if r.Got {
 		s.mu.Lock()
@@ -118,14 +119,22 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 		err = b.caughtUp(ctx, seen, err)
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.doubt = err != nil; err != nil {
-		return false, err
+	kept, added := len(s.locks), err == nil && r.Got && modes != engine.AwaitingWriter
+	if s.doubt = err != nil; err == nil {
+		s.sure, s.until = r.Sure, max(s.until, until)
 	}
-	if s.sure = r.Sure; r.Got && modes != engine.AwaitingWriter {
+	if added {
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
 	}
-	return r.Got, nil
+	s.mu.Unlock()
+	if added && b.node.Now() >= until-keepEvery { // After a long wait or a pause, the leader may have freed the lock.
+		if err = b.keepRows(ctx, s); err != nil {
+			s.mu.Lock()
+			s.locks, s.doubt = s.locks[:kept], true
+			s.mu.Unlock()
+		}
+	}
+	return err == nil && r.Got, err
 }
 
 // RowNumbers returns the first of n numbers for new rows of a table that owner's transaction has locked.
@@ -181,21 +190,24 @@ func (b *Backend) askHolding(ctx context.Context, s *stack, q *allocator.RowRequ
 			return r, err
 		}
 	}
-	return r, errLocksLost()
+	return r, allocator.ErrLocksLost
 }
 
 // regainsMax is how often one request or commit may find its locks lost, and get them again.
 const regainsMax = 3
 
-// keepRows tells the leader that a transaction lives, and asks for its locks again if they are lost.
+// keepRows renews the locks of a transaction, and reclaims them if the leader does not know them. A
+// reclaim counts only if it succeeds before the last grant expires, because the previous leader may have
+// freed the locks after that.
 func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 	defer s.alone()()
 	s.mu.Lock()
 	q, locks, lost := allocator.RowRequest{Do: allocator.RowsKeep, Top: s.top(), Sure: s.sure}, s.locks, s.lost
 	s.mu.Unlock()
 	if lost {
-		return errLocksLost()
+		return allocator.ErrLocksLost
 	}
+	asked := b.node.Now()
 	r, err := b.askRows(ctx, s.owner, &q)
 	if err == nil && r.Lost {
 		q.Do, q.Locks = allocator.RowsRegain, slices.Clone(locks)
@@ -211,8 +223,8 @@ func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lost = r.Lost; s.lost {
-		return errLocksLost()
+	if s.lost = r.Lost || q.Do == allocator.RowsRegain && b.node.Now() >= s.until; s.lost {
+		return allocator.ErrLocksLost
 	}
 	if q.Do == allocator.RowsRegain {
 		s.seen = r.Sure
@@ -220,6 +232,9 @@ func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 	}
 	if s.top() == q.Top {
 		s.sure = r.Sure
+	}
+	if q.Top != 0 {
+		s.until = max(s.until, asked+lockLifetime)
 	}
 	return nil
 }
@@ -244,33 +259,22 @@ func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowReq
 	return r, err
 }
 
-// commitLocked commits a transaction that relies on its locks. The leader gives them back with a commit that
-// succeeds.
-func (b *Backend) commitLocked(ctx context.Context, s *stack, c engine.Commit) (r engine.Result, err error) {
-	regained := func() int {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.regained
+// keepStack is keepRows for a session that may have no locks.
+func (b *Backend) keepStack(ctx context.Context, owner uint64) error {
+	if s := b.rows.of(owner); s != nil {
+		return b.keepRows(ctx, s)
+	}
+	return nil
+}
+
+// regains returns how often the locks were reclaimed from a new leader. s may be nil.
+func (s *stack) regains() int {
+	if s == nil {
+		return 0
 	}
 	s.mu.Lock()
-	c.Ticket = s.top()
-	s.mu.Unlock()
-	for range regainsMax {
-		before := regained()
-		if r, err = b.commit(ctx, s.owner, &c); err == nil {
-			s.committed(before)
-		}
-		if sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
-			break
-		}
-		if lost := b.keepRows(ctx, s); lost != nil {
-			return engine.Result{}, lost
-		}
-		if regained() == before {
-			break // the locks were not the reason
-		}
-	}
-	return r, err
+	defer s.mu.Unlock()
+	return s.regained
 }
 
 // committed notes that the leader has given the locks back, unless they were regained behind the commit.
@@ -283,15 +287,9 @@ func (s *stack) committed(regained int) {
 	}
 }
 
-func errLocksLost() *sqlstate.Error {
-	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access because the locks of the transaction were lost").
-		WithDetail("The cluster has another leader, or this node could not reach it, and others have used the same tables meanwhile.").
-		WithHint("The transaction might succeed if retried.")
-}
-
 // lockRows answers kindLockRows.
 func (s *Server) lockRows(ctx context.Context, q *request) ([]byte, error) {
-	q.rows.Lease = keyLease
+	q.rows.Lease = allocator.LockLease
 	r, err := s.node.LockRows(ctx, s.gateways.owner(q.gateway, q.owner), q.rows)
 	if r.Seen > q.applied {
 		s.node.Announce(r.Seen)

@@ -11,7 +11,6 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
-	"seqd/raftfsm/codec"
 )
 
 // Sequence is the handle of one sequence, shared by all sessions of this node.
@@ -196,36 +195,14 @@ func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 // SetVal sets the position. The change is committed, and applied on this node, when SetVal returns
 // without an error.
 func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
-	var r engine.Result
-	err := s.b.once(ctx, kindSetVal, &engine.SetVal{ID: s.id, State: state}, &request{id: s.id, owner: uint32(owner)}, &r,
-		func(ctx context.Context, id codec.Request) (engine.Result, error) {
-			return setVal(ctx, s.b.node, s.local, owner, id, state)
-		})
+	r, err := s.b.execute(ctx, owner, &engine.SetVal{ID: s.id, State: state})
 	switch {
 	case err != nil:
 		return 0, s.explain(err)
-	case r.Err != nil:
-		return 0, s.explain(r.Err)
 	case len(r.Effects) == 0:
 		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed without an effect")
 	}
 	return r.Effects[0].Epoch, nil
-}
-
-// setVal executes a setval on the node that leads. An error means that the log has not executed
-// it, or that nobody knows.
-func setVal(ctx context.Context, n Node, s *allocator.Sequence, owner uint64, id codec.Request, state sequence.State) (r engine.Result, err error) {
-	executed := false
-	_, err = s.TrySetVal(ctx, owner, state, func(ctx context.Context, c engine.Command) (engine.Result, error) {
-		var err error
-		r, err = n.ProposeWith(ctx, id, c)
-		executed = err == nil
-		return r, err
-	})
-	if executed && err != nil {
-		r.Err, err = sqlstate.From(err), nil
-	}
-	return r, err
 }
 
 // Position returns the exact position. It does not wait for locks.

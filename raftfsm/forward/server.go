@@ -12,7 +12,6 @@ import (
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
-	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
 )
 
@@ -173,10 +172,10 @@ func (s *Server) refuse(err error) []byte {
 var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error){
 	kindNext:        (*Server).next,
 	kindNextAlone:   (*Server).nextAlone,
-	kindSetVal:      (*Server).setVal,
-	kindCommit:      (*Server).commit,
-	kindBranch:      (*Server).branch,
-	kindDropDB:      (*Server).dropDatabase,
+	kindSetVal:      (*Server).execute,
+	kindCommit:      (*Server).execute,
+	kindBranch:      (*Server).execute,
+	kindDropDB:      (*Server).execute,
 	kindPosition:    (*Server).position,
 	kindReplaced:    (*Server).replaced,
 	kindOIDs:        (*Server).allocateOIDs,
@@ -196,6 +195,8 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindRange:       (*Server).nextRange,
 	kindWorkers:     (*Server).workers,
 	kindReport:      (*Server).report,
+	kindExecute:     (*Server).execute,
+	kindReclaimed:   (*Server).reclaimed,
 	kindUses:        (*Server).uses,
 }
 
@@ -243,69 +244,6 @@ func (s *Server) fetch(q *request, take func(seq *allocator.Sequence, owner uint
 		return nil, err
 	}
 	return appendFetches(nil, []allocator.Fetch{f}), nil
-}
-
-// entry reads the command that a gateway wants to be logged.
-func entry[T engine.Command](q *request) (codec.Entry, T, error) {
-	e, err := codec.DecodeEntry(q.entry)
-	c, ok := e.Command.(T)
-	switch {
-	case err != nil:
-		err = sqlstate.Errorf(sqlstate.ProtocolViolation, "command of another node: %w", err)
-	case !ok || e.Request.Gateway != q.gateway || e.Request.Counter == 0:
-		err = sqlstate.New(sqlstate.ProtocolViolation, "command of another node: it is not what it should be")
-	}
-	return e, c, err
-}
-
-func (s *Server) setVal(ctx context.Context, q *request) ([]byte, error) {
-	e, c, err := entry[*engine.SetVal](q)
-	if err != nil {
-		return nil, err
-	}
-	seq, err := s.sequence(c.ID)
-	if err != nil {
-		return nil, err
-	}
-	r, err := setVal(ctx, s.node, seq, s.gateways.owner(q.gateway, q.owner), e.Request, c.State)
-	if err != nil {
-		return nil, err
-	}
-	return appendResult(nil, r), nil
-}
-
-func (s *Server) commit(ctx context.Context, q *request) ([]byte, error) {
-	return execute(q, func(r codec.Request, c *engine.Commit) (engine.Result, error) {
-		if c.Ticket != 0 {
-			defer func() { s.node.Announce(s.node.Applied()) }()
-		}
-		return s.node.CommitWith(ctx, s.gateways.owner(q.gateway, q.owner), r, c)
-	})
-}
-
-func (s *Server) branch(ctx context.Context, q *request) ([]byte, error) {
-	return execute(q, func(r codec.Request, c *engine.CreateDatabase) (engine.Result, error) {
-		return s.node.CreateDatabase(ctx, r, c)
-	})
-}
-
-func (s *Server) dropDatabase(ctx context.Context, q *request) ([]byte, error) {
-	return execute(q, func(r codec.Request, c *engine.DropDatabase) (engine.Result, error) {
-		return s.node.ProposeWith(ctx, r, c)
-	})
-}
-
-// execute proposes the command in a request, under the request's ID.
-func execute[T engine.Command](q *request, propose func(codec.Request, T) (engine.Result, error)) ([]byte, error) {
-	e, c, err := entry[T](q)
-	if err != nil {
-		return nil, err
-	}
-	r, err := propose(e.Request, c)
-	if err != nil {
-		return nil, err
-	}
-	return appendResult(nil, r), nil
 }
 
 func (s *Server) position(ctx context.Context, q *request) ([]byte, error) {

@@ -29,36 +29,56 @@ func (n *Node) Sequence(id engine.SequenceID) *allocator.Sequence { return n.all
 
 // Commit makes a transaction's changes durable and visible here, or none of them.
 func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
-	r, err := n.CommitWith(ctx, owner, codec.Request{}, codec.Fit(c, n.Format()))
+	r, err := n.Execute(ctx, codec.Request{}, allocator.Held{Owner: owner}, codec.Fit(c, n.Format()))
 	if err == nil && r.Err != nil {
 		err = r.Err
 	}
 	return r, err
 }
 
-// CommitWith is Commit for a request that may come again: like ProposeWith it executes the request
-// once. c must have been fitted to the cluster's format (codec.Fit).
-func (n *Node) CommitWith(ctx context.Context, owner uint64, id codec.Request, c *engine.Commit) (engine.Result, error) {
-	if n.config.Seams.Mistakes.OldMoves && len(c.Rows) == 0 {
-		return n.ProposeWith(ctx, id, c)
+// Execute proposes a command for a session that holds the locks in h, and returns the log's answer.
+// If a lock was lost, that answer is allocator.ErrLocksLost. The request may come again, to this leader
+// or to another one: the log executes it once, and gives the same answer each time. A Commit must have
+// been fitted to the cluster's format (codec.Fit).
+//
+// After a change that other nodes must not miss, Execute returns only when each of them has applied it
+// or has lost its grant (lease.Grants).
+func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+	var r raftfsm.Response
+	var err error
+	propose := func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
+		r, err = n.propose(ctx, id, h, c)
+		return r.Result, err
 	}
-	var whole raftfsm.Response
-	r, err := n.allocator.Commit(ctx, owner, c, func(c *engine.Commit) (_ engine.Result, err error) {
-		whole, err = n.propose(ctx, owner, id, c)
-		return whole.Result, err
-	})
+	switch c := c.(type) {
+	case *engine.Commit:
+		if n.config.Seams.Mistakes.OldMoves && len(c.Rows) == 0 {
+			h = allocator.Held{}
+			_, err = propose(ctx, c)
+			break
+		}
+		_, err = n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return propose(ctx, c) })
+	case *engine.CreateDatabase:
+		_, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(context.Background(), c) })
+	default:
+		_, err = propose(ctx, c)
+	}
 	if err != nil {
 		return engine.Result{}, err
 	}
-	return r, n.awaitNodes(whole)
+	return r.Result, n.awaitNodes(r)
 }
 
-// CreateDatabase makes a database as a branch of another (see allocator.Branch). Like ProposeWith
-// it executes a request once that comes again.
-func (n *Node) CreateDatabase(ctx context.Context, id codec.Request, c *engine.CreateDatabase) (engine.Result, error) {
-	return n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) {
-		return n.ProposeWith(context.Background(), id, c)
-	})
+// CheckLocks returns allocator.ErrLocksLost unless a session holds the locks in h.
+func (n *Node) CheckLocks(ctx context.Context, h allocator.Held) error {
+	if err := n.allocator.Confirm(ctx); err != nil {
+		return err
+	}
+	unpin, err := n.allocator.Pin(h, nil)
+	if err == nil {
+		unpin(0)
+	}
+	return err
 }
 
 // Uses returns what has happened to sequences since the last call, while this node led.
@@ -117,7 +137,7 @@ func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 		return nil
 	}
 	if unheard {
-		r, err := n.propose(ctx, 0, codec.Request{}, &engine.Recheck{})
+		r, err := n.propose(ctx, codec.Request{}, allocator.Held{}, &engine.Recheck{})
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 			return allocator.ErrNotServing // A Recheck changes nothing, so the caller can retry.
 		}
@@ -158,8 +178,8 @@ func (n *Node) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
 
-// UnlockKeys gives back all keys of owner.
-func (n *Node) UnlockKeys(owner uint64) { n.allocator.UnlockKeys(owner) }
+// KeysReclaimed records that a node has reclaimed the advisory locks of its sessions.
+func (n *Node) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
 
 // oids counts the OIDs that this leader gives to new objects. Each leadership begins anew at the
 // catalog's next OID, because OIDs that were given out and never committed belong to nobody.

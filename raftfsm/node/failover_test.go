@@ -12,6 +12,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/internal/seams"
 	"seqd/raftfsm/peer"
@@ -126,7 +127,7 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 	ctx, cancel := context.WithCancel(t.Context())
 	setval := make(chan error, 1)
 	go func() { // raft's main loop waits for the disk now
-		_, err := n.ProposeWith(context.Background(), codec.Request{}, &engine.SetVal{ID: engine.SequenceID{Database: 5, Sequence: 1}})
+		_, err := n.Propose(context.Background(), &engine.SetVal{ID: engine.SequenceID{Database: 5, Sequence: 1}})
 		setval <- err
 	}()
 	d := &draws{start: time.Now()}
@@ -223,7 +224,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 	id := create(t, n, "s", nil)
 	request := codec.Request{Gateway: 77, Counter: 1}
 	set := &engine.SetVal{ID: id, State: sequence.State{LastValue: 500, IsCalled: true}}
-	first, err := n.ProposeWith(t.Context(), request, set)
+	first, err := n.Execute(t.Context(), request, allocator.Held{}, set)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +254,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the new node serves", joined.Serving)
-	again, err := joined.ProposeWith(t.Context(), request, set)
+	again, err := joined.Execute(t.Context(), request, allocator.Held{}, set)
 	if err != nil || again.Effects[0] != first.Effects[0] {
 		t.Errorf("repeated: %+v, %v; first %+v", again, err, first)
 	}

@@ -95,6 +95,7 @@ func (n *Node) serve() {
 	waited := time.Now()
 	last := n.waiter.Record() // a leader ends its lease in the entry that commits the exact positions
 	released := last.Holder != "" && last.Millis == 0 && !n.onlyVoter()
+	n.allocator.SetPredecessor(n.succession.began.Load())
 	if !n.takeLease(term) {
 		return
 	}
@@ -105,7 +106,7 @@ func (n *Node) serve() {
 	l := &leadership{term: term, stop: make(chan struct{})}
 	n.leadership = l
 	if len(n.servers()) > 1 {
-		n.allocator.GraceKeys(keyGrace)
+		n.allocator.GraceKeys(n.succession.members(n.servers()))
 	}
 	n.workers.Start()
 	if n.config.Usage != nil {
@@ -149,11 +150,6 @@ func (n *Node) applyAll(term uint64) bool {
 	}
 	return false
 }
-
-// For keyGrace a new leader gives keys (advisory locks) only to sessions that had them before.
-// That is longer than nodes take to ask for their sessions' keys again, and to tell a session if
-// its key can't be had (keepMost in package forward).
-const keyGrace = 8 * time.Second
 
 // waitForLease waits until nobody else can serve.
 func (n *Node) waitForLease(term uint64) bool {

@@ -132,19 +132,20 @@ var defaultTiming = Timing{Election: 700 * time.Millisecond, Commit: 20 * time.M
 
 // Node is a running member.
 type Node struct {
-	config    Config
-	home      home // nil if ephemeral
-	identity  identity
-	store     *logStore // nil if ephemeral
-	contents  *contents // what the data folder held at the start; nil: it is new, or there is none
-	snapshots raft.SnapshotStore
-	raft      *raft.Raft
-	fsm       *raftfsm.FSM
-	allocator *allocator.Allocator
-	workers   *workers.Pools
-	disk      *diskGuard // nil if ephemeral
-	trans     *transport
-	announced atomic.Uint64 // see Announce
+	config     Config
+	home       home // nil if ephemeral
+	identity   identity
+	store      *logStore // nil if ephemeral
+	contents   *contents // what the data folder held at the start; nil: it is new, or there is none
+	snapshots  raft.SnapshotStore
+	raft       *raft.Raft
+	fsm        *raftfsm.FSM
+	allocator  *allocator.Allocator
+	succession succession
+	workers    *workers.Pools
+	disk       *diskGuard // nil if ephemeral
+	trans      *transport
+	announced  atomic.Uint64 // see Announce
 
 	timing   Timing
 	clock    func() time.Duration
@@ -327,6 +328,7 @@ func (n *Node) stop(ctx context.Context) error {
 	if _, stalled := n.stall.watch(); stalled {
 		n.store.stopWaiting() // or nothing below would ever end
 	}
+	n.succession.successor.Store(nil)
 	n.askToLeave(ctx)
 	close(n.leave)
 	<-n.left

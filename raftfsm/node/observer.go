@@ -21,6 +21,7 @@ type logObserver struct{ n *Node }
 
 // Leased implements raftfsm.Observer.
 func (o logObserver) Leased(index, _ uint64, l codec.Lease) {
+	o.n.succession.leased(index, o.n.waiter.Record(), l.Record)
 	o.n.waiter.Applied(l.Record, o.n.receipts.of(index))
 	asked := time.Duration(l.Asked)
 	if o.n.holder.Applied(l.Record, asked) {
@@ -50,7 +51,8 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 // Restored implements raftfsm.Observer.
 func (o logObserver) Restored() {
 	o.n.waiter.Applied(o.n.fsm.Lease(), o.n.clock())
-	o.n.rechecked.Store(o.n.fsm.LastIndex()) // the snapshot may contain a Recheck
+	o.n.rechecked.Store(o.n.fsm.LastIndex())        // the snapshot may contain a Recheck
+	o.n.succession.began.Store(o.n.fsm.LastIndex()) // and the beginning of a leadership
 	o.n.allocator.Restored()
 	if o.n.config.Notifications != nil {
 		o.n.config.Notifications.Missed()
@@ -160,6 +162,7 @@ func (n *Node) keepReady() {
 			}
 		}
 		n.config.Peer.KeepReady(others)
+		n.succession.members(n.servers())
 		select {
 		case <-look.C:
 		case <-n.down:

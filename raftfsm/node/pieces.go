@@ -101,7 +101,7 @@ func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 }
 
 // logPieces proposes an entry in pieces. It does so for one transaction at a time.
-func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
+func (n *Node) logPieces(e codec.Entry, h allocator.Held, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if err := checkRowSizes(c.Rows); err != nil {
 		return r, err
 	}
@@ -133,5 +133,5 @@ func (n *Node) logPieces(e codec.Entry, owner uint64, c *engine.Commit, stalled 
 	last := *c
 	last.Writes, last.Rows = rest, rows[0]
 	e.Command = &last
-	return n.logCommit(e, owner, c, stalled)
+	return n.logPinned(e, h, c, stalled)
 }

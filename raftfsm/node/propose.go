@@ -86,20 +86,7 @@ func (g *gate) empty() <-chan struct{} {
 // ctx counts no more, as PostgreSQL can't cancel a commit; if the outcome can't be
 // known the error is 40003.
 func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, error) {
-	return n.ProposeWith(ctx, codec.Request{}, c)
-}
-
-// ProposeWith is Propose for a request that may come again, to this leader or to another one. The
-// log executes it once, and gives the same answer each time.
-//
-// A change can void values that sessions of other nodes have cached. ProposeWith then returns only
-// when none of these can be handed out any more (lease.Grants).
-func (n *Node) ProposeWith(ctx context.Context, id codec.Request, c engine.Command) (engine.Result, error) {
-	r, err := n.propose(ctx, 0, id, c)
-	if err != nil {
-		return engine.Result{}, err
-	}
-	return r.Result, n.awaitNodes(r)
+	return n.Execute(ctx, codec.Request{}, allocator.Held{}, c)
 }
 
 // awaitNodes returns when no node can hand out values that a change has voided.
@@ -111,10 +98,9 @@ func (n *Node) awaitNodes(r raftfsm.Response) error {
 	return nil
 }
 
-// propose is ProposeWith without the wait for other nodes. That wait can go on whoever leads, so
-// it takes place outside of the gate, where it does not hold up a transfer of leadership. owner is
-// the session whose transaction c commits, 0 if there is none.
-func (n *Node) propose(ctx context.Context, owner uint64, id codec.Request, c engine.Command) (r raftfsm.Response, err error) {
+// propose logs a command without the wait for other nodes. That wait can go on whoever leads, so it
+// takes place outside of the gate, where it does not hold up a transfer of leadership.
+func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r raftfsm.Response, err error) {
 	term := n.gate.enter()
 	if term == 0 {
 		return r, allocator.ErrNotServing
@@ -131,41 +117,40 @@ func (n *Node) propose(ctx context.Context, owner uint64, id codec.Request, c en
 		return r, errDiskFull()
 	}
 	e := codec.Entry{Term: term, Request: id, Command: c}
-	_, reserve := c.(*engine.Reserve)
-	if reserve {
-		stalled = nil // who waits for it hears of the stall from the allocator
+	switch c := c.(type) {
+	case *engine.Reserve:
 		if !n.holder.Exempted() {
 			e.Lease = n.newLease(term)
 		}
-	}
-	if commit, ok := c.(*engine.Commit); ok {
-		if n.config.isLarge(commit) && n.fsm.Format() >= piecesFormat {
-			return n.logPieces(e, owner, commit, stalled)
+		r, err = n.log(e, nil) // Sessions that wait for it hear of a stall from the allocator.
+		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
+			err = allocator.ErrNotServing // a lost reservation is a gap, no more
 		}
-		return n.logCommit(e, owner, commit, stalled)
+		return r, err
+	case *engine.Commit:
+		if n.config.isLarge(c) && n.fsm.Format() >= piecesFormat {
+			return n.logPieces(e, h, c, stalled)
+		}
 	}
-	r, err = n.log(e, stalled)
-	if reserve && sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-		err = allocator.ErrNotServing // a lost reservation is a gap, no more
-	}
-	return r, err
+	return n.logPinned(e, h, c, stalled)
 }
 
-// logCommit is log for the entry that completes a transaction c. Its locks on rows are kept until the log
-// has decided, even if the caller does not wait for that.
-func (n *Node) logCommit(e codec.Entry, owner uint64, c *engine.Commit, stalled <-chan struct{}) (raftfsm.Response, error) {
-	if len(c.Rows) == 0 {
+// logPinned logs the entry that completes a command c, if the session holds the locks in h. The locks
+// are kept until the log has decided, even if the caller does not wait for that.
+func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
+	unpin, err := n.allocator.Pin(h, c)
+	switch {
+	case err == allocator.ErrLocksLost && n.config.Seams.Mistakes.NoPin:
 		return n.log(e, stalled)
-	}
-	unpin, err := n.allocator.Pin(owner, c)
-	if err != nil {
-		return raftfsm.Response{}, err
-	}
-	if unpin == nil {
-		if !n.config.Seams.Mistakes.NoPin {
-			e.Command = allocator.Refused(c)
+	case err == allocator.ErrLocksLost:
+		e.Command = allocator.Rejected(c)
+		r, err := n.log(e, stalled)
+		if err == nil && !r.Repeated {
+			r.Result.Err = allocator.ErrLocksLost
 		}
-		return n.log(e, stalled)
+		return r, err
+	case err != nil:
+		return raftfsm.Response{}, err
 	}
 	var r raftfsm.Response
 	if gaveUp := n.await(func() error {

@@ -75,6 +75,7 @@ func (n *Node) transfer(term uint64, to string) error {
 	if err != nil {
 		return fmt.Errorf("leadership could not be transferred: %w", err)
 	}
+	n.succession.successor.Store(&s.Address)
 	n.awaitSuccessor()
 	return nil
 }

@@ -24,7 +24,9 @@ type Backend interface {
 	Sequence(id engine.SequenceID) Sequence
 	// AllocateOID returns an OID that no object has or had.
 	AllocateOID(ctx context.Context) (engine.OID, error)
-	// Commit makes a transaction's changes durable and visible, or none of them.
+	// Commit makes a transaction's changes durable and visible, or none of them. It fails with 40001 if
+	// the session has lost any lock; so do CreateDatabase, DropDatabase and Sequence.SetVal. If c is nil,
+	// Commit only checks the locks.
 	Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error)
 	// CreateDatabase makes a database as a branch of another. Every sequence in it goes on exactly
 	// where that of the template stands. The backend finds out where that is: c.Exact is not set.
@@ -54,7 +56,7 @@ type Backend interface {
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
 	// LocksRows tells whether the three methods that follow can be used: all members of the cluster know them.
 	LocksRows() bool
-	// LockRows gives owner's transaction a lock on a table, a row or a unique key, waiting as LockKey does.
+	// LockRows gives owner's transaction a lock on a table, row, unique key or name, waiting as LockKey does.
 	// Then Contents has what earlier holders have committed; after the lock of a table, all that CatchUp
 	// would bring. If locks are lost, a later call or Commit fails with 40001.
 	LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (bool, error)

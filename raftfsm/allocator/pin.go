@@ -1,0 +1,185 @@
+package allocator
+
+import (
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+)
+
+// Locks exist only in the leader's memory, so a session can lose one without noticing: the leader may
+// change, or may stop hearing from the session's node. Every change that a session proposes therefore
+// lists all of the session's locks, and Pin is the one place that checks the list.
+
+// Held lists the locks that a session believes it holds.
+type Held struct {
+	Owner uint64
+	// Top is the ticket of the transaction's newest lock on a table, row, unique key or name. It stands
+	// for all of these locks (see rows.go), and is 0 if there are none.
+	Top       uint64
+	Keys      []HeldKey
+	Sequences []HeldSequence
+}
+
+// HeldKey is a lock that was taken with LockKey.
+type HeldKey struct {
+	Key       engine.LockKey
+	Exclusive bool
+}
+
+// HeldSequence is a lock that was taken with Lock.
+type HeldSequence struct {
+	ID engine.SequenceID
+	At engine.Position // Result of the transaction's first call of Lock.
+}
+
+// Empty reports whether the list has no locks.
+func (h *Held) Empty() bool { return h.Top == 0 && len(h.Keys) == 0 && len(h.Sequences) == 0 }
+
+// Unmoved reports whether the sequence is still at the position at which it was locked. If it is, no
+// other session has used the sequence since, even if the lock was lost and taken again.
+func (h HeldSequence) Unmoved(p engine.Position) bool {
+	return h.At.Epoch == p.Epoch && h.At.State.LastValue == p.State.LastValue && h.At.State.IsCalled == p.State.IsCalled
+}
+
+// ErrLocksLost reports that a session no longer holds all of its locks. Nothing was committed.
+var ErrLocksLost = sqlstate.New(sqlstate.SerializationFailure, "could not serialize access because the locks of the transaction were lost").
+	WithDetail("The leader changed, or this node could not reach it. Another session may have held the locks in the meantime.").
+	WithHint("The transaction might succeed if retried.")
+
+// Pin checks that a session holds all the locks in h, and keeps them until unpin is called, whatever
+// happens to the session. If a lock was lost, Pin returns ErrLocksLost, and c must not be executed.
+// c is nil if the session has nothing to propose.
+//
+// The caller calls unpin once c has been applied, or can no longer be applied in this term. The
+// argument is the log index if c succeeded, and 0 otherwise. A successful Commit releases the locks
+// that h.Top stands for.
+func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err error) {
+	commit, _ := c.(*engine.Commit)
+	if h.Empty() && (commit == nil || len(commit.Rows) == 0) {
+		return func(uint64) {}, nil
+	}
+	s, err := a.pinKeys(h, commit)
+	if err != nil {
+		return nil, err
+	}
+	pinned := make([]*sequenceLock, 0, len(h.Sequences))
+	unpin = func(index uint64) {
+		for _, l := range pinned {
+			l.unpin()
+		}
+		a.locks.unpin(s, index, commit != nil && h.Top != 0)
+	}
+	for _, x := range h.Sequences {
+		l := a.pinSequence(h.Owner, x)
+		if l == nil {
+			unpin(0)
+			return nil, ErrLocksLost
+		}
+		pinned = append(pinned, l)
+	}
+	return unpin, nil
+}
+
+// pinKeys pins the owner's stack. The locks in h.Keys are pushed onto the stack until it is unpinned,
+// so that UnlockKey cannot free them earlier.
+//
+// A commit with rows but no ticket names the versions of whole tables, which the log checks. Its
+// tables are locked in the same way, so that it cannot overtake a transaction that relies on row locks.
+func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*stack, error) {
+	l := &a.locks
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if a.term.Load() == 0 {
+		return nil, ErrNotServing
+	}
+	s := l.stackOf(h.Owner)
+	defer l.tidy(s, 0)
+	height, ok := len(s.locks), s.height(h.Top) >= 0
+	for _, x := range h.Keys {
+		mode := engine.KeyMode(x.Exclusive)
+		ok = ok && l.holds(h.Owner, x.Key, mode) && l.seize(s, RowLock{Key: x.Key, Modes: mode})
+	}
+	if c != nil && h.Top == 0 {
+		for _, x := range c.Rows {
+			ok = ok && !x.Locked && l.seize(s, RowLock{Key: engine.TableKey(c.Database, x.Table), Modes: engine.KeyMode(x.Touch)})
+		}
+	}
+	if ok {
+		if s.pins++; s.pins == 1 {
+			s.unpinned, s.keep = make(chan struct{}), height
+		}
+		return s, nil
+	}
+	l.cut(s, height)
+	return nil, ErrLocksLost
+}
+
+// unpin ends one pin of a stack. With ends, a successful command releases the whole stack.
+func (l *locks) unpin(s *stack, index uint64, ends bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, x := range s.locks {
+		at := l.changedAt(x.lock.key)
+		*at = max(*at, index)
+	}
+	if ends && index != 0 {
+		s.keep = 0
+	}
+	if s.pins--; s.pins > 0 {
+		return
+	}
+	close(s.unpinned)
+	l.cut(s, min(s.keep, len(s.locks))) // The stack is empty if the leadership has ended.
+	l.tidy(s, 0)
+}
+
+// sequenceLock is one grant of the lock on a sequence. The sequence's mutex guards it.
+type sequenceLock struct {
+	seq      *Sequence
+	at       engine.Position // Position of the sequence when the lock was granted.
+	pins     int             // Number of commands in progress that rely on the lock.
+	released bool            // The owner has unlocked the sequence; the last unpin frees it.
+}
+
+// pinSequence pins the owner's lock on a sequence. It returns nil if the owner does not hold the lock,
+// or if the sequence was used between the owner's first lock and its current one.
+func (a *Allocator) pinSequence(owner uint64, h HeldSequence) *sequenceLock {
+	s := a.handle(h.ID)
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.locker != owner || s.lock == nil || s.lock.released || !h.Unmoved(s.lock.at) {
+		return nil
+	}
+	s.lock.pins++
+	return s.lock
+}
+
+func (l *sequenceLock) unpin() {
+	s := l.seq
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.pins--; l.pins == 0 && l.released && s.lock == l {
+		s.setLocker(0)
+		s.pump()
+	}
+}
+
+// Rejected returns a command that the log rejects with 40001, to be proposed instead of one whose
+// locks were lost. The leader cannot reject the request by itself: an earlier attempt with the same
+// request ID may have been committed, and only the log knows that.
+func Rejected(c engine.Command) *engine.Commit {
+	rejected := &engine.Commit{Writes: []engine.Write{&engine.DropSequence{OID: engine.FirstNormalObjectID, Expect: neverLogged}}}
+	switch c := c.(type) {
+	case *engine.Commit:
+		rejected.Database = c.Database
+	case *engine.SetVal:
+		rejected.Database = c.ID.Database
+	case *engine.CreateDatabase:
+		rejected.Database = c.Template
+	case *engine.DropDatabase:
+		rejected.Database = c.OID
+	}
+	return rejected
+}

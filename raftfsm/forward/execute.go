@@ -1,0 +1,296 @@
+package forward
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
+)
+
+// Every change that a session makes to the replicated state goes through execute. The request lists
+// the session's locks, and the leader checks the list before it proposes the change (allocator.Pin).
+
+// Commit makes a transaction's changes durable and visible on this node, or none of them. It fails with
+// 40001 if the session has lost a lock. If c is nil, Commit only checks the locks.
+func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
+	if c == nil {
+		return engine.Result{}, b.withLocks(ctx, owner, func() error { return b.checkLocks(ctx, owner) })
+	}
+	return b.execute(ctx, owner, codec.Fit(c, b.node.Format()))
+}
+
+// CreateDatabase makes a database as a branch of another. The leader fills in c.Exact.
+func (b *Backend) CreateDatabase(ctx context.Context, owner uint64, c *engine.CreateDatabase) error {
+	_, err := b.execute(ctx, owner, c)
+	return err
+}
+
+// DropDatabase removes a database with all that it holds.
+func (b *Backend) DropDatabase(ctx context.Context, owner uint64, c *engine.DropDatabase) error {
+	_, err := b.execute(ctx, owner, c)
+	return err
+}
+
+// execute executes a command at most once. See sqlstate.OutcomeOf for the meaning of the error.
+func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (r engine.Result, err error) {
+	if err := codec.Encodable(codec.Entry{Command: c}); err != nil {
+		return r, err // so that encoding can't fail later
+	}
+	if err := b.checkFormat(ctx, c); err != nil {
+		return r, err
+	}
+	err = b.withLocks(ctx, owner, func() (err error) {
+		if r, err = b.once(ctx, owner, c); err == nil && r.Err != nil {
+			err = r.Err
+		}
+		return err
+	})
+	return r, err
+}
+
+// withLocks calls try. If try fails because a new leader does not know the session's locks, withLocks
+// reclaims them and calls it again.
+func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error) (err error) {
+	s := b.rows.of(owner)
+	for range regainsMax {
+		before := s.regains()
+		if err = try(); sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
+			break
+		}
+		if s != nil {
+			if err := b.keepRows(ctx, s); err != nil {
+				return err
+			}
+		}
+		// An older leader does not say why it rejected a commit.
+		if !errors.Is(err, allocator.ErrLocksLost) && s.regains() == before {
+			break
+		}
+		if err := b.regainKeys(ctx, owner); err != nil {
+			return err
+		}
+		if err := b.regainSequences(ctx, owner); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// held returns the locks of a session. It fails if this node knows that one is lost.
+func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error) {
+	h = allocator.Held{Owner: owner, Sequences: b.locks.sequences(owner)}
+	if s := b.rows.of(owner); s != nil {
+		s.mu.Lock()
+		lost := s.lost
+		h.Top = s.top()
+		s.mu.Unlock()
+		if lost && h.Top != 0 {
+			return h, false, allocator.ErrLocksLost
+		}
+	}
+	h.Keys, overdue, err = b.heldKeys(uint32(owner))
+	return h, overdue, err
+}
+
+// checkLocks checks the locks of a transaction that has nothing to commit. Keys with valid grants need
+// no request, because no leader gives them to another session.
+func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
+	h, overdue, err := b.held(owner)
+	if err != nil || h.Top == 0 && len(h.Sequences) == 0 && !overdue {
+		return err
+	}
+	err = b.run(ctx, &operation{
+		kind:    kindExecute,
+		request: func() *request { return &request{owner: uint32(owner), held: h} },
+		local:   func(ctx context.Context) error { return b.node.CheckLocks(ctx, h) },
+		answer:  func(*reply) {},
+		before: func(r *route) error {
+			if r.old.Load() {
+				return errOldLeader
+			}
+			return nil
+		},
+	})
+	if err == errOldLeader {
+		return b.keepStack(ctx, owner)
+	}
+	return err
+}
+
+var errOldLeader = errors.New("the leader does not check locks")
+
+// proposal is one command on its way to the log, over one or more attempts.
+type proposal struct {
+	operation
+	b       *Backend
+	owner   uint64
+	command engine.Command
+	counter uint64         // Counter of the request ID.
+	held    allocator.Held // Locks that the current attempt lists.
+	sent    bool           // An attempt has been made.
+	unlocks bool           // The leader releases the transaction's stack if the current attempt succeeds.
+	result  engine.Result
+}
+
+// once proposes a command under one request ID, however many attempts that takes, so that the log
+// executes it once. The result is the log's answer. After an error the log has not executed the
+// command, unless the outcome is unknown.
+func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ engine.Result, err error) {
+	p := &proposal{b: b, owner: owner, command: c}
+	if p.counter, err = b.requests.begin(ctx); err != nil {
+		return engine.Result{}, err
+	}
+	defer func() { b.requests.end(p.counter) }()
+	p.operation = operation{
+		changes: true, request: p.encode, unblock: p.awaitUnlock,
+		before: func(r *route) error { return p.prepare(ctx, r) },
+		local: func(ctx context.Context) (err error) {
+			p.result, err = lead(ctx, b.node, b.requests.id(p.counter), p.held, p.command)
+			return err
+		},
+		answer: func(r *reply) { p.result = r.body.result() },
+	}
+	s := b.rows.of(owner)
+	regains := s.regains()
+	if err = b.run(ctx, &p.operation); err == nil && p.result.Err == nil && p.unlocks && s != nil {
+		s.committed(regains)
+	}
+	return p.result, err
+}
+
+// prepare lists the session's locks for the next attempt, and chooses a request that the leader knows.
+func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
+	p.held, _, err = p.b.held(p.owner)
+	commit, isCommit := p.command.(*engine.Commit)
+	hasRows := isCommit && len(commit.Rows) > 0
+	if hasRows {
+		next := *commit
+		next.Ticket, p.command = p.held.Top, &next
+	}
+	p.kind, p.unlocks = kindExecute, isCommit
+	if p.held.Empty() || r.old.Load() { // An older leader checks only the ticket of a commit with rows.
+		if p.kind, p.unlocks = kindFor(p.command), hasRows; err == nil && p.held.Top != 0 && !hasRows {
+			err = p.b.keepStack(ctx, p.owner)
+		}
+	}
+	if err == allocator.ErrLocksLost && p.sent { // Only the log knows whether an earlier attempt succeeded.
+		p.command, p.held = allocator.Rejected(p.command), allocator.Held{Owner: p.owner}
+		p.kind, p.unlocks, err = kindCommit, false, nil
+	}
+	p.sent = true
+	return err
+}
+
+func (p *proposal) encode() *request {
+	entry, _ := codec.EncodeEntry(codec.Entry{Request: p.b.requests.id(p.counter), Command: p.command}) // see execute
+	return &request{owner: uint32(p.owner), held: p.held, entry: codec.Pack(entry, p.b.node.Format()), work: len(entry)}
+}
+
+// awaitUnlock waits for the lock that keeps a setval from being proposed.
+func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
+	id := p.command.(*engine.SetVal).ID
+	if lost {
+		return p.b.AwaitUnlock(ctx, p.owner, id)
+	}
+	// Nothing was proposed under this ID. While it is in use, windowMax bounds how many new ones there
+	// can be. The wait for the lock may be long, so the ID is given up and a new one is taken later.
+	p.b.requests.end(p.counter)
+	err := p.b.AwaitUnlock(ctx, p.owner, id)
+	if err == nil {
+		p.counter, err = p.b.requests.begin(ctx)
+	}
+	return err
+}
+
+// kindFor returns the kind of request for a command without a list of locks. It returns 0 for commands
+// that sessions do not propose.
+func kindFor(c engine.Command) byte {
+	switch c.(type) {
+	case *engine.SetVal:
+		return kindSetVal
+	case *engine.Commit:
+		return kindCommit
+	case *engine.CreateDatabase:
+		return kindBranch
+	case *engine.DropDatabase:
+		return kindDropDB
+	}
+	return 0
+}
+
+// lead executes a session's command on the leader. After an error the log has not executed the
+// command, unless the outcome is unknown.
+func lead(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, err error) {
+	set, ok := c.(*engine.SetVal)
+	if !ok {
+		return n.Execute(ctx, id, h, c)
+	}
+	s := n.Sequence(set.ID)
+	if s == nil {
+		return n.Execute(ctx, id, h, c) // The log knows whether an earlier attempt came before the DROP.
+	}
+	executed := false
+	_, err = s.TrySetVal(ctx, h.Owner, set.State, func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
+		r, err = n.Execute(ctx, id, h, c)
+		executed = err == nil
+		return r, err
+	})
+	if executed && err != nil {
+		r.Err, err = sqlstate.From(err), nil
+	}
+	return r, err
+}
+
+// execute answers kindExecute, and the kinds of requests that have a command but no list of locks.
+func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
+	h := q.held
+	h.Owner = s.gateways.owner(q.gateway, q.owner)
+	if len(q.entry) == 0 && !h.Empty() {
+		return nil, s.node.CheckLocks(ctx, h)
+	}
+	e, err := codec.DecodeEntry(q.entry)
+	switch {
+	case err != nil:
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid command from another node: %w", err)
+	case kindFor(e.Command) == 0 || e.Request.Gateway != q.gateway || e.Request.Counter == 0:
+		return nil, sqlstate.New(sqlstate.ProtocolViolation, "invalid command from another node: wrong type or request ID")
+	}
+	if c, ok := e.Command.(*engine.Commit); ok && c.Ticket != 0 {
+		h.Top = c.Ticket
+		defer func() { s.node.Announce(s.node.Applied()) }()
+	}
+	r, err := lead(ctx, s.node, e.Request, h, e.Command)
+	if err != nil {
+		return nil, err
+	}
+	return appendResult(nil, r), nil
+}
+
+func appendHeld(b []byte, h *allocator.Held) []byte {
+	b = binary.AppendUvarint(binary.AppendUvarint(b, h.Top), uint64(len(h.Keys)))
+	for _, k := range h.Keys {
+		b = appendBool(appendKey(b, k.Key), k.Exclusive)
+	}
+	b = binary.AppendUvarint(b, uint64(len(h.Sequences)))
+	for _, s := range h.Sequences {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(s.ID.Database)), uint64(s.ID.Sequence))
+		b = appendPosition(b, s.At)
+	}
+	return b
+}
+
+func (r *reader) held() (h allocator.Held) {
+	h.Top = r.uint()
+	for n := r.count(1 << 24); n > 0 && !r.failed; n-- {
+		h.Keys = append(h.Keys, allocator.HeldKey{Key: r.key(), Exclusive: r.bool()})
+	}
+	for n := r.count(1 << 24); n > 0 && !r.failed; n-- {
+		id := engine.SequenceID{Database: engine.OID(r.uint32()), Sequence: engine.OID(r.uint32())}
+		h.Sequences = append(h.Sequences, allocator.HeldSequence{ID: id, At: r.position()})
+	}
+	return h
+}

@@ -1,0 +1,164 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+	"seqd/raftfsm/allocator"
+)
+
+// lockKinds has a function for each kind of lock, which takes the lock through a node and returns a
+// function that releases it. s is a sequence that exists.
+var lockKinds = map[string]func(ctx context.Context, n *fakeNode, owner uint64, s *Sequence) (release func(), err error){
+	"advisory": func(ctx context.Context, n *fakeNode, owner uint64, _ *Sequence) (func(), error) {
+		_, err := n.backend.LockKey(ctx, owner, advisory(1), true, false, func() {})
+		return func() { n.backend.UnlockKey(owner, advisory(1), true) }, err
+	},
+	"table without rows": stackLock(engine.TableKey(engine.PostgresDatabase, 16400)),
+	"name":               stackLock(engine.LockKey{Class: engine.LockName, Database: engine.PostgresDatabase, Name: "t"}),
+	"sequence": func(ctx context.Context, n *fakeNode, owner uint64, s *Sequence) (func(), error) {
+		_, err := n.backend.Lock(ctx, owner, s.id)
+		return func() { n.backend.Unlock(owner) }, err
+	},
+}
+
+func stackLock(key engine.LockKey) func(context.Context, *fakeNode, uint64, *Sequence) (func(), error) {
+	return func(ctx context.Context, n *fakeNode, owner uint64, _ *Sequence) (func(), error) {
+		_, err := n.backend.LockRows(ctx, owner, key, engine.Exclusive, false)
+		return func() { n.backend.UnlockRows(owner, 0) }, err
+	}
+}
+
+// endings has the ways in which a session relies on its locks. s is a sequence that it has not locked.
+var endings = map[string]func(ctx context.Context, b *Backend, owner uint64, s *Sequence) error{
+	"commit without changes": func(ctx context.Context, b *Backend, owner uint64, _ *Sequence) error {
+		_, err := b.Commit(ctx, owner, nil)
+		return err
+	},
+	"NOTIFY": func(ctx context.Context, b *Backend, owner uint64, _ *Sequence) error {
+		_, err := b.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Notifications: []engine.Notification{{Channel: "c"}}})
+		return err
+	},
+	"setval": func(ctx context.Context, _ *Backend, owner uint64, s *Sequence) error {
+		_, err := s.SetVal(ctx, owner, sequence.State{LastValue: 5})
+		return err
+	},
+}
+
+// eachLockAndEnding takes each kind of lock on node 1, calls between, and checks the result of each ending.
+func eachLockAndEnding(t *testing.T, between func(t *testing.T, c *fakeCluster, useLock func()), want error) {
+	for kind, lock := range lockKinds {
+		for ending, end := range endings {
+			t.Run(kind+"/"+ending, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newCluster(t, 3, nil)
+					c.lead(0)
+					n := c.nodes[1]
+					locked, other := n.create(t, "locked", nil), n.create(t, "other", nil)
+					release, err := lock(t.Context(), n, 7, locked)
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer release()
+					between(t, c, func() {
+						release, err := lock(t.Context(), c.nodes[2], 8, locked)
+						if err == nil {
+							_, _, err = locked.at(t, c.nodes[2]).Next(t.Context(), 8)
+						}
+						if err != nil {
+							t.Fatal(err)
+						}
+						release()
+					})
+					before := c.nodes[2].fsm.Catalog()
+					if err := end(t.Context(), n.backend, 7, other); !errors.Is(err, want) {
+						t.Errorf("got %v, want %v", err, want)
+					}
+					if synctest.Wait(); before != c.nodes[2].fsm.Catalog() {
+						t.Error("the catalog has changed")
+					}
+					if p, _ := n.Replicated(other.id); want != nil && p.State.LastValue == 5 {
+						t.Error("the setval failed, but was executed")
+					}
+				})
+			})
+		}
+	}
+}
+
+// Another session holds the lock for a moment and leaves no trace in the log.
+func TestCommitFailsAfterAnotherSessionHeldTheLock(t *testing.T) {
+	eachLockAndEnding(t, func(t *testing.T, c *fakeCluster, useLock func()) {
+		c.nodes[1].isolated.Store(true)
+		c.lead(2)
+		useLock()
+		c.nodes[1].isolated.Store(false)
+	}, allocator.ErrLocksLost)
+}
+
+func TestLocksSurviveALeaderChange(t *testing.T) {
+	for _, leader := range []int{1, 2} {
+		eachLockAndEnding(t, func(_ *testing.T, c *fakeCluster, _ func()) {
+			time.Sleep(time.Minute)
+			c.lead(leader)
+		}, nil)
+	}
+}
+
+// The leader's answer arrives after the leader has freed the lock and given it to another session.
+func TestOutdatedGrantIsNotTrusted(t *testing.T) {
+	for _, kind := range []string{"advisory", "table without rows"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, nil)
+			c.lead(0)
+			synctest.Wait()
+			c.nodes[1].freeze.Store(int64(allocator.LockLease + time.Second))
+			var granted atomic.Bool
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			go func() {
+				release, err := lockKinds[kind](ctx, c.nodes[1], 7, nil)
+				granted.Store(err == nil)
+				release()
+			}()
+			synctest.Wait()
+			release, err := lockKinds[kind](t.Context(), c.nodes[2], 8, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer release()
+			if time.Sleep(2 * time.Minute); granted.Load() {
+				t.Errorf("%s: two sessions hold the lock", kind)
+			}
+		})
+	}
+}
+
+func TestGracePeriodEndsWhenAllNodesHaveAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.lead(0)
+		if !c.nodes[0].tryKey(t, 1, 7, nil) {
+			t.Fatal("the key is not free")
+		}
+		c.lead(1)
+		start := time.Now()
+		if c.nodes[2].tryKey(t, 2, 7, nil) || !c.nodes[2].tryKey(t, 2, 8, nil) || time.Since(start) > time.Second/2 {
+			t.Errorf("wrong or late answers, %v after the transfer", time.Since(start))
+		}
+
+		c.nodes[0].isolated.Store(true)
+		c.nodes[0].backend.UnlockKey(1, advisory(7), true)
+		c.lead(2)
+		start = time.Now()
+		if c.nodes[2].tryKey(t, 2, 9, nil) || time.Since(start) > 2*time.Second {
+			t.Errorf("with a silent node, a try succeeded or took %v", time.Since(start))
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package forward
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"seqd/engine"
+	"seqd/raftfsm/allocator"
+)
+
+// This file has the leader's side of keys.go, and the encoding of keys.
+
+// lockKey answers kindLockKey.
+func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
+	k := q.keys[0]
+	owner := s.gateways.owner(q.gateway, k.owner)
+	done, err := s.gateways.asks(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	got, err := s.grantKey(ctx, q.gateway, k, allocator.KeyRequest{Exclusive: k.exclusive, Try: q.try})
+	if err != nil {
+		return nil, err
+	}
+	if got && ctx.Err() != nil {
+		s.gateways.freeKey(leasedKey{owner, k.key, k.exclusive}) // the caller has given up and does not know that it has the key
+		return nil, allocator.Canceled(ctx)
+	}
+	return appendBool(nil, got), nil
+}
+
+// keepKeys answers kindKeepKeys.
+func (s *Server) keepKeys(ctx context.Context, q *request) ([]byte, error) {
+	var answer []byte
+	for _, k := range q.keys {
+		ok, err := s.grantKey(ctx, q.gateway, k, allocator.KeyRequest{Exclusive: k.exclusive, Again: true})
+		if err != nil {
+			return nil, err
+		}
+		answer = appendBool(answer, ok)
+	}
+	return answer, nil
+}
+
+// grantKey grants a key to a session of a gateway for allocator.LockLease.
+func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r allocator.KeyRequest) (bool, error) {
+	key := leasedKey{s.gateways.owner(gateway, k.owner), k.key, k.exclusive}
+	s.gateways.extendKey(gateway, key, false) // An earlier lease must not free the key just after the grant.
+	got, err := s.node.LockKey(ctx, key.owner, k.key, r)
+	if got {
+		s.gateways.extendKey(gateway, key, true)
+	}
+	return got, err
+}
+
+// unlockKey answers kindUnlockKey.
+func (s *Server) unlockKey(_ context.Context, q *request) ([]byte, error) {
+	k := q.keys[0]
+	s.gateways.freeKey(leasedKey{s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive})
+	return nil, nil
+}
+
+// reclaimed answers kindReclaimed.
+func (s *Server) reclaimed(_ context.Context, q *request) ([]byte, error) {
+	return nil, s.node.KeysReclaimed(q.node)
+}
+
+// leasedKey is a key that a session of another node holds.
+type leasedKey struct {
+	owner     uint64
+	key       engine.LockKey
+	exclusive bool
+}
+
+// extendKey restarts the lease of a key. If the key has no lease, it gets one only with create.
+func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	old := g.keys[k]
+	if old != nil {
+		old.Stop()
+	} else if !create || gateway == g.own {
+		return
+	}
+	var lease *time.Timer
+	lease = time.AfterFunc(allocator.LockLease, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.keys[k] == lease {
+			delete(g.keys, k)
+			g.node.UnlockKey(k.owner, k.key, k.exclusive)
+		}
+	})
+	g.keys[k] = lease
+}
+
+// freeKey frees a key and ends its lease.
+func (g *gateways) freeKey(k leasedKey) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if lease := g.keys[k]; lease != nil {
+		lease.Stop()
+		delete(g.keys, k)
+	}
+	g.node.UnlockKey(k.owner, k.key, k.exclusive)
+}
+
+// maxKeys is how many keys one request is about at most.
+const maxKeys = 1 << 10
+
+func appendKeys(b []byte, list []ownedKey) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, k := range list {
+		b = appendBool(appendKey(binary.AppendUvarint(b, uint64(k.owner)), k.key), k.exclusive)
+	}
+	return b
+}
+
+func appendKey(b []byte, k engine.LockKey) []byte {
+	b = binary.AppendUvarint(append(b, byte(k.Class)), uint64(k.Database))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, k.Number), uint64(k.Schema))
+	return appendBytes(b, k.Name)
+}
+
+func (r *reader) key() engine.LockKey {
+	return engine.LockKey{
+		Class: engine.LockClass(r.byte()), Database: engine.OID(r.uint32()), Number: r.uint(),
+		Schema: engine.OID(r.uint32()), Name: r.string(),
+	}
+}
+
+func (r *reader) keys() []ownedKey {
+	list := make([]ownedKey, r.count(maxKeys))
+	if len(list) == 0 {
+		r.fail()
+	}
+	for i := range list {
+		list[i] = ownedKey{owner: r.uint32(), key: r.key(), exclusive: r.bool()}
+	}
+	return list
+}
