@@ -247,7 +247,7 @@ func newNode(c Config) *Node {
 		n.timing = defaultTiming
 	}
 	if n.clock == nil {
-		n.clock = lease.BootClock
+		n.clock = lease.NewClock().Now
 	}
 	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewGrants(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {

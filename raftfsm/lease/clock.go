@@ -1,0 +1,74 @@
+package lease
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Clock measures the same time as BootClock at a tenth of the cost. BootClock is a system call, and a
+// node in a cluster reads the clock for every request.
+//
+// The boot clock differs from the monotonic clock only by the time spent suspended, and the kernel adds
+// that time to the wall clock as well. So Clock extrapolates from one reading of the boot clock for as
+// long as the wall clock and the monotonic clock advance together. It takes a new reading when they do
+// not, which also happens when the date is set. The result never depends on the date, and never decreases.
+type Clock struct {
+	boot func() time.Duration
+	read func() instant
+	base atomic.Pointer[calibration]
+	mu   sync.Mutex // Held while base is replaced.
+}
+
+// instant is a reading of the monotonic clock and of the wall clock.
+type instant struct{ monotonic, wall time.Duration }
+
+// calibration is the reading of the boot clock at an instant.
+type calibration struct {
+	at   instant
+	boot time.Duration
+}
+
+// tolerance is the largest error of a calibration, and the shortest suspend that is noticed. It is
+// negligible next to the 240 ms by which a lease ends early.
+const tolerance = time.Millisecond
+
+// NewClock returns a Clock that follows BootClock.
+func NewClock() *Clock {
+	start := time.Now()
+	return &Clock{boot: BootClock, read: func() instant {
+		now := time.Now()
+		return instant{now.Sub(start), time.Duration(now.UnixNano())}
+	}}
+}
+
+// Now returns the time since the machine started, including the time in which it was suspended.
+func (c *Clock) Now() time.Duration {
+	now := c.read()
+	if base := c.base.Load(); base != nil && inStep(base.at, now) {
+		return base.boot + now.monotonic - base.at.monotonic
+	}
+	return c.calibrate()
+}
+
+// inStep reports whether both clocks have advanced by the same amount between two instants.
+func inStep(from, to instant) bool {
+	return (to.wall - from.wall - (to.monotonic - from.monotonic)).Abs() < tolerance
+}
+
+// calibrate reads the boot clock. It tries again if the process was interrupted around the reading.
+func (c *Clock) calibrate() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		before, boot, after := c.read(), c.boot(), c.read()
+		if after.monotonic-before.monotonic >= tolerance || !inStep(before, after) {
+			continue
+		}
+		if old := c.base.Load(); old != nil {
+			boot = max(boot, old.boot+after.monotonic-old.at.monotonic)
+		}
+		c.base.Store(&calibration{after, boot})
+		return boot
+	}
+}
