@@ -97,6 +97,12 @@ func (l *SecurityLabel) Internal() bool {
 	return l.Class == ClassExtension || l.Class == ClassWorkerID || strings.HasPrefix(l.Provider, runsProvider)
 }
 
+// Bookkeeping reports whether k is the key of a worker ID or of an audit record. seqd writes these
+// objects by itself, and no statement resolves a name by them.
+func (k Key) Bookkeeping() bool {
+	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, runsProvider))
+}
+
 // WorkerIDs yields the worker IDs of all pools, and the record with LastToken, with the versions of
 // their objects.
 func (d *Database) WorkerIDs(yield func(w *WorkerID, version uint64) bool) {

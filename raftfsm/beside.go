@@ -191,7 +191,7 @@ func (f *FSM) work() {
 		next := start.Snapshot()
 		r := Response{Index: t.index}
 		r.Result = next.Apply(t.index, t.command)
-		r.Voids = voids(start.Catalog(), t.index, r.Result.Effects) || r.Result.Err == nil && takesRights(start.Catalog(), t.command)
+		r.Voids = voids(start.Catalog(), t.index, t.command, r.Result)
 		f.mu.Lock()
 		f.store.Rejoin(start, next)
 		f.publish()

@@ -40,8 +40,8 @@ type Response struct {
 	// Late delivers the response if the command is executed beside the log (beside.go). Then Index
 	// is the only other field that counts.
 	Late <-chan Response
-	// Voids tells that sessions may have cached values that are void now, or that they have no
-	// right to any more. The leader waits for the other nodes then (node.awaitNodes).
+	// Voids reports that the command has invalidated other nodes' catalogs or cached values. The
+	// leader waits for those nodes before it answers (see visible.go).
 	Voids bool
 }
 
@@ -134,29 +134,10 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	before := f.store.Catalog()
 	r.Result = f.store.Apply(index, e.Command)
 	noteReservations(f.state, r.Result)
-	r.Voids = voids(before, index, r.Result.Effects) || r.Result.Err == nil && takesRights(before, e.Command)
+	r.Voids = voids(before, index, e.Command, r.Result)
 	if repeatable {
 		remember(f.state, index, e.Request, r.Result)
 	}
-}
-
-// voids tells whether effects end an epoch of which nodes or sessions could keep values. before is
-// the catalog as it was.
-func voids(before *engine.Catalog, index uint64, effects []engine.Effect) bool {
-	for i := range effects {
-		e := &effects[i]
-		if !e.EndsEpoch(index) {
-			continue
-		}
-		// Changing CACHE or the order begins an epoch, so the definition before the change
-		// decides.
-		if db, ok := before.DatabaseByOID(e.ID.Database); ok {
-			if s, ok := db.SequenceByOID(e.ID.Sequence); ok && keepsValues(s) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // StoreConfiguration implements raft.ConfigurationStore, so that a cluster whose

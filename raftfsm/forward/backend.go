@@ -90,7 +90,7 @@ func New(c Config) *Backend {
 	b.keys.held, b.keys.wake = map[uint32]map[ownedKey]*keyGrant{}, make(chan struct{}, 1)
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
 	b.rows.stacks = map[uint64]*stack{}
-	b.grant.init()
+	b.grant.wake = make(chan struct{}, 1)
 	b.look()
 	b.tasks.Go(b.follow)
 	b.tasks.Go(b.keepGrant)

@@ -19,10 +19,8 @@
 //   - A locked sequence keeps nobody waiting but those who have to: a request for
 //     many sessions never waits for a lock, since the lock's holder may be among
 //     those whose next request stands behind it.
-//   - Values that were fetched for a session and that it has kept (CACHE) are handed out
-//     only after ConfirmEpochs, asked since the client's request arrived: they may be
-//     void without this node knowing. It needs the leader no more than a few times a
-//     second (see lease.Grants).
+//   - Sessions use the catalog and their cached values only while the node is current, which
+//     needs the leader no more than a few times a second (see grant.go).
 //   - Locks live in the leader's memory and can be lost. Every change lists the locks of its session,
 //     and fails with 40001 unless the session has held all of them without interruption.
 //   - What a session changed has been applied on its own node when it is told so.
@@ -69,7 +67,7 @@ type Node interface {
 
 	// Now reads a clock that goes on while the machine is suspended. Holds tells whether this node
 	// leads, and no other node can. Voided returns the last log index that this node has applied
-	// and that voided cached values; next is closed when there is another one.
+	// and that changed the catalog or ended an epoch; next is closed when there is another one.
 	Now() time.Duration
 	Holds() bool
 	Voided() (index uint64, next <-chan struct{})

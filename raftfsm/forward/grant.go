@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,113 +11,150 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// grant is the leader's permission for this node to hand out values that sessions have cached (see
-// lease.Grants).
+// A node is current if it has applied every acknowledged change of the catalog, and every acknowledged
+// change that invalidates cached values. The leader is current while it holds its lease. Another node
+// is current while it holds a grant, because the leader acknowledges such a change only when each node
+// with a grant has applied it (see lease.Grants).
+
+// grant is this node's grant, and the sessions that wait for one. Only keepGrant asks the leader.
 type grant struct {
-	until  atomic.Int64  // by the node's clock; 0: there never was one
-	used   atomic.Bool   // since keepGrant looked last
-	asking chan struct{} // holds a token; whoever asks for a grant takes it meanwhile
+	until atomic.Int64 // Reading of the node's clock at which the grant expires; 0 if there never was one.
+	used  atomic.Bool  // A session has needed the grant since keepGrant last checked.
+	// cutOff reports that TryCurrent has given up, and that no renewal has succeeded since.
+	cutOff atomic.Bool
+	wake   chan struct{} // Receives a value when next is set.
+
+	mu   sync.Mutex
+	next *renewal // nil if no session waits
 }
 
-func (g *grant) init() {
-	g.asking = make(chan struct{}, 1)
-	g.asking <- struct{}{}
+// renewal is a request for a grant that begins after all the sessions that wait for it have asked.
+type renewal struct {
+	done chan struct{}
+	err  error
 }
 
-// valid tells whether the grant holds at this moment.
-func (g *grant) valid(n Node) bool {
-	until := g.until.Load()
-	return until != 0 && int64(n.Now()) < until
+// join returns the next renewal.
+func (g *grant) join() *renewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.next == nil {
+		g.next = &renewal{done: make(chan struct{})}
+		select {
+		case g.wake <- struct{}{}:
+		default:
+		}
+	}
+	return g.next
 }
 
-// ConfirmEpochs returns nil if cached values may be handed out, provided that they belong to the
-// epoch that Epoch returns after the call. It guarantees that there was a moment during the call
-// at which no change had been acknowledged, on any node, that voids these values. Usually it just
-// looks at the clock. If there is no valid grant it asks the leader.
-func (b *Backend) ConfirmEpochs(ctx context.Context) error {
-	if b.route.Load().self && b.node.Holds() {
+// take removes the next renewal and returns it. The result is nil if no session waits.
+func (g *grant) take() *renewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.next
+	g.next = nil
+	return r
+}
+
+func (r *renewal) finish(err error) {
+	if r != nil {
+		r.err = err
+		close(r.done)
+	}
+}
+
+// Current reports whether this node is known to be current. It only reads the clock.
+func (b *Backend) Current() bool {
+	r := b.route.Load()
+	if r.self && b.node.Holds() {
+		return true
+	}
+	if !b.grant.used.Load() {
+		b.grant.used.Store(true)
+	}
+	return b.hasGrant() || r.grantless.Load()
+}
+
+func (b *Backend) hasGrant() bool {
+	until := b.grant.until.Load()
+	return until != 0 && int64(b.node.Now()) < until
+}
+
+// AwaitCurrent returns nil if this node was current at some moment during the call. The catalog and the
+// epochs that the caller reads afterwards therefore include all changes that were acknowledged before
+// the call. It asks the leader only if Current is false.
+func (b *Backend) AwaitCurrent(ctx context.Context) error {
+	if b.Current() {
 		return nil
 	}
-	b.grant.use()
-	if b.grant.valid(b.node) {
-		return nil
-	}
-	return b.askGrant(ctx)
+	return b.awaitGrant(ctx, b.maxWait)
 }
 
-func (g *grant) use() {
-	if !g.used.Load() {
-		g.used.Store(true)
-	}
-}
+// cutOffAfter is how long the leader must have been silent before a node counts as cut off. An election
+// takes less time.
+const cutOffAfter = 4 * time.Second
 
-// askGrant gets a new grant, unless another session just got one. A node that leads needs no
-// grant: it confirms that no other node leads.
-func (b *Backend) askGrant(ctx context.Context) error {
-	select {
-	case <-b.grant.asking:
-	case <-ctx.Done():
-		return allocator.Canceled(ctx)
+// TryCurrent is AwaitCurrent for a caller that can make do with an outdated catalog. It returns false
+// once the node counts as cut off, and from then on does not wait until the leader has answered again.
+func (b *Backend) TryCurrent(ctx context.Context) bool {
+	if b.Current() {
+		return true
 	}
-	defer func() { b.grant.asking <- struct{}{} }()
-	if b.grant.valid(b.node) {
-		return nil
-	}
-	return b.renewGrant(ctx)
-}
-
-// renewGrant asks the leader for a grant. The caller holds the token.
-func (b *Backend) renewGrant(ctx context.Context) error {
-	var asked, until time.Duration
-	var index uint64
-	err := b.run(ctx, &operation{
-		kind: kindGrant,
-		request: func() *request {
-			asked = b.node.Now() // read anew before each attempt, since the grant counts from here
-			return &request{}
-		},
-		local: b.node.Confirm,
-		answer: func(p *reply) {
-			index = p.body.uint()
-			until = asked + lease.Serve(time.Duration(p.body.uint())*time.Millisecond)
-		},
-	})
-	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-		return nil // a leader of the release before: it knows no grants, and waits for none
-	}
-	if err != nil || until == 0 {
-		return err
-	}
-	if !b.await(ctx, index, b.maxWait) {
+	// A node that was paused has heard nothing for a long time either, so always wait for one step.
+	const step = time.Second
+	for waited := step; !b.grant.cutOff.Load(); waited += step {
+		if b.awaitGrant(ctx, step) == nil {
+			return true
+		}
 		if ctx.Err() != nil {
+			break
+		}
+		if waited >= cutOffAfter || b.node.Silence() >= cutOffAfter {
+			b.grant.cutOff.Store(true)
+		}
+	}
+	return false
+}
+
+// awaitGrant waits for a renewal, at most for the given time.
+func (b *Backend) awaitGrant(ctx context.Context, limit time.Duration) error {
+	timeout := time.NewTimer(limit)
+	defer timeout.Stop()
+	for {
+		r := b.grant.join()
+		select {
+		case <-r.done:
+			if sqlstate.CodeOf(r.err) != sqlstate.CannotConnectNow {
+				return r.err
+			}
+		case <-timeout.C:
+			return b.errNoLeader(nil)
+		case <-b.ctx.Done():
+			return b.errNoLeader(nil)
+		case <-ctx.Done():
 			return allocator.Canceled(ctx)
 		}
-		return b.errNoLeader(nil)
 	}
-	b.grant.until.Store(max(int64(until), b.grant.until.Load()))
-	return nil
 }
 
-const (
-	// grantEvery is how often a grant in use is renewed; it lasts longer.
-	grantEvery = lease.RenewEvery / 2
-	// grantTry is how long a renewal that nobody waits for may take.
-	grantTry = lease.Duration
-)
+// grantEvery is how often a grant in use is renewed; it lasts longer.
+const grantEvery = lease.RenewEvery / 2
 
-// keepGrant renews the grant while it is in use. When a change voids cached values, the leader
-// waits until nodes with a grant have applied it. It hears that from the renewal that follows
-// here.
+// keepGrant renews the grant when a session waits for it, and regularly while it is in use. It also
+// renews a valid grant after each change that the leader waits for, because the request tells the
+// leader that this node has applied the change.
 func (b *Backend) keepGrant() {
 	tick := time.NewTicker(grantEvery)
 	defer tick.Stop()
 	var lastUsed time.Duration
 	told, _ := b.node.Voided()
-	for {
+	for b.ctx.Err() == nil {
 		index, voided := b.node.Voided()
 		if index == told {
 			select {
 			case <-tick.C:
+			case <-b.grant.wake:
 			case <-voided:
 				continue
 			case <-b.ctx.Done():
@@ -127,25 +165,56 @@ func (b *Backend) keepGrant() {
 		if b.grant.used.Swap(false) {
 			lastUsed = now
 		}
-		if warm := lastUsed != 0 && now-lastUsed < lease.WarmFor; warm || index != told {
-			b.tell(index)
-			told = index
+		warm := lastUsed != 0 && now-lastUsed < lease.WarmFor && !b.Leads()
+		r := b.grant.take()
+		if r != nil || warm || b.grant.cutOff.Load() || index != told && b.hasGrant() {
+			err := b.renewGrant(index)
+			if r.finish(err); err == nil {
+				b.grant.cutOff.Store(false)
+			}
+			b.releaseWaiters()
 		}
+		told = index
 	}
 }
 
-// tell renews a valid grant once this node has applied index. By that the leader learns that it
-// has.
-func (b *Backend) tell(index uint64) {
-	ctx, cancel := context.WithTimeout(b.ctx, grantTry)
-	defer cancel()
-	select {
-	case <-b.grant.asking: // a request that is under way may have been sent before index was applied
-	case <-ctx.Done():
-		return
+// releaseWaiters ends the wait of the sessions that asked during a renewal, if the grant is valid now.
+func (b *Backend) releaseWaiters() {
+	g := &b.grant
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.next != nil && b.Current() {
+		g.next.finish(nil)
+		g.next = nil
 	}
-	defer func() { b.grant.asking <- struct{}{} }()
-	if b.grant.valid(b.node) && b.node.WaitApplied(ctx, index) == nil {
-		_ = b.renewGrant(ctx) // else a session that needs it asks, and is told why not
+}
+
+// renewGrant asks the leader for a grant, once this node has applied the given index. A node that leads
+// needs no grant: it confirms that no other node leads.
+func (b *Backend) renewGrant(applied uint64) error {
+	b.await(b.ctx, applied, lagMax) // The observer hears of a change just before it counts as applied.
+	var asked, until time.Duration
+	var index uint64
+	var from *route
+	err := b.run(b.ctx, &operation{
+		kind: kindGrant,
+		before: func(r *route) error {
+			from, asked = r, b.node.Now() // read anew before each attempt, since the grant counts from here
+			return nil
+		},
+		request: func() *request { return &request{} },
+		local:   b.node.Confirm,
+		answer: func(p *reply) {
+			index = p.body.uint()
+			until = asked + lease.Serve(time.Duration(p.body.uint())*time.Millisecond)
+		},
+	})
+	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		from.grantless.Store(true)
+		return nil
 	}
+	if err = b.caughtUp(b.ctx, index, err); err == nil {
+		b.grant.until.Store(max(int64(until), b.grant.until.Load()))
+	}
+	return err
 }

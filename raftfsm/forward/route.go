@@ -21,14 +21,15 @@ import (
 // values would be lost. A leader that has failed does not answer, but waiting for it costs no
 // time, since its successor is not there sooner.
 type route struct {
-	self   bool
-	addr   string          // "": nobody is known to lead
-	client Client          // nil if self, or nobody is known
-	over   chan struct{}   // closed when there is a new route
-	ctx    context.Context // the context of calls; it ends afterGrace after over was closed
-	end    context.CancelFunc
-	attach sync.Once
-	old    atomic.Bool // the leader runs a release that does not know kindExecute and kindReclaimed
+	self      bool
+	addr      string          // "": nobody is known to lead
+	client    Client          // nil if self, or nobody is known
+	over      chan struct{}   // closed when there is a new route
+	ctx       context.Context // the context of calls; it ends afterGrace after over was closed
+	end       context.CancelFunc
+	attach    sync.Once
+	old       atomic.Bool // the leader runs a release that does not know kindExecute and kindReclaimed
+	grantless atomic.Bool // the leader runs a release that gives no grants, and waits for none
 }
 
 // afterGrace is how long this node waits for answers of a leader that it knows to lead no more. It

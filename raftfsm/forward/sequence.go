@@ -82,7 +82,7 @@ func (s *Sequence) Free(owner uint64) bool {
 }
 
 // AwaitFree waits until no other owner has the sequence locked. Another one may have locked it
-// again when AwaitFree returns, so call ConfirmEpochs and Free again.
+// again when AwaitFree returns, so call AwaitCurrent and Free again.
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {

@@ -15,7 +15,7 @@ import (
 
 // stock has the values of a sequence with order "node" (engine.OrderNode) that this node has taken
 // from the leader, to hand them out on its own. They are handed out like values that a session has
-// cached: after ConfirmEpochs, and only if they belong to the epoch that Epoch returns then.
+// cached: after AwaitCurrent, and only if they belong to the epoch that Epoch returns then.
 //
 // The values that a node hands out must come in the order in which it took them. So a session that
 // finds the stock empty waits for the next refill. Where the leader gives nothing in advance, a
@@ -82,10 +82,10 @@ func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequ
 // the sequence locked.
 func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
 	for {
-		if err := s.b.ConfirmEpochs(ctx); err != nil {
+		if err := s.b.AwaitCurrent(ctx); err != nil {
 			return 0, err
 		}
-		if s.Free(owner) { // only after ConfirmEpochs does this node surely know of a lock
+		if s.Free(owner) { // only after AwaitCurrent does this node surely know of a lock
 			return s.Epoch(), nil
 		}
 		if err := s.AwaitFree(ctx, owner); err != nil {

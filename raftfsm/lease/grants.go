@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Nodes hold values that they may hand out without asking the leader: what their
-// sessions have cached (CACHE). A setval, ALTER or DROP voids those values, and must
-// not be acknowledged while any node may still hand one out, or the value could come
-// twice. But a node learns of the change when it applies it, which is later, and for a
-// node that is cut off much later.
+// A node uses its own catalog, and the values that its sessions have cached (CACHE), without asking
+// the leader. DDL makes that catalog outdated, and setval, ALTER and DROP invalidate those values.
+// Such a change must not be acknowledged while any node may still use the old state, or a value could
+// be returned twice. But a node learns of the change when it applies it, which is later, and for a
+// node that is cut off much later. What follows says "values", and holds for the catalog as well.
 //
 // So a node hands out such values only under a grant. It reads its clock, Asked, and
-// asks the leader, which notes who asks, and answers with D and the log index that it
-// has applied. From when the node has applied that index until Asked + 0.8 D it may
+// asks the leader, which notes who asks, and answers with D and the log index of the
+// last such change. From when the node has applied that index until Asked + 0.8 D it may
 // hand out values of the epochs that it knows. Before a leader acknowledges a change
 // that voids values elsewhere it waits until each node that has a grant says that it
 // has applied the change (with its next request for a grant), or D has passed since

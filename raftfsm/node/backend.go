@@ -146,7 +146,7 @@ func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 		}
 		index = r.Index
 	}
-	if !n.grants.Wait(index, n.down) {
+	if !n.awaitApplied(index) {
 		return allocator.ErrNotServing
 	}
 	return nil

@@ -8,12 +8,11 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// This file has the leader's part in values that nodes hand out without asking it (see
-// lease.Grants).
+// This file has the leader's part in grants (see lease.Grants).
 
-// Grant allows a gateway, which is one run of a node's process, to hand out values that it has
-// kept, without asking for each. The gateway may do so from when it has applied index, for values
-// of the epochs that it knows then. It must stop a little less than d (lease.Serve) after it read
+// Grant allows a gateway, which is one run of a node's process, to use its catalog and its cached
+// values without asking the leader. The gateway may do so from when it has applied index.
+// It must stop a little less than d (lease.Serve) after it read
 // its clock, which it did before it asked. applied is the last index that the gateway has applied.
 // Only a leader that holds its lease may give a grant.
 func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
@@ -24,11 +23,22 @@ func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64
 	if n.gate.current() == 0 || !n.grants.Note(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
-	index = n.fsm.Applied()
+	if index, _ = n.voids.last(); index > applied {
+		n.Announce(index)
+	}
 	if err := n.allocator.Confirm(ctx); err != nil {
 		return 0, 0, err
 	}
 	return index, d, nil
+}
+
+// awaitApplied waits until every node has applied index or has lost its grant. It returns false if this
+// node shuts down first.
+func (n *Node) awaitApplied(index uint64) bool {
+	if n.grants.Left() > 0 {
+		n.Announce(index)
+	}
+	return n.grants.Wait(index, n.down)
 }
 
 // Holds tells whether this node leads, and nobody else can.
@@ -37,7 +47,8 @@ func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
 // Now is a clock that goes on while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }
 
-// Voided returns the last log index that ended an epoch. next is closed when there is another one.
+// Voided returns the last log index that changed the catalog or ended an epoch. next is closed when
+// there is another one.
 func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.voids.last() }
 
 // openGrants prepares the table of grants for a new leadership. serve calls it when nobody else
@@ -66,7 +77,7 @@ func (n *Node) awaitGrants(ctx context.Context) error {
 	return nil
 }
 
-// voids is the last log index that ended an epoch, and who waits for the next one.
+// voids is the result of Voided, and who waits for the next one.
 type voids struct {
 	mu    sync.Mutex
 	index uint64
@@ -85,7 +96,7 @@ func (v *voids) last() (uint64, <-chan struct{}) {
 func (v *voids) tell(index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.index = index
+	v.index = max(v.index, index) // A large transaction can finish after later entries.
 	if v.next != nil {
 		close(v.next)
 		v.next = nil

@@ -78,7 +78,7 @@ func (c *cachers) draw(ctx context.Context, m *teammate, owner uint64) {
 			continue
 		}
 		before := c.acknowledged.Load()
-		if cached && m.backend.ConfirmEpochs(ctx) != nil {
+		if cached && m.backend.AwaitCurrent(ctx) != nil {
 			continue
 		}
 		if !cached || epoch != s.Epoch() {

@@ -35,7 +35,7 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 	if commit, ok := c.(*engine.Commit); ok && len(commit.Notifications) > 0 && r.Err == nil && o.n.config.Notifications != nil {
 		o.n.config.Notifications.Add(commit)
 	}
-	tell := raftfsm.MayTakeRights(c)
+	tell := r.Err == nil && raftfsm.ChangesCatalog(c)
 	if _, recheck := c.(*engine.Recheck); recheck {
 		o.n.rechecked.Store(index)
 		tell = true
@@ -54,6 +54,7 @@ func (o logObserver) Restored() {
 	o.n.rechecked.Store(o.n.fsm.LastIndex())        // the snapshot may contain a Recheck
 	o.n.succession.began.Store(o.n.fsm.LastIndex()) // and the beginning of a leadership
 	o.n.allocator.Restored()
+	o.n.voids.tell(o.n.fsm.LastIndex())
 	if o.n.config.Notifications != nil {
 		o.n.config.Notifications.Missed()
 	}

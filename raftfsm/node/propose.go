@@ -89,10 +89,10 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 	return n.Execute(ctx, codec.Request{}, allocator.Held{}, c)
 }
 
-// awaitNodes returns when no node can hand out values that a change has voided.
+// awaitNodes returns when no node can use a catalog or values that a change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
 	// Nobody knows whether the first attempt of a repeated request was waited for.
-	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoGrants && !n.grants.Wait(r.Index, n.down) {
+	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoGrants && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil

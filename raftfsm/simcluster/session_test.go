@@ -122,7 +122,7 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 	o := s.c.begin(s, next, q)
 	r := s.rest[q]
 	for free := r == nil; !free; {
-		err := s.on.ConfirmEpochs(ctx)
+		err := s.on.AwaitCurrent(ctx)
 		if free = h.Free(s.owner); err == nil && !free {
 			err = h.AwaitFree(ctx, s.owner)
 		}

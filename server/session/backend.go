@@ -72,12 +72,14 @@ type Backend interface {
 	// that a name does not exist, since the object may have been made on another node a moment ago.
 	// If there is no leader for a while, it returns an error.
 	CatchUp(ctx context.Context) error
-	// ConfirmEpochs makes sure that Sequence.Epoch is up to date. After it, no value is void whose
-	// epoch is the one that Epoch returns: at some moment during the call, no node had acknowledged
-	// a change that makes it void. A session calls it before it hands out cached values, since this
-	// node may not have heard of a setval yet. Usually it only looks at the clock. If there is no
+	// Current reports whether this node is known to have applied all acknowledged DDL, and all
+	// acknowledged changes of Sequence.Epoch. It is cheap.
+	Current() bool
+	// TryCurrent is AwaitCurrent, except that it returns false without a long wait if the node is cut off.
+	TryCurrent(ctx context.Context) bool
+	// AwaitCurrent returns nil if the node was current at some moment during the call. If there is no
 	// leader for a while, it returns an error.
-	ConfirmEpochs(ctx context.Context) error
+	AwaitCurrent(ctx context.Context) error
 	// Workers leases, renews, releases or lists the worker IDs of a database.
 	Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error)
 	// SequenceUses returns how the sequences of a database are used that somebody has used lately.
@@ -114,10 +116,10 @@ type Sequence interface {
 	// load.
 	Epoch() uint64
 	// Free returns false if a session other than owner may have the sequence locked. Then owner
-	// must not hand out values, not even cached ones. Call ConfirmEpochs before it, and Epoch after
+	// must not hand out values, not even cached ones. Call AwaitCurrent before it, and Epoch after
 	// it. It is cheap.
 	Free(owner uint64) bool
-	// AwaitFree waits until no other session has the sequence locked. Call ConfirmEpochs and Free
+	// AwaitFree waits until no other session has the sequence locked. Call AwaitCurrent and Free
 	// again after it.
 	AwaitFree(ctx context.Context, owner uint64) error
 }

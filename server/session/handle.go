@@ -129,6 +129,7 @@ func (s *Session) guarded(f func() error) error {
 		err = s.contained(f)
 	}
 	s.inForce() // the next message may come in another encoding
+	s.freshness = unchecked
 	s.interrupt.end()
 	s.turn.Begin()
 	if err == nil {

@@ -164,7 +164,7 @@ var hotUnitsPool = sync.Pool{New: func() any { return new(hotUnits) }}
 
 // hotReady tells whether the short way may answer anything now.
 func (s *Session) hotReady() bool {
-	return !s.skipToSync && s.plainDraw()
+	return !s.skipToSync && s.plainDraw() && s.isCurrent()
 }
 
 // scanHot finds the units that in begins with. It stops at the first message that the short way

@@ -16,7 +16,9 @@ type memory struct {
 	keys          map[heldLock]int // Number of times that each key is locked.
 	catchUp       func()           // Called by CatchUp to apply changes made through other nodes.
 	asked         int              // Number of calls to CatchUp.
-	confirms      int              // Number of calls to ConfirmEpochs.
+	confirms      int              // Number of calls to Current.
+	missed        func()           // Applies acknowledged DDL that the node has not applied; nil if it is current.
+	cutOff        bool             // TryCurrent does not wait.
 	follows       bool             // The node is a follower.
 	silence       time.Duration    // Time since the node last heard from the leader.
 	lost          error            // Error that CatchUp returns.
@@ -54,7 +56,24 @@ func (m *memory) UnlockKey(_ uint64, key engine.LockKey, exclusive bool) {
 // release. The scenarios cover row locks.
 func (m *memory) LocksRows() bool { return false }
 
-func (m *memory) ConfirmEpochs(context.Context) error { m.confirms++; return nil }
+func (m *memory) Current() bool { m.confirms++; return m.missed == nil }
+
+func (m *memory) TryCurrent(ctx context.Context) bool {
+	return !m.cutOff && m.AwaitCurrent(ctx) == nil || m.Current()
+}
+
+func (m *memory) AwaitCurrent(context.Context) error {
+	if m.Current() {
+		return nil
+	}
+	if m.lost != nil {
+		return m.lost
+	}
+	apply := m.missed
+	m.missed = nil
+	apply()
+	return nil
+}
 
 func (m *memory) CatchUp(context.Context) error {
 	m.asked++

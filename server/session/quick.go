@@ -106,7 +106,7 @@ func (s *Session) serveQuick() (served bool, err error) {
 			return false, nil
 		}
 	}
-	if s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() { // see readyForQuery
+	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() { // see readyForQuery
 		return false, nil
 	}
 	s.silence.end()

@@ -49,6 +49,9 @@ func (s *view) nextvalRange(oid engine.OID, n int64) (first, last int64, err err
 }
 
 func (s *view) rangeShared(m *sequenceMemory, n int64) (sequence.Block, error) {
+	if err := s.requireCurrent(); err != nil {
+		return sequence.Block{}, err
+	}
 	rate := s.inForce().valuesPerSecond
 	if rate != 0 {
 		if err := s.payFor(uint64(n), rate); err != nil {

@@ -428,8 +428,7 @@ func TestFollowersChangeWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestCachedValuesAreConfirmed: a session asks anew for each message whether its cached values still hold, and
-// once for all that have arrived together.
+// TestCachedValuesAreConfirmed: a session checks once for each statement that its cached values still hold.
 func TestCachedValuesAreConfirmed(t *testing.T) {
 	m := newMemory()
 	c := &script{waits: true}
@@ -442,7 +441,7 @@ func TestCachedValuesAreConfirmed(t *testing.T) {
 		if waits, err := s.Run(); !waits || err != nil {
 			t.Fatal(err)
 		}
-		if i > 1 && m.confirms != 1 {
+		if i > 1 && m.confirms != len(arrive) {
 			t.Errorf("arrival %d: asked %d times", i, m.confirms)
 		}
 	}

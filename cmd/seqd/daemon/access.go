@@ -96,6 +96,7 @@ func (a *access) Authenticate(ctx context.Context, client *server.Client) error 
 	if _, ok := client.Conn.NetConn().(*inside); ok {
 		return nil
 	}
+	a.member.forward.TryCurrent(ctx) // A node that is cut off uses the roles that it knows.
 	return a.Authenticator.Authenticate(ctx, client)
 }
 
