@@ -1,6 +1,53 @@
 package engine
 
-import "seqd/engine/sequence"
+import (
+	"slices"
+
+	"seqd/engine/sequence"
+)
+
+// SequenceRate is the recorded use of a sequence, from which a restore or a recovery estimates how many
+// values were allocated after its data was written. It is not part of the replicated state.
+type SequenceRate struct {
+	ID       SequenceID
+	PerDay   uint64 // values per day, at the highest of the averages over the last minute, hour and day
+	Burst    uint64 // values allocated in about the day before the last use, however long ago that was
+	Observed uint64 // seconds for which statistics had been collected
+}
+
+// SkipEach advances every sequence by the number of values that steps returns for it. It is for a state
+// that is about to begin a new cluster, and is not a log entry. Branches of a database keep sharing
+// the positions that remain equal.
+func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence.State) uint64) {
+	latest := map[*node[packed]]*node[packed]{} // the last result for each node
+	var skip func(db *Database, p *node[packed]) *node[packed]
+	skip = func(db *Database, p *node[packed]) *node[packed] {
+		next := *p
+		next.owner, next.below, next.items = nil, make([]*node[packed], len(p.below)), make([]packed, 0, len(p.items))
+		for i, c := range p.below {
+			next.below[i] = skip(db, c)
+		}
+		if p.level == 0 {
+			p.all(func(oid OID, pos packed) bool {
+				if seq, ok := db.SequenceByOID(oid); ok {
+					at := pos.unpack().State
+					pos = pack(Position{State: sequence.Skip(seq.Params, at, steps(db, seq, at)), Epoch: index, Serial: index})
+				}
+				next.items = append(next.items, pos)
+				return true
+			})
+		}
+		if same := latest[p]; same == nil || !slices.Equal(same.items, next.items) || !slices.Equal(same.below, next.below) {
+			latest[p] = &next
+		}
+		return latest[p]
+	}
+	for db := range s.catalog.Databases {
+		if old, _ := s.positions.get(db.OID); old.root != nil {
+			s.positions.put(db.OID, dense[packed]{root: skip(db, old.root)})
+		}
+	}
+}
 
 // applySkipAll makes new tables of positions. It walks whole nodes, which takes a fraction of
 // the time that setting each position would. Nodes that databases share are done only once.

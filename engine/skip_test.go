@@ -81,3 +81,37 @@ func BenchmarkSkipAll(b *testing.B) {
 		s.Apply(77, &SkipAll{Steps: 1000})
 	}
 }
+
+// TestSkipEachKeepsBranchesShared advances one sequence of one branch further than all others.
+func TestSkipEachKeepsBranchesShared(t *testing.T) {
+	s := manySequences(t, 1, 200)
+	template, _ := s.positions.get(1000)
+	db, _ := s.catalog.DatabaseByOID(1000)
+	for _, oid := range []OID{2000, 2001, 2002} {
+		branch := db.fork()
+		branch.OID = oid
+		s.catalog.databases.put(oid, branch)
+		s.positions.put(oid, template)
+	}
+	uniform := s.Snapshot()
+	uniform.Apply(77, &SkipAll{Steps: 10})
+	busy := SequenceID{2002, 1100}
+	s.SkipEach(77, func(db *Database, seq *Sequence, _ sequence.State) uint64 {
+		if (SequenceID{db.OID, seq.OID}) == busy {
+			return 1010
+		}
+		return 10
+	})
+	for id, want := range uniform.Positions {
+		if id == busy {
+			want.State.LastValue += 1000
+		}
+		if got, _ := s.Position(id); got != want {
+			t.Errorf("%v is at %+v, want %+v", id, got, want)
+		}
+	}
+	first, _ := s.positions.get(2000)
+	if second, _ := s.positions.get(2001); first.root != second.root {
+		t.Error("equal branches no longer share their positions")
+	}
+}
