@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"io"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"seqd/engine"
 )
 
@@ -24,7 +26,12 @@ const maxBackupInfo = 1 << 16
 type BackupInfo struct {
 	Created uint64 // seconds since 1970
 	Node    string // the node that wrote it
+	// Rates is empty in backups of releases up to 0.3.0.
+	Rates []engine.SequenceRate
 }
+
+// ratesField is the number of the field with the rates. Releases that do not know it skip it.
+const ratesField = skippableField
 
 // WriteBackup writes a state such that a new cluster can begin with it: without
 // lease, members and requests, which are the old cluster's own.
@@ -33,6 +40,13 @@ type BackupInfo struct {
 //	length (uvarint), message BackupInfo { uint64 created = 1; bytes node = 2; }
 //	checksum: CRC-32C of everything before (4 bytes, little endian)
 //	a snapshot, see WriteSnapshot
+//
+// The rates do not fit into the BackupInfo, whose size all releases limit to maxBackupInfo. They are a
+// field of the snapshot's Format record instead:
+//
+//	message Format { …; Rates rates = 1000; }
+//	message Rates  { repeated Rate rate = 1; }
+//	message Rate   { uint32 database = 1; uint32 sequence = 2; uint64 per_day = 3; uint64 burst = 4; uint64 observed = 5; }
 func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, cluster *Cluster) error {
 	body := appendString(appendUint(nil, 1, info.Created), 2, info.Node)
 	b := append([]byte(backupMagic), BackupVersion)
@@ -40,7 +54,49 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	if _, err := out.Write(binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))); err != nil {
 		return err
 	}
-	return WriteSnapshot(out, h, s, &Cluster{Format: EntryVersion, Largest: cluster.Largest})
+	return WriteSnapshot(out, h, s, &Cluster{Format: EntryVersion, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))})
+}
+
+func appendRate(b []byte, r *engine.SequenceRate) []byte {
+	b = appendUint(b, 1, uint64(r.ID.Database))
+	b = appendUint(b, 2, uint64(r.ID.Sequence))
+	b = appendUint(b, 3, r.PerDay)
+	b = appendUint(b, 4, r.Burst)
+	return appendUint(b, 5, r.Observed)
+}
+
+func decodeRate(b []byte, r *engine.SequenceRate) error {
+	return eachField(b, func(x field) error {
+		switch x.number {
+		case 1:
+			return into(x, &r.ID.Database)
+		case 2:
+			return into(x, &r.ID.Sequence)
+		case 3:
+			return x.uint(&r.PerDay)
+		case 4:
+			return x.uint(&r.Burst)
+		case 5:
+			return x.uint(&r.Observed)
+		}
+		return errUnknownField
+	})
+}
+
+// encodedRates returns the ratesField of a Format record, which eachField skips.
+func encodedRates(b []byte) string {
+	for {
+		number, typ, n := protowire.ConsumeField(b)
+		if n < 0 {
+			return ""
+		}
+		if number == ratesField && typ == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(b)
+			rates, _ := protowire.ConsumeString(b[tag:])
+			return rates
+		}
+		b = b[n:]
+	}
 }
 
 // BeginsBackup tells whether a file begins as a backup does. Its rest may be damaged.
@@ -60,6 +116,16 @@ func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cl
 	if h, s, c, err = ReadSnapshot(r); err != nil {
 		return info, h, nil, nil, fmt.Errorf("the backup's content: %w", err)
 	}
+	err = eachField([]byte(c.rates), func(x field) error {
+		if x.number != 1 {
+			return errUnknownField
+		}
+		return another(x, &info.Rates, decodeRate)
+	})
+	if err != nil {
+		return info, h, nil, nil, fmt.Errorf("the backup's rates: %w", err)
+	}
+	c.rates = ""
 	return info, h, s, c, nil
 }
 

@@ -3,13 +3,41 @@ package codec
 import (
 	"bytes"
 	"errors"
+	"os"
+	"reflect"
 	"testing"
+
+	"seqd/engine"
 )
+
+var someRates = []engine.SequenceRate{
+	{ID: engine.SequenceID{Database: 5, Sequence: 16384}, PerDay: 1 << 63, Burst: 7, Observed: 86400},
+	{ID: engine.SequenceID{Database: 1<<32 - 1, Sequence: 16385}, Burst: 1, Observed: 1},
+}
+
+// TestStoredBackups reads a backup of release 0.3.0, which has no rates, and one with rates.
+func TestStoredBackups(t *testing.T) {
+	for name, rates := range map[string]int{"backup-v1.bin": 0, "backup-v1-rates.bin": 1} {
+		b, err := os.ReadFile("testdata/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, _, s, _, err := ReadBackup(bytes.NewReader(b))
+		if err != nil || info.Created == 0 || len(info.Rates) != rates {
+			t.Fatalf("%s: %+v, %v", name, info, err)
+		}
+		for _, r := range info.Rates {
+			if _, ok := s.Position(r.ID); !ok || r.Burst < 1000 || r.PerDay < r.Burst || r.Observed == 0 {
+				t.Errorf("%s: %+v", name, r)
+			}
+		}
+	}
+}
 
 func backup(t *testing.T) (BackupInfo, Header, []byte) {
 	t.Helper()
 	s, h := someStore(3, 30)
-	info := BackupInfo{Created: 1 << 40, Node: "node1"}
+	info := BackupInfo{Created: 1 << 40, Node: "node1", Rates: someRates}
 	var b bytes.Buffer
 	if err := WriteBackup(&b, info, h, s, someCluster()); err != nil {
 		t.Fatal(err)
@@ -20,7 +48,7 @@ func backup(t *testing.T) (BackupInfo, Header, []byte) {
 func TestBackupRoundTrip(t *testing.T) {
 	info, h, b := backup(t)
 	back, header, store, cluster, err := ReadBackup(bytes.NewReader(b))
-	if err != nil || back != info || header != h {
+	if err != nil || !reflect.DeepEqual(back, info) || header != h {
 		t.Fatalf("%+v, %+v, %v", back, header, err)
 	}
 	if cluster.Lease.Holder != "" || cluster.Members != nil || cluster.Gateways != nil || cluster.Largest != someCluster().Largest {

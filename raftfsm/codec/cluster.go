@@ -23,19 +23,22 @@ type Cluster struct {
 	Largest uint64
 	// Pieces has the pieces of a transaction whose Commit has not come yet.
 	Pieces []Piece
+
+	rates string // encoded BackupInfo.Rates; set only while a backup is written or read
 }
 
 // KnownFormat returns the newest format that every member knows.
 func (c *Cluster) KnownFormat() uint64 { return max(1, c.Format) }
 
 func appendFormat(b []byte, c *Cluster) []byte {
-	return appendUint(appendUint(b, 1, c.Format), 2, c.Largest)
+	return appendString(appendUint(appendUint(b, 1, c.Format), 2, c.Largest), ratesField, c.rates)
 }
 
 func (l *loader) format(b []byte) error {
 	if l.cluster.Format != 0 {
 		return errors.New("the format is there twice")
 	}
+	l.cluster.rates = encodedRates(b)
 	err := eachField(b, func(x field) error {
 		switch x.number {
 		case 1:

@@ -205,6 +205,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	}
 	set.walk(reflect.ValueOf(someCluster()))               // comes back equal in TestSnapshotsRoundTrip
 	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // for logs alone: no result of a command has one
+	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
 	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint"} {
 		set[reflect.TypeFor[sqlstate.Error]()][name] = true // added where a session is told
 	}
