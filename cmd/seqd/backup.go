@@ -193,7 +193,7 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
-	founded, err := node.Restore(c.DataDir, c.NodeID, h, store, cluster, c.Skip)
+	founded, err := node.Restore(c.DataDir, c.NodeID, info, h, store, cluster, c.Skip)
 	if err != nil {
 		return err
 	}
@@ -201,21 +201,20 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	if _, err := fmt.Fprintf(out, "restored the backup of cluster %s, made by node %s at %s\n", h.Cluster, info.Node, made.Format(time.RFC3339)); err != nil {
 		return err
 	}
-	if err := printFounded(out, founded); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(out, "If more than %d values of a sequence were handed out since then, they come again:\n"+
-		"restore into another folder with a larger --skip, or set the sequences ahead with\n`seqd cluster skip N` before clients return.\n", founded.Steps)
-	return err
+	return printFounded(out, founded)
 }
 
-// printFounded tells of a new cluster in a data folder.
+// printFounded reports what a restore or a recovery did, and what the operator must check.
 func printFounded(out io.Writer, f node.Founded) error {
-	if err := printSkipped(out, peer.SkipReply{Steps: f.Steps, Sequences: f.Sequences, AtLimits: f.AtLimits, AtLimit: f.AtLimit}); err != nil {
-		return err
+	text := fmt.Sprintf("%s is node %s, the only one of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Skipped)
+	if path, err := f.WriteChecklist(); err != nil { // the data directory is complete without it
+		text += fmt.Sprintf("WARNING: could not write the complete lists: %v\n", err)
+	} else {
+		text += fmt.Sprintf("The complete lists are in %s.\n", path)
 	}
-	_, err := fmt.Fprintf(out, "%s is node %s, the only one of the new cluster %s\n"+
-		"Start it with: seqd --data-dir %s (and its usual options). New nodes, with empty folders, --join it.\n", f.DataDir, f.Node, f.Cluster, shellWord(f.DataDir))
+	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster runs, and keep clients away until you have checked the above.
+Start it with: seqd --data-dir %s (and its usual options). New nodes --join it with empty data directories.
+`, text, shellWord(f.DataDir))
 	return err
 }
 

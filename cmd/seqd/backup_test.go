@@ -4,16 +4,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"seqd/raftfsm/node"
 	"strings"
 	"testing"
+
+	"seqd/engine"
+	"seqd/raftfsm/node"
+	"seqd/raftfsm/skip"
 )
 
 // TestCommandToCopy: what `seqd restore` says to type names the folder that it has made.
 func TestCommandToCopy(t *testing.T) {
-	for _, folder := range []string{"/srv/data", "./seqd-data", "~/data", "/srv/a b", "it's", "$HOME", "Zähler"} {
+	t.Chdir(t.TempDir())
+	skipped := skip.Plan{}.Apply(engine.NewStore(), 1)
+	for _, folder := range []string{t.TempDir(), "./seqd-data", "~/data", "srv/a b", "it's", "$HOME", "Zähler"} {
 		var out strings.Builder
-		if err := printFounded(&out, node.Founded{DataDir: folder}); err != nil {
+		if err := printFounded(&out, node.Founded{DataDir: folder, Skipped: skipped}); err != nil {
 			t.Fatal(err)
 		}
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"seqd/cmd/seqd/config"
@@ -12,11 +16,10 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// otherAnswers is how long a member of the old cluster may take to say that it lives.
-const otherAnswers = 2 * time.Second
+// probeTimeout limits the connection to a member of the old cluster, and then the request for its status.
+var probeTimeout = 3 * time.Second
 
-// recoverCluster makes a new cluster of what one node has. It says what it would do,
-// and does it if it was told --yes.
+// recoverCluster makes a new cluster from the data of one node. Without --yes it only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
 	s, err := node.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
@@ -25,24 +28,24 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 	defer s.Close()
 	fmt.Fprintf(out, "%s: node %s of cluster %s, log up to entry %d of term %d, %d sequences\n",
 		s.DataDir, s.Node, s.Cluster, s.Index, s.Term, s.Sequences)
-	if err := askOthers(c, s, out); err != nil {
+	t, _, err := dialer(c.TLS())
+	if err != nil {
 		return err
 	}
-	preview := s.Preview(c.Recover.Skip)
+	defer t.Close()
+	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
+	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
+		return err
+	}
 	if !c.Recover.Yes {
 		fmt.Fprintf(out, `
-What --yes would do:
-- node %s becomes the only node of a new cluster. The other nodes of the old one can
-  never come back: whatever they have and this one has not is lost. If another node
-  is left as well, compare: recover the one with the greatest term, and of those
-  the one with the greatest entry.
-- every sequence is set %d values ahead (--skip N), for those that the lost nodes may
-  have handed out; %d of %d sequences would have no value left.
-- the old content stays in the folder, below before-…
-`, s.Node, preview.Steps, preview.AtLimits, preview.Sequences)
-		for _, name := range preview.AtLimit {
-			fmt.Fprintf(out, "  at its limit: %s\n", name)
-		}
+With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
+their data, and changes that did not reach this node are lost. If several nodes are left, recover
+the one with the highest term, and then the highest entry. The old data is kept in before-… in the
+data directory. The result would be:
+
+%s
+`, s.Node, s.Preview(c.Recover.Skip).Skipped)
 		return errors.New("nothing was changed: say --yes to do it")
 	}
 	founded, err := s.Recover(c.Recover.Skip)
@@ -52,37 +55,74 @@ What --yes would do:
 	return printFounded(out, founded)
 }
 
-// askOthers asks all other members of the old cluster how they are, and prints the answers. It
-// returns an error if the cluster works, for then a new one must not be made.
-func askOthers(c *config.Cluster, s *node.Survivor, out io.Writer) error {
-	t, _, err := dialer(c.TLS())
-	if err != nil {
-		return err
-	}
-	defer t.Close()
-	for _, x := range s.Members {
-		if x.ID == s.Node {
-			continue
-		}
-		status, err := statusOf(t, x)
-		switch {
-		case err != nil:
-			fmt.Fprintf(out, "node %s at %s does not answer\n", x.ID, x.Addr)
-		case status.ClusterID != s.Cluster:
-			fmt.Fprintf(out, "node %s at %s belongs to another cluster now\n", x.ID, x.Addr)
-		case status.Leader != "":
-			return fmt.Errorf("the cluster has a leader, node %s: it works, and nothing has to be recovered. "+
-				"A node that lost its data joins again with an empty folder, see docs/operations.md", status.Leader)
-		default:
-			fmt.Fprintf(out, "node %s at %s RUNS, applied entry %d in term %d, and has no leader: stop it first, or recover it instead\n",
-				x.ID, x.Addr, status.Applied, status.Term)
-		}
-	}
-	return nil
+// probe is the result of contacting one member.
+type probe struct {
+	accepts bool // its address accepted a TCP connection
+	status  peer.Status
+	err     error // of the connection, or of the request for the status
 }
 
-func statusOf(t *peer.Transport, x peer.NodeStatus) (peer.Status, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), otherAnswers)
+// probeMember decides by a plain TCP connection whether a member is up. The status only improves the
+// message: a running member fails the handshake if the certificates or the local user differ, or if it is paused.
+func probeMember(t *peer.Transport, addr string) probe {
+	conn, err := net.DialTimeout("tcp", addr, probeTimeout)
+	if err != nil {
+		return probe{err: err}
+	}
+	_ = conn.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
-	return t.Admin(x.Addr).StatusHere(ctx)
+	status, err := t.Admin(addr).StatusHere(ctx)
+	return probe{accepts: true, status: status, err: err}
+}
+
+// requireDown prints the state of each of the other members, and returns an error unless all are down.
+// assumeDown never overrides a member that identifies itself as part of the cluster.
+func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
+	for _, id := range assumeDown {
+		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return x.ID == id }) {
+			return fmt.Errorf("--assume-down %q: the cluster has no other member with this node ID", id)
+		}
+	}
+	probes := make([]probe, len(others))
+	var probing sync.WaitGroup
+	for i, x := range others {
+		probing.Go(func() { probes[i] = probeMember(t, x.Addr) })
+	}
+	probing.Wait()
+	var up []string
+	var leader, hint string
+	for i, x := range others {
+		p := probes[i]
+		fmt.Fprintf(out, "node %s at %s ", x.ID, x.Addr)
+		switch {
+		case !p.accepts:
+			fmt.Fprintf(out, "does not answer and counts as down (%v)\n", p.err)
+			continue
+		case p.err == nil && p.status.ClusterID == cluster:
+			fmt.Fprintf(out, "is RUNNING, and has applied entry %d in term %d\n", p.status.Applied, p.status.Term)
+			leader = or(leader, p.status.Leader)
+		case slices.Contains(assumeDown, x.ID):
+			fmt.Fprintln(out, "accepts connections, but counts as down because of --assume-down")
+			continue
+		case p.err != nil:
+			fmt.Fprintf(out, "ACCEPTS CONNECTIONS, but the handshake failed: %v\n", p.err)
+			hint = "\nA running node fails the handshake if it is paused, runs as another user, or has other TLS settings. To see its state, " +
+				"pass the node's --config file, or its --cluster-cert, --cluster-key and --cluster-ca (none if the cluster has none)."
+		case p.status.ClusterID == "":
+			fmt.Fprintln(out, "is RUNNING, and is waiting to join a cluster")
+		default:
+			fmt.Fprintf(out, "is RUNNING in another cluster, %s. If that cluster was recovered or restored from this one, join it instead\n", p.status.ClusterID)
+		}
+		up = append(up, x.ID)
+	}
+	switch {
+	case leader != "":
+		return fmt.Errorf("the cluster has a leader, node %s: it works, and nothing has to be recovered. "+
+			"Start this node as usual, or see \"A node that lost its data\" in docs/backup.md", leader)
+	case len(up) > 0:
+		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+
+			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s", strings.Join(up, ", "), hint)
+	}
+	return nil
 }

@@ -74,7 +74,14 @@ func (a admin) Backup(ctx context.Context, r peer.BackupRequest) (peer.BackupPar
 		return peer.BackupPart{}, err
 	}
 	h, store, cluster := a.n.fsm.State()
-	info := codec.BackupInfo{Created: uint64(time.Now().Unix()), Node: a.n.identity.Node}
+	now := time.Now()
+	info := codec.BackupInfo{Created: uint64(now.Unix()), Node: a.n.identity.Node}
+	if statistics := a.n.config.Usage; statistics != nil {
+		if a.n.Serving() {
+			statistics.Count(a.n.Uses) // include the current second
+		}
+		info.Rates = statistics.Rates(h.Cluster, a.n.fsm, now)
+	}
 	token, err := a.n.backups.begin(func(out io.Writer) error { return codec.WriteBackup(out, info, h, store, cluster) })
 	if err != nil {
 		return peer.BackupPart{}, err

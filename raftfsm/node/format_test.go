@@ -71,12 +71,18 @@ func TestRollingUpgrade(t *testing.T) {
 	_ = old.port.Close()
 }
 
-// TestDefaultSkip has the numbers that docs/backup.md tells.
-func TestDefaultSkip(t *testing.T) {
-	for largest, want := range map[uint64]uint64{0: 4 << 17, 33: 4096, 5000: 20000, 1 << 63: 1<<64 - 1} {
-		if got := DefaultSkip(largest); got != want {
-			t.Errorf("largest reservation %d: skip %d, want %d", largest, got, want)
-		}
+func TestDefaultSkipExhaustsNoSequence(t *testing.T) {
+	n := open(t, Config{Ephemeral: true})
+	next(t, n.Sequence(create(t, n, "large", nil)))
+	if r, err := n.Admin().Skip(t.Context(), peer.SkipRequest{}); err != nil || r.Steps != 4096 {
+		t.Errorf("%+v, %v", r, err)
+	}
+	small := create(t, n, "small", func(p *sequence.Params) { p.Max = 100 })
+	if r, err := n.Admin().Skip(t.Context(), peer.SkipRequest{}); sqlstate.CodeOf(err) != sqlstate.SequenceGeneratorLimitExceeded {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if v := next(t, n.Sequence(small)); v != 1 {
+		t.Errorf("the rejected skip moved the sequence to %d", v)
 	}
 }
 

@@ -3,6 +3,9 @@ package node
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -10,6 +13,7 @@ import (
 	"seqd/engine"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/lease"
+	"seqd/raftfsm/skip"
 )
 
 // foundCluster writes the log and the snapshot of a node that begins a cluster of its own with a
@@ -50,22 +54,15 @@ type founding struct {
 	store   *engine.Store
 	largest uint64 // the size of the largest reservation of the old cluster
 	address string // of its first node, until that announces another one
-	steps   uint64 // how far every sequence was set ahead
+	skipped *skip.Report
 	lease   lease.Record
 }
 
 // foundOn returns a state that another cluster had, with every sequence set ahead, as if by the
 // next log entry.
-func foundOn(h codec.Header, s *engine.Store, c *codec.Cluster, newCluster string, steps *uint64) *founding {
-	f := &founding{header: h, store: s, largest: c.Largest, steps: DefaultSkip(c.Largest)}
-	if steps != nil {
-		f.steps = *steps
-	}
-	f.header.Index++
-	f.header.Term = max(1, h.Term)
-	f.header.Cluster = newCluster
-	s.Apply(f.header.Index, &engine.SkipAll{Steps: f.steps})
-	return f
+func foundOn(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *founding {
+	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
+	return &founding{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
 }
 
 // cluster returns the replicated state beside the engine's. The members and the requests of the old
@@ -78,21 +75,33 @@ func (f *founding) cluster() *codec.Cluster {
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
-	Steps         uint64 // every sequence was set ahead
-	Sequences     int
-	AtLimits      int // sequences that have no value left
-	AtLimit       []string
+	Skipped       *skip.Report
 }
 
 func (f *founding) report(id identity, path string) Founded {
-	r := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Steps: f.steps}
-	r.Sequences, r.AtLimits, r.AtLimit = AtLimit(f.store)
-	return r
+	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped}
+}
+
+// ChecklistFile is the file in a restored or recovered data directory that lists all sequences and
+// tables to check. The node does not read it.
+const ChecklistFile = "checklist.tsv"
+
+// WriteChecklist writes ChecklistFile, and returns its path.
+func (f Founded) WriteChecklist() (string, error) {
+	path := filepath.Join(f.DataDir, ChecklistFile)
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(f.Skipped.WriteChecklist(out), out.Close()); err != nil {
+		return "", errors.Join(err, os.Remove(path)) // a partial list would look complete
+	}
+	return path, nil
 }
 
 // Restore makes a data folder from a backup, for a node that begins a new cluster. The caller must
 // have read the whole backup before, so that a damaged one leaves no trace.
-func Restore(path, node string, h codec.Header, s *engine.Store, c *codec.Cluster, steps *uint64) (Founded, error) {
+func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, steps *uint64) (Founded, error) {
 	d, err := openDataDir(path, node)
 	if err != nil {
 		return Founded{}, err
@@ -101,7 +110,8 @@ func Restore(path, node string, h codec.Header, s *engine.Store, c *codec.Cluste
 	if !d.fresh {
 		return Founded{}, fmt.Errorf("data directory %s is not empty: it holds data of node %q; name another one", path, d.identity.Node)
 	}
-	f := foundOn(h, s, c, d.identity.Cluster, steps)
+	f := foundOn(h, s, d.identity.Cluster, skip.Plan{
+		Steps: steps, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()})
 	f.address = d.identity.Node
 	if err := d.foundCluster(f); err != nil {
 		return Founded{}, fmt.Errorf("data directory %s: %w", path, err)

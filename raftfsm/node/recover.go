@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -14,9 +15,10 @@ import (
 	"go.etcd.io/bbolt"
 
 	"seqd/raftfsm"
-	"seqd/raftfsm/codec"
 	"seqd/raftfsm/lease"
 	"seqd/raftfsm/peer"
+	"seqd/raftfsm/skip"
+	"seqd/raftfsm/usage"
 )
 
 // Recovery makes a new cluster of one node out of what a single node has, when the other nodes of
@@ -43,8 +45,8 @@ type Survivor struct {
 	DataDir       string
 	Index, Term   uint64 // of the last log entry
 	Members       []peer.NodeStatus
-	Largest       uint64 // reservation, 0: unknown
 	Sequences     int
+	Written       time.Time // when a leader appended the last log entry; zero if unknown
 
 	dir     *dataDir
 	state   *raftfsm.FSM
@@ -79,8 +81,7 @@ func OpenSurvivor(path string) (*Survivor, error) {
 		d.close()
 		return nil, err
 	}
-	_, store, c := s.state.State()
-	s.Largest = c.Largest
+	_, store, _ := s.state.State()
 	s.Sequences, _, _ = AtLimit(store)
 	return s, nil
 }
@@ -102,6 +103,9 @@ func (s *Survivor) replay(found *contents) (err error) {
 	}
 	logs := newLogStore(b, nil, nil)
 	defer func() { err = errors.Join(err, logs.Close()) }()
+	if last := new(raft.Log); found.first > 0 && logs.GetLog(found.last, last) == nil && !last.AppendedAt.IsZero() {
+		s.Written = last.AppendedAt // even if the snapshot is newer: it may have been written long after its last entry
+	}
 	for i := max(found.first, s.Index+1); i <= found.last; i++ {
 		var l raft.Log
 		if err := logs.GetLog(i, &l); err != nil {
@@ -136,6 +140,9 @@ func (s *Survivor) restore(newest *raft.SnapshotMeta) error {
 		return fmt.Errorf("snapshot %s: %w", newest.ID, err)
 	}
 	s.Index, s.Term, s.Members = newest.Index, newest.Term, members(newest.Configuration)
+	if name := numbers(newest.ID); len(name) == 3 {
+		s.Written = time.UnixMilli(int64(name[2]))
+	}
 	return nil
 }
 
@@ -151,7 +158,10 @@ func (s *Survivor) plan(steps *uint64) (*founding, identity) {
 	id := newIdentity(s.Node)
 	h, store, c := s.state.State()
 	h.Index, h.Term = s.Index, max(s.Term, s.current)
-	f := foundOn(h, store, &codec.Cluster{Largest: c.Largest}, id.Cluster, steps)
+	statistics := usage.New()
+	statistics.Open(s.dir.file(usage.FileName))
+	f := foundOn(h, store, id.Cluster, skip.Plan{
+		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
 	f.lease = lease.Record{Holder: id.Node} // given back; hadOthers relies on it
 	return f, id

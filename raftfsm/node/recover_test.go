@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/peer"
+	"seqd/raftfsm/usage"
 )
 
 // survivor is the data folder of a node that has one sequence, and the last value
@@ -52,7 +54,7 @@ func TestRecover(t *testing.T) {
 				t.Errorf("%+v", s)
 			}
 			steps := uint64(1000)
-			if p := s.Preview(&steps); p.Steps != 1000 || p.AtLimits != 0 {
+			if p := s.Preview(&steps); p.Skipped.Least != 1000 || p.Skipped.Most != 1000 {
 				t.Errorf("%+v", p)
 			}
 			f, err := s.Recover(&steps)
@@ -219,6 +221,7 @@ func TestRestore(t *testing.T) {
 	for range 100 {
 		last = next(t, n.Sequence(id))
 	}
+	info := codec.BackupInfo{Created: uint64(time.Now().Unix())}
 	read := func() (codec.Header, *engine.Store, *codec.Cluster) {
 		_, h, s, c, err := codec.ReadBackup(bytes.NewReader(backupOf(t, n)))
 		if err != nil {
@@ -229,8 +232,8 @@ func TestRestore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "data")
 	steps := uint64(0)
 	h, s, c := read()
-	f, err := Restore(path, "b", h, s, c, &steps)
-	if err != nil || f.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
+	f, err := Restore(path, "b", info, h, s, c, &steps)
+	if err != nil || f.Skipped.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	// What was handed out before the backup comes never again, whatever is skipped.
@@ -243,7 +246,7 @@ func TestRestore(t *testing.T) {
 	}
 	closeNode(t, m)
 	h, s, c = read()
-	if _, err := Restore(path, "", h, s, c, nil); err == nil || !strings.Contains(err.Error(), "not empty") {
+	if _, err := Restore(path, "", info, h, s, c, nil); err == nil || !strings.Contains(err.Error(), "not empty") {
 		t.Errorf("over a data folder: %v", err)
 	}
 	foreign := t.TempDir()
@@ -251,16 +254,16 @@ func TestRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, s, c = read()
-	if _, err := Restore(foreign, "", h, s, c, nil); err == nil {
+	if _, err := Restore(foreign, "", info, h, s, c, nil); err == nil {
 		t.Error("into a folder of something else")
 	}
 	h, s, c = read()
 	path = t.TempDir() // empty
-	if f, err = Restore(path, "", h, s, c, nil); err != nil || f.Steps != DefaultSkip(c.Largest) {
+	if f, err = Restore(path, "", info, h, s, c, nil); err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Steps) {
-		t.Errorf("value %d after %d with %d skipped", v, last, f.Steps)
+	if v := next(t, openAt(t, path).Sequence(id)); v <= last+int64(f.Skipped.Least) {
+		t.Errorf("value %d after %d with %d skipped", v, last, f.Skipped.Least)
 	}
 }
 
@@ -294,5 +297,48 @@ func TestSurvivorThatCannotBeRead(t *testing.T) {
 	}
 	if _, err := OpenSurvivor(dir); err == nil || strings.Contains(err.Error(), "is no data directory") {
 		t.Error("a folder that leads to itself:", err)
+	}
+}
+
+// TestRatesReachRestoreAndRecovery follows the statistics of a node through a backup, and through its data directory.
+func TestRatesReachRestoreAndRecovery(t *testing.T) {
+	const drawn = 1_000_000_000
+	path, statistics := t.TempDir(), usage.New()
+	statistics.Open(filepath.Join(path, usage.FileName))
+	begun := time.Now()
+	n := open(t, Config{DataDir: path, Usage: statistics})
+	busy, small := create(t, n, "busy", nil), create(t, n, "small", smallint)
+	next(t, n.Sequence(small))
+	next(t, n.Sequence(busy))
+	statistics.Count(func() []allocator.Use { return []allocator.Use{{ID: busy, Drawn: drawn}} })
+	info, h, store, c, err := codec.ReadBackup(bytes.NewReader(backupOf(t, n)))
+	if err != nil || len(info.Rates) != 2 {
+		t.Fatalf("%+v, %v", info, err)
+	}
+	closeNode(t, n)
+	if err := statistics.Close(); err != nil {
+		t.Fatal(err)
+	}
+	restored, err := Restore(t.TempDir(), "", info, h, store, c, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := OpenSurvivor(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.Written.Before(begun.Truncate(time.Second)) || s.Written.After(time.Now()) {
+		t.Errorf("the log was written at %v, by a node that started at %v", s.Written, begun)
+	}
+	recovered, err := s.Recover(nil)
+	s.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range []Founded{restored, recovered} {
+		m := openAt(t, f.DataDir)
+		if b, s := next(t, m.Sequence(busy)), next(t, m.Sequence(small)); b < drawn || s <= 4096 {
+			t.Errorf("the next values are %d and %d after:\n%s", b, s, f.Skipped)
+		}
 	}
 }

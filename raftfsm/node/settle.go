@@ -47,8 +47,11 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 	}
 	defer stranger.Close()
 	hadOthers := n.hadOthers()
-	search := n.awaits("this node has run alone before, and looks for those that it is to join, at " +
-		strings.Join(n.config.Join, ", ") + " (without --join it serves alone)")
+	advice := " (without --join it serves alone)"
+	if hadOthers || n.restored() {
+		advice = " (its data comes from another cluster: start the other nodes with empty data directories)"
+	}
+	search := n.awaits("this node has run alone before, and looks for those that it is to join, at " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
 	for pause := lookAgain; ; {
 		seen := n.lookAround(ctx, stranger)
@@ -59,9 +62,7 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 		case seen.cluster != "" && n.Blank():
 			return seen.at, nil
 		case seen.cluster != "":
-			return "", fmt.Errorf("the node at %s, which this one is to join, belongs to another cluster, and this node has objects of its own, or had some: "+
-				"they would be lost. To join, start it with an empty data directory; to keep them, start it without --join, "+
-				"and have new nodes join it (`seqd cluster join` tells running ones to)", seen.at)
+			return "", otherCluster(seen.at, hadOthers || n.restored())
 		case hadOthers || seen.newcomers+1 >= n.expected(seen):
 			return "", nil
 		}
@@ -73,6 +74,25 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("none of the nodes that this one is to join was found at %v: %w", n.config.Join, errors.Join(context.Cause(ctx), seen.err))
 		}
 	}
+}
+
+// otherCluster is the error of a node that has data and finds another working cluster at addr. If the
+// node's data came from a cluster, it must not be advised to run without --join.
+func otherCluster(addr string, fromCluster bool) error {
+	if fromCluster {
+		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over "+
+			"from a cluster, so both could return the same values: do not remove --join. To keep the running cluster, start this node "+
+			"with an empty data directory. To keep this node's data, stop all nodes of that cluster and empty their data directories first", addr)
+	}
+	return fmt.Errorf("the node at %s belongs to another cluster, and this node has objects of its own, which joining would delete. "+
+		"To join, start it with an empty data directory. Remove --join only if its sequences are unrelated to that cluster's: "+
+		"if its data is a backup or a copy of that cluster, both would return the same values", addr)
+}
+
+// restored reports whether the data directory is known to come from a restore or a recovery.
+func (n *Node) restored() bool {
+	_, err := os.Stat(filepath.Join(n.config.DataDir, ChecklistFile))
+	return err == nil
 }
 
 // expected is how many nodes have to be there, this one included, before its cluster can be theirs.

@@ -2,41 +2,12 @@ package node
 
 import (
 	"context"
-	"fmt"
-	"math"
 
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/peer"
+	"seqd/raftfsm/skip"
 )
-
-// Skipping ahead makes up for a log whose newest part is lost: after a recovery
-// from a lost quorum, or in a restored backup, the positions may lie behind what
-// was handed out.
-
-const (
-	// By default skipReservations times the largest reservation is skipped: the node that survived
-	// may lack that many entries with reservations.
-	skipReservations = 4
-	// leastReservation stands in for the largest one where that was small: under
-	// light use more entries fit into the same time.
-	leastReservation = 1024
-	// unknownReservation is assumed where the largest reservation was not noted: releases that did
-	// not note it reserved at most that many at a time, by default.
-	unknownReservation = 1 << 17
-)
-
-// DefaultSkip returns how far every sequence is set ahead by default. largest is the size of the
-// largest reservation ever, 0 if that is not known.
-func DefaultSkip(largest uint64) uint64 {
-	if largest == 0 {
-		largest = unknownReservation
-	}
-	largest = max(largest, leastReservation)
-	if largest > math.MaxUint64/skipReservations {
-		return math.MaxUint64
-	}
-	return skipReservations * largest
-}
 
 // Skip implements peer.Admin: every sequence goes on further ahead.
 func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipReply, err error) {
@@ -48,9 +19,11 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	if err := n.require(2, term); err != nil {
 		return reply, err
 	}
-	reply.Steps = DefaultSkip(n.fsm.LargestReservation())
+	reply.Steps = skip.ByReservation(n.fsm.LargestReservation())
 	if r.Steps != nil {
 		reply.Steps = *r.Steps
+	} else if err := n.checkDefaultSkip(reply.Steps); err != nil {
+		return reply, err
 	}
 	if _, err = n.Propose(ctx, &engine.SkipAll{Steps: reply.Steps}); err != nil {
 		return reply, err
@@ -60,6 +33,20 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	n.config.Logger.Info("all sequences were set ahead, as seqd cluster skip asked",
 		"values", reply.Steps, "sequences", reply.Sequences, "at their limit", reply.AtLimits)
 	return reply, nil
+}
+
+// checkDefaultSkip rejects a default that would exhaust a sequence. The log entry has one number for all
+// sequences, so the skip cannot be capped for some of them.
+func (n *Node) checkDefaultSkip(steps uint64) error {
+	h, store, _ := n.fsm.State()
+	_, before, _ := AtLimit(store)
+	store.Apply(h.Index+1, &engine.SkipAll{Steps: steps})
+	if _, after, _ := AtLimit(store); after > before {
+		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
+			"nothing was skipped: the default of %d values would exhaust %d of the sequences; pass a number (seqd cluster skip N), or use setval",
+			steps, after-before)
+	}
+	return nil
 }
 
 // namesMax is how many sequences a person is shown.
@@ -82,8 +69,7 @@ func AtLimit(s *engine.Store) (sequences, atLimit int, names []string) {
 			continue
 		}
 		if atLimit++; atLimit <= namesMax {
-			schema, _ := db.SchemaByOID(seq.Schema)
-			names = append(names, fmt.Sprintf("%s: %s.%s", db.Name, schema.Name, seq.Name))
+			names = append(names, skip.Name(db, seq.Schema, seq.Name))
 		}
 	}
 	return sequences, atLimit, names

@@ -63,8 +63,10 @@ type Transfer struct {
 // Recover makes a new cluster of what one node has.
 type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data folder of the surviving node, which must not run (${default})."`
-	Skip    *uint64 `placeholder:"N" help:"How many values to set every sequence ahead; without it, four times the largest reservation ever made."`
-	Yes     bool    `help:"Do it. Without this it is only told what would be done."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it (default: an estimate for each sequence, from its rate and the age of the data)."`
+	Yes     bool    `help:"Perform the recovery. Without this flag, the command only shows what it would do."`
+
+	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections, because a proxy or another program has the address. If the member is running, both clusters return the same values."`
 }
 
 // Backup writes a backup.
@@ -77,7 +79,7 @@ type Backup struct {
 type Restore struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Folder to make; it must be empty or not be there (${default})."`
 	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in its new cluster. Without it one is made up."`
-	Skip    *uint64 `placeholder:"N" help:"How many values to set every sequence ahead, since values were handed out after the backup; without it, four times the largest reservation before it."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it (default: an estimate for each sequence, from its rate and the age of the backup)."`
 	File    string  `arg:"" help:"The backup; - for standard input."`
 }
 

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/raftfsm/peer"
+)
+
+// TestRecoverRequiresMembersDown has members that accept a connection but do not complete the handshake.
+func TestRecoverRequiresMembersDown(t *testing.T) {
+	listen := func() net.Listener {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		return l
+	}
+	paused, rejecting := listen(), listen() // the kernel accepts connections for a paused process
+	go func() {
+		for conn, err := rejecting.Accept(); err == nil; conn, err = rejecting.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	// The local address of a connection is in use, so no other test gets it, but nothing listens there.
+	down, err := net.Dial("tcp", paused.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer down.Close()
+	defer func(old time.Duration) { probeTimeout = old }(probeTimeout)
+	probeTimeout = time.Second
+	transport, _, err := dialer(nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer transport.Close()
+	for _, c := range []struct {
+		addr       net.Addr
+		assumeDown []string
+		allowed    bool
+		prints     string
+	}{
+		{down.LocalAddr(), nil, true, "counts as down"},
+		{paused.Addr(), nil, false, "ACCEPTS CONNECTIONS"},
+		{rejecting.Addr(), nil, false, "ACCEPTS CONNECTIONS"},
+		{rejecting.Addr(), []string{"n2"}, true, "--assume-down"},
+		{rejecting.Addr(), []string{"n1"}, false, "ACCEPTS CONNECTIONS"},
+		{down.LocalAddr(), []string{"typo"}, false, ""},
+	} {
+		var out strings.Builder
+		others := []peer.NodeStatus{{ID: "n1", Addr: down.LocalAddr().String()}, {ID: "n2", Addr: c.addr.String()}}
+		if err := requireDown(transport, "c", others, c.assumeDown, &out); (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
+			t.Errorf("%+v: %v\n%s", c, err, &out)
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package skip
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"seqd/engine"
+)
+
+// shown is the maximum number of sequences or tables in each printed list.
+const shown = 20
+
+// Report describes what Plan.Apply did. Its size does not depend on the number of sequences.
+type Report struct {
+	Sequences   int
+	Least, Most uint64 // smallest and largest skip
+
+	plan   Plan
+	before *engine.Store
+	rates  map[engine.SequenceID]engine.SequenceRate
+	lists  [noConcern + 1]list
+}
+
+// list counts the sequences that have the same concern, and keeps those with the largest estimates.
+type list struct {
+	count int
+	top   []choice
+}
+
+// concerns has the keyword of each concern in the checklist, and the heading of its printed list.
+var concerns = [...]struct{ keyword, heading string }{
+	exhausted:     {"exhausted", "CHECK: exhausted, or past the limit of a column; use setval or ALTER SEQUENCE"},
+	capped:        {"capped", "CHECK: close to the limit, so the skip was capped and may be too small"},
+	belowEstimate: {"below_estimate", "CHECK: --skip is less than the estimate from the recorded rate"},
+	cycles:        {"cycle", "CHECK: CYCLE, so the skip may have wrapped around to values that are in use"},
+	noRate:        {"no_rate", "CHECK: no rate was recorded, so the skip does not depend on the age of the data"},
+	shortHistory:  {"short_history", "CHECK: the rate was recorded for less than a day and may be too low"},
+	noConcern:     {"", "Other sequences"},
+}
+
+func (r *Report) add(c choice) {
+	if r.Sequences++; r.Sequences == 1 {
+		r.Least = c.steps
+	}
+	r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
+	l := &r.lists[c.concern]
+	l.count++
+	i := len(l.top)
+	for i > 0 && l.top[i-1].estimate < c.estimate {
+		i--
+	}
+	if i < shown {
+		l.top = slices.Insert(l.top[:min(len(l.top), shown-1)], i, c)
+	}
+}
+
+// String returns the report for a terminal.
+func (r *Report) String() string {
+	b := &strings.Builder{}
+	r.printSummary(b)
+	for concern, l := range r.lists {
+		var lines []string
+		for _, c := range l.top {
+			line := fmt.Sprintf("%s: skip %d", Name(c.db, c.seq.Schema, c.seq.Name), c.steps)
+			if c.estimate > c.steps && (r.plan.Steps == nil || c.concern == belowEstimate) {
+				line += fmt.Sprintf(" (estimate: %d)", c.estimate)
+			}
+			lines = append(lines, fmt.Sprintf("%s, last_value %d", line, c.after.LastValue))
+		}
+		printList(b, concerns[concern].heading, l.count, lines)
+	}
+	var lines []string
+	tables := 0
+	for db, t := range r.tables {
+		if tables++; tables <= shown {
+			lines = append(lines, Name(db, t.Schema, t.Name))
+		}
+	}
+	printList(b, "CHECK: the rows of tables are not advanced, so a counter in a table repeats its numbers until you UPDATE it", tables, lines)
+	if r.hasWorkerIDs() {
+		b.WriteString("\nCHECK: worker IDs that were leased later are unknown here, and can be leased twice.\n" +
+			"Stop all processes that hold a worker ID before you start this node.\n")
+	}
+	b.WriteString("\nLater changes are lost, including setval and new sequences. Compare each sequence marked CHECK\n" +
+		"with the last value that your applications have stored, and correct it with setval.\n")
+	return b.String()
+}
+
+func (r *Report) printSummary(b *strings.Builder) {
+	written := r.plan.Written.Format(time.RFC3339)
+	switch age, known := r.plan.age(); {
+	case known:
+		fmt.Fprintf(b, "Age of the data: %s (written at %s)\n", age.Round(time.Second), written)
+	case r.plan.Written.IsZero():
+		b.WriteString("WARNING: the age of the data is unknown. The estimates assume one day.\n")
+	default:
+		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. The estimates assume an age of one day.\n",
+			written, r.plan.Now.Format(time.RFC3339))
+	}
+	switch {
+	case r.plan.Steps != nil:
+		fmt.Fprintf(b, "%d sequences set %d values ahead (--skip)\n", r.Sequences, *r.plan.Steps)
+	case r.Least == r.Most:
+		fmt.Fprintf(b, "%d sequences set %d values ahead\n", r.Sequences, r.Most)
+	default:
+		fmt.Fprintf(b, "%d sequences set %d to %d values ahead\n", r.Sequences, r.Least, r.Most)
+	}
+}
+
+func printList(b *strings.Builder, heading string, count int, lines []string) {
+	if count == 0 {
+		return
+	}
+	fmt.Fprintf(b, "\n%s (%d):\n  %s\n", heading, count, strings.Join(lines, "\n  "))
+	if count > len(lines) {
+		fmt.Fprintf(b, "  … and %d more\n", count-len(lines))
+	}
+}
+
+// tables yields all tables, those with rows first. Any table can hold a counter: a number can be stored
+// as text, and the first row of a table can have been inserted after the data was written.
+func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
+	contents := r.before.Contents()
+	for _, empty := range []bool{false, true} {
+		for db := range contents.Catalog.Databases {
+			for t := range db.Tables {
+				if t.View == nil && (contents.Rows(db.OID, t.OID).Len() == 0) == empty && !yield(db, t) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// hasWorkerIDs reports whether a worker ID was ever leased.
+func (r *Report) hasWorkerIDs() bool {
+	for db := range r.before.Catalog().Databases {
+		for range db.WorkerIDs {
+			return true
+		}
+	}
+	return false
+}
+
+// WriteChecklist writes all sequences and tables that must be checked, as tab-separated values.
+func (r *Report) WriteChecklist(out io.Writer) error {
+	w := bufio.NewWriter(out)
+	fmt.Fprintln(w, "reason\tdatabase\tname\tskip\testimate\tlast_value")
+	for db := range r.before.Catalog().Databases {
+		for seq := range db.Sequences {
+			pos, _ := r.before.Position(engine.SequenceID{Database: db.OID, Sequence: seq.OID})
+			if c := r.choose(db, seq, pos.State); c.concern != noConcern {
+				fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", concerns[c.concern].keyword,
+					quote(db.Name), qualified(db, seq.Schema, seq.Name), c.steps, c.estimate, c.after.LastValue)
+			}
+		}
+	}
+	for db, t := range r.tables {
+		fmt.Fprintf(w, "table\t%s\t%s\t\t\t\n", quote(db.Name), qualified(db, t.Schema, t.Name))
+	}
+	return w.Flush()
+}
+
+// Name returns the name of a relation as "database: schema.name". The result has only printable
+// characters, so a name cannot control the terminal or forge a line of the report.
+func Name(db *engine.Database, schema engine.OID, name string) string {
+	return quote(db.Name) + ": " + qualified(db, schema, name)
+}
+
+func qualified(db *engine.Database, schema engine.OID, name string) string {
+	if s, ok := db.SchemaByOID(schema); ok {
+		return quote(s.Name) + "." + quote(name)
+	}
+	return quote(name)
+}
+
+// quote returns name as an SQL identifier, with Unicode escapes for characters that are not printable.
+func quote(name string) string {
+	if name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "" {
+		return name
+	}
+	name = strings.ReplaceAll(strings.ToValidUTF8(name, "\uFFFD"), `"`, `""`)
+	if !strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return `"` + name + `"`
+	}
+	var b strings.Builder
+	for _, c := range name {
+		if unicode.IsPrint(c) && c != '\\' {
+			b.WriteRune(c)
+		} else {
+			fmt.Fprintf(&b, `\+%06X`, c)
+		}
+	}
+	return `U&"` + b.String() + `"`
+}

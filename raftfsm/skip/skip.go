@@ -1,0 +1,154 @@
+// Package skip decides how far a restore or a recovery advances each sequence, and reports what the
+// operator must check.
+//
+// The old cluster may have allocated values after the data was written. Their number is unknown, so it is
+// estimated from each sequence's rate and the age of the data. An estimate that is too low causes
+// duplicates, and one that is too high only causes a gap, so every choice here errs on the high side.
+// The one exception is that an estimate never exhausts a sequence.
+package skip
+
+import (
+	"math"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sequence"
+)
+
+const (
+	// least is the smallest default skip of a sequence that has room for it.
+	least = 4096
+	// margin is the factor by which the use of a sequence may have exceeded its recorded rate.
+	margin = 2
+	// reservations is how many log entries with reservations a surviving node is assumed to lack.
+	reservations = 4
+	// usualReservation is the largest reservation that nextval makes with the default settings.
+	usualReservation = 1 << 17
+
+	day = 24 * time.Hour
+)
+
+// ByReservation returns a skip that depends only on the size of the cluster's largest reservation, which
+// is 0 if it is unknown.
+func ByReservation(largest uint64) uint64 {
+	if largest == 0 {
+		largest = usualReservation
+	}
+	if largest > math.MaxUint64/reservations {
+		return math.MaxUint64
+	}
+	return max(least, reservations*largest)
+}
+
+// Plan has the inputs of the decision.
+type Plan struct {
+	Steps   *uint64 // the value of --skip; nil selects the estimates
+	Rates   []engine.SequenceRate
+	Largest uint64    // size of the old cluster's largest reservation; 0 if unknown
+	Written time.Time // when the data was current; zero if unknown
+	Now     time.Time
+}
+
+// age returns the age of the data. If the clocks cannot tell, it assumes a day.
+func (p Plan) age() (age time.Duration, known bool) {
+	if p.Written.IsZero() || p.Now.Before(p.Written) {
+		return day, false
+	}
+	return p.Now.Sub(p.Written), true
+}
+
+// Apply advances all sequences in s, as if by the log entry at index.
+func (p Plan) Apply(s *engine.Store, index uint64) *Report {
+	r := &Report{plan: p, before: s.Snapshot(), rates: make(map[engine.SequenceID]engine.SequenceRate, len(p.Rates))}
+	for _, rate := range p.Rates {
+		r.rates[rate.ID] = rate
+	}
+	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
+		c := r.choose(db, seq, at)
+		r.add(c)
+		return c.steps
+	})
+	return r
+}
+
+// concern is the reason why the operator must check a sequence. The most urgent one comes first.
+type concern int
+
+const (
+	exhausted concern = iota
+	capped
+	belowEstimate
+	cycles
+	noRate
+	shortHistory
+	noConcern
+)
+
+// choice is the decision for one sequence.
+type choice struct {
+	db       *engine.Database
+	seq      *engine.Sequence
+	estimate uint64         // values that may have been allocated since the data was written
+	steps    uint64         // values to skip
+	after    sequence.State // position after the skip
+	concern  concern
+}
+
+func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.State) choice {
+	c := choice{db: db, seq: seq, concern: noConcern}
+	rate, recorded := r.rates[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]
+	if recorded {
+		// Burst covers a periodic job whose average rate is low, but which ran just after the data was written.
+		age, _ := r.plan.age()
+		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
+		c.estimate = max(least, uint64(min(math.Ceil(values), 1<<63)))
+	} else {
+		// A large range can have come from this sequence only if the sequence has advanced that far.
+		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
+		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
+	}
+	left, ends := room(db, seq, at)
+	switch {
+	case r.plan.Steps != nil:
+		c.steps = *r.plan.Steps
+	case ends && left > least:
+		c.steps = min(c.estimate, max(least, left/2))
+	default:
+		c.steps = min(c.estimate, left/2)
+	}
+	c.after = sequence.Skip(seq.Params, at, c.steps)
+	switch {
+	case ends && c.steps >= left:
+		c.concern = exhausted
+	case !ends:
+		c.concern = cycles
+	case r.plan.Steps != nil:
+		if recorded && c.steps < c.estimate {
+			c.concern = belowEstimate
+		}
+	case c.estimate > left/2:
+		c.concern = capped
+	case !recorded:
+		c.concern = noRate
+	case rate.Observed < uint64(day/time.Second):
+		c.concern = shortHistory
+	}
+	return c
+}
+
+// room returns how many values a sequence has left before its own limit or the limit of a column that
+// it fills. For a sequence that cycles, it returns the length of a cycle, and ends is false.
+func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left uint64, ends bool) {
+	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
+		return r.Left, true
+	}
+	// A sequence that is already past a column's limit can still serve other clients.
+	p := seq.Params
+	if p.Cycle {
+		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false
+	}
+	if left = p.StepsLeft(at.LastValue); !at.IsCalled && left < math.MaxUint64 {
+		left++
+	}
+	return left, true
+}
