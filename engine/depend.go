@@ -121,6 +121,22 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	p.seen[x.Ref] = len(p.list)
 }
 
+// AllExist reports whether the schemas, types and relations among refs still exist.
+func (d *Database) AllExist(refs []Ref) bool {
+	return !slices.ContainsFunc(refs, func(r Ref) bool {
+		ok := true
+		switch r.Class {
+		case ClassSchema:
+			_, ok = d.SchemaByOID(r.OID)
+		case ClassType:
+			_, ok = d.TypeByOID(r.OID)
+		case ClassRelation:
+			_, ok = d.RelationByOID(r.OID)
+		}
+		return !ok
+	})
+}
+
 // ownerOf returns the thing without which r can't be dropped: the column of an identity
 // sequence, the constraint of its index. Other things have none.
 func (d *Database) ownerOf(r Ref) (Ref, bool) {

@@ -8,7 +8,7 @@ const (
 	LockAdvisory     LockClass = 1 // pg_advisory_lock(bigint), the argument in Number
 	LockAdvisoryPair LockClass = 2 // pg_advisory_lock(int, int), the first argument in the upper half of Number
 	LockName         LockClass = 3 // the name of a relation that a transaction creates, in Schema and Name
-	LockTable        LockClass = 4 // a table, whose OID is in Number
+	LockTable        LockClass = 4 // a table or a type, whose OID is in Number
 	LockRow          LockClass = 5 // a row in all its versions: its table in Schema, its Row.ID in Number
 	LockUnique       LockClass = 6 // a key that a transaction adds to a unique index: the table in Schema, a hash in Number
 	LockSerializable LockClass = 7 // the turn to commit a serializable transaction

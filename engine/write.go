@@ -29,6 +29,16 @@ func ErrExists(class Class, name string) *sqlstate.Error {
 	return ErrRelationExists(name)
 }
 
+// Outdated reports whether o is a modified copy of an object that another transaction has changed or
+// dropped since the copy was made. Putting it would silently undo that transaction.
+func (t *Tx) Outdated(o Object) bool {
+	if _, written := t.at[o.Key()]; written || o.version() == 0 {
+		return false
+	}
+	now := t.Get(o.Key())
+	return now == nil || now.version() != o.version()
+}
+
 // write takes a Write apart. o is the new object, nil if the write drops it. expect is the
 // version that the old object must have, 0 if there must be no old one.
 func write(w Write) (k Key, o Object, expect uint64) {

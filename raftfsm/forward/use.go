@@ -314,7 +314,7 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// SequenceUses returns the statistics of the sequences of a database that somebody has used. If the
+// SequenceUses returns the statistics of the sequences of a database that have been used. If the
 // leader runs a release without statistics, it returns this node's last copy, marked as estimated.
 func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses []engine.SequenceUse, err error) {
 	if b.usage == nil {

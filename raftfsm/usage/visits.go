@@ -78,7 +78,7 @@ func (v *visits) answer(gateway uint64) {
 	}
 }
 
-// Gather returns when all nodes that report have reported anew, or after a moment. It reports whether
+// Gather returns when all nodes that report have reported again, or after a moment. It reports whether
 // all of them did.
 func (t *Table) Gather(ctx context.Context) bool {
 	v := &t.visits
