@@ -23,9 +23,13 @@ type client struct {
 
 	conn        *pgconn.PgConn
 	prepared    map[string]string // Statement names by SQL text.
+	warned      bool              // The server has warned the session that its catalog may be stale.
 	timeout     time.Duration     // The session's statement_timeout.
 	cancelAfter time.Duration     // Delay after which each statement is canceled; 0 means never.
 }
+
+// staleWarning is the SQLSTATE of the warning that a node that is cut off sends once per session.
+const staleWarning = "01000"
 
 func (c *client) oneIn(n int) bool { return c.rand.IntN(n) == 0 }
 
@@ -56,7 +60,10 @@ type txn struct {
 func (c *client) start(workload string) *txn {
 	t := &txn{op: &op{id: c.r.lastID.Add(1), workload: workload, node: c.node, start: c.r.now()}, c: c}
 	if c.conn == nil {
-		conn, err := pgconn.Connect(c.r.ctx, c.r.dsn(c.node))
+		config := c.r.config(c.node)
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.warned = c.warned || n.Code == staleWarning }
+		c.warned = false
+		conn, err := pgconn.ConnectConfig(c.r.ctx, config)
 		if err != nil {
 			t.record("(connect)", t.start, nil, err)
 			sleep(c.r.ctx, 200*time.Millisecond)
@@ -107,14 +114,11 @@ func (t *txn) exec(sql string) bool {
 // each connection, so that the server's fast path is tested too.
 func (c *client) send(sql string) (*pgconn.Result, error) {
 	ctx := c.r.ctx
-	var result *pgconn.Result
+	// Unlike ExecParams, a batch keeps the command tag if the session is terminated before ReadyForQuery.
+	var batch pgconn.Batch
 	switch {
 	case c.oneIn(2):
-		results, err := c.conn.Exec(ctx, sql).ReadAll()
-		if len(results) > 0 {
-			result = results[0]
-		}
-		return result, err
+		return firstResult(c.conn.Exec(ctx, sql))
 	case strings.HasPrefix(sql, "SELECT nextval"):
 		name, ok := c.prepared[sql]
 		if !ok {
@@ -125,11 +129,19 @@ func (c *client) send(sql string) (*pgconn.Result, error) {
 			}
 			c.prepared[sql] = name
 		}
-		result = c.conn.ExecPrepared(ctx, name, nil, nil, nil).Read()
+		batch.ExecPrepared(name, nil, nil, nil)
 	default:
-		result = c.conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+		batch.ExecParams(sql, nil, nil, nil, nil)
 	}
-	return result, result.Err
+	return firstResult(c.conn.ExecBatch(ctx, &batch))
+}
+
+func firstResult(reader *pgconn.MultiResultReader) (*pgconn.Result, error) {
+	results, err := reader.ReadAll()
+	if len(results) == 0 {
+		return nil, err
+	}
+	return results[0], err
 }
 
 func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err error) {
@@ -146,7 +158,7 @@ func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err
 		s.code, s.result = connectionLost, err.Error()
 	case server.Severity == "FATAL" && result != nil && result.CommandTag.String() != "":
 		// The session was terminated after the statement, so the error is not the statement's result.
-		s.code, s.result = connectionLost, err.Error()
+		s.code, s.result = connectionLost, result.CommandTag.String()+", then "+err.Error()
 	default:
 		s.code, s.result = server.Code, server.Severity+": "+server.Message
 	}

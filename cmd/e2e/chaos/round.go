@@ -49,7 +49,14 @@ type round struct {
 
 func (r *round) now() time.Duration { return time.Since(r.began) }
 
-func (r *round) dsn(node int) string { return dsn(r.bed, node, r.database) }
+// config returns the connection settings for the round's database on a node.
+func (r *round) config(node int) *pgconn.Config {
+	config, err := pgconn.ParseConfig(dsn(r.bed, node, r.database))
+	if err != nil {
+		panic(err) // The harness builds the URL.
+	}
+	return config
+}
 
 func dsn(b *testbed, node int, database string) string {
 	return strings.Replace(b.DSN(node), "/postgres?", "/"+database+"?", 1)

@@ -11,11 +11,12 @@ type register struct {
 	name, setup, write, probe string
 	// sequence means that the probe is a call of nextval, and that version n starts at n * versionRange.
 	sequence bool
+	// read means that the probe only reads the catalog. Its result may be stale if the session was warned.
+	read bool
 }
 
 const versionRange = 1_000_000
 
-// Probes write or call nextval, which must never use an old definition. The one plain read disables stale reads.
 var registers = []register{
 	{name: "renamed sequence", sequence: true, setup: "CREATE SEQUENCE renamed", probe: "SELECT nextval('renamed')",
 		write: "ALTER SEQUENCE renamed RENAME TO renamed#; CREATE SEQUENCE renamed START #000000"},
@@ -42,8 +43,8 @@ var registers = []register{
 		write: "CREATE OR REPLACE VIEW replaced AS SELECT # AS v"},
 	{name: "truncated table", setup: "CREATE TABLE truncated AS SELECT 0 AS v", probe: "UPDATE truncated SET v = v RETURNING v",
 		write: "TRUNCATE truncated; INSERT INTO truncated VALUES (#)"},
-	{name: "comment", setup: "CREATE TABLE commented (); COMMENT ON TABLE commented IS '0'", write: "COMMENT ON TABLE commented IS '#'",
-		probe: "SET seqd.max_staleness = 0; SELECT obj_description('commented'::regclass, 'pg_class'); RESET seqd.max_staleness"},
+	{name: "comment", read: true, setup: "CREATE TABLE commented (); COMMENT ON TABLE commented IS '0'", write: "COMMENT ON TABLE commented IS '#'",
+		probe: "SELECT obj_description('commented'::regclass, 'pg_class')"},
 }
 
 // write replaces the definition of a register. It calls before once the session is connected.
@@ -64,19 +65,14 @@ func (c *client) probe(g register) {
 	t := c.start("probe " + g.name)
 	defer t.finish()
 	t.tolerated = undefinedTable
-	steps := statements(g.probe, 0)
-	for i, sql := range steps {
-		switch {
-		case !t.decide(sql):
-			if len(steps) > 1 {
-				c.disconnect() // The setting may still apply.
-			}
-		case i != len(steps)/2:
-		case g.sequence:
-			t.read, t.values = &version{g.name, t.number() / versionRange}, []value{{g.name, t.number()}}
-		default:
-			t.read = &version{g.name, t.number()}
-		}
+	switch {
+	case !t.decide(g.probe):
+	case g.read && c.warned:
+		c.disconnect() // Only a new session would be warned again.
+	case g.sequence:
+		t.read, t.values = &version{g.name, t.number() / versionRange}, []value{{g.name, t.number()}}
+	default:
+		t.read = &version{g.name, t.number()}
 	}
 }
 

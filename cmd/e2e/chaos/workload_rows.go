@@ -111,10 +111,7 @@ func (c *client) nextval() {
 // listen records notifications until the connection or the workload ends.
 func (c *client) listen() {
 	r := c.r
-	config, err := pgconn.ParseConfig(r.dsn(c.node))
-	if err != nil {
-		panic(err) // The harness builds the URL.
-	}
+	config := r.config(c.node)
 	config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) {
 		id, _ := strconv.ParseInt(n.Payload, 10, 64)
 		r.mu.Lock()
