@@ -54,7 +54,26 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	if _, err := out.Write(binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))); err != nil {
 		return err
 	}
-	return WriteSnapshot(out, h, s, &Cluster{Format: EntryVersion, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))})
+	c := &Cluster{Format: viewsFormat, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))}
+	// LargeFormat adds only longer records. If a trial run shows that the state has none, the backup is
+	// written in the format before it, which release 0.3.0 can verify and restore.
+	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
+		c.Format = EntryVersion
+	}
+	return WriteSnapshot(out, h, s, c)
+}
+
+// maxTrial limits the trial run of a backup, in bytes, because the client is waiting for the first part.
+const maxTrial = 256 << 20
+
+// trialWriter discards up to maxTrial bytes, and then fails.
+type trialWriter struct{ written int }
+
+func (w *trialWriter) Write(b []byte) (int, error) {
+	if w.written += len(b); w.written > maxTrial {
+		return 0, io.ErrShortWrite
+	}
+	return len(b), nil
 }
 
 func appendRate(b []byte, r *engine.SequenceRate) []byte {

@@ -54,6 +54,9 @@ func TestBackupRoundTrip(t *testing.T) {
 	if cluster.Lease.Holder != "" || cluster.Members != nil || cluster.Gateways != nil || cluster.Largest != someCluster().Largest {
 		t.Errorf("%+v", cluster)
 	}
+	if _, snapshot, _ := bytes.Cut(b, []byte(snapshotMagic)); snapshot[0] != 6 || cluster.Format != viewsFormat {
+		t.Errorf("release 0.3.0 cannot read snapshot version %d with format %d", snapshot[0], cluster.Format)
+	}
 	want, _ := someStore(3, 30)
 	if describe(h, store) != describe(h, want) {
 		t.Error("the state is another one")
