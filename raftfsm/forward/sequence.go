@@ -224,11 +224,11 @@ const replacedTimeout = time.Second
 
 // Replaced returns the exact position that the sequence had before the change that began an epoch.
 // It returns false if nobody knows that, or does not know it any more.
-func (s *Sequence) Replaced(ctx context.Context, epoch uint64) (sequence.State, bool) {
+func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if state, ok := replacedBy(s.local.Replaced(), epoch); ok || s.b.route.Load().self {
 		return state, ok
 	}
-	ctx, cancel := context.WithTimeout(ctx, replacedTimeout)
+	ctx, cancel := context.WithTimeout(s.b.ctx, replacedTimeout)
 	defer cancel()
 	var list []allocator.Replaced
 	err := s.b.run(ctx, &operation{

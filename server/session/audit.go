@@ -82,7 +82,7 @@ func (s *view) auditSetVal(m *sequenceMemory, seq *engine.Sequence, epoch uint64
 		return
 	}
 	moved := changes.SetTo(state)
-	if was, known := m.handle.Replaced(s.interrupt, epoch); err == nil && known {
+	if was, known := m.handle.Replaced(epoch); err == nil && known {
 		var back bool
 		if moved, back = changes.MovedBack(seq.Params, was, state); !back {
 			return

@@ -11,6 +11,9 @@ import (
 // Backend is the replicated engine as a session sees it. In all methods owner is the session's
 // process ID. A session is not stopped by its own locks.
 //
+// A session reuses its context for the next statement, so Err can return to nil. A Backend must use the
+// context only on the calling goroutine, and must not derive another context from it.
+//
 // Errors are *sqlstate.Error. If it is not known whether a change has happened, the code is 40003.
 // Any other error means that nothing has happened.
 type Backend interface {
@@ -104,7 +107,7 @@ type Sequence interface {
 	SetVal(ctx context.Context, owner uint64, state sequence.State) (epoch uint64, err error)
 	// Replaced returns the exact position that the sequence had before the setval which began an
 	// epoch. It returns false if nobody knows it. The audit log needs it.
-	Replaced(ctx context.Context, epoch uint64) (sequence.State, bool)
+	Replaced(epoch uint64) (sequence.State, bool)
 	// Unused tells the statistics that values which were fetched will not be given to anybody.
 	// counted is false for values from a transaction's private position, which the statistics omit.
 	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
