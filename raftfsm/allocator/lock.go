@@ -103,9 +103,9 @@ func (l *locks) claim(owner uint64, s *Sequence) {
 func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	switch {
 	case s.lock == nil:
-		s.lock = &sequenceLock{seq: s, at: at}
+		s.lock, s.wasLocked = &sequenceLock{seq: s, at: at, first: !s.wasLocked}, true
 	case s.lock.released: // The owner's next transaction takes over a lock that is still pinned.
-		s.lock.at, s.lock.released = at, false
+		s.lock.at, s.lock.released, s.lock.first = at, false, false
 		s.a.locks.claim(owner, s)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // change, or may stop hearing from the session's node. Every change that a session proposes therefore
 // lists all of the session's locks, and Pin is the one place that checks the list.
 
-// Held lists the locks that a session believes it holds.
+// Held lists the locks that a session has been granted and has not released.
 type Held struct {
 	Owner uint64
 	// Top is the ticket of the transaction's newest lock on a table, row, unique key or name. It stands
@@ -29,6 +29,9 @@ type HeldKey struct {
 type HeldSequence struct {
 	ID engine.SequenceID
 	At engine.Position // Result of the transaction's first call of Lock.
+	// Reclaimed reports that the lock was lost and taken again. That counts only if no other session has
+	// locked the sequence under this leader.
+	Reclaimed bool
 }
 
 // Empty reports whether the list has no locks.
@@ -136,12 +139,13 @@ func (l *locks) unpin(s *stack, index uint64, ends bool) {
 type sequenceLock struct {
 	seq      *Sequence
 	at       engine.Position // Position of the sequence when the lock was granted.
+	first    bool            // No earlier grant was made in this leadership.
 	pins     int             // Number of commands in progress that rely on the lock.
 	released bool            // The owner has unlocked the sequence; the last unpin frees it.
 }
 
 // pinSequence pins the owner's lock on a sequence. It returns nil if the owner does not hold the lock,
-// or if the sequence was used between the owner's first lock and its current one.
+// or if the sequence was used or locked between the owner's first lock and its current one.
 func (a *Allocator) pinSequence(owner uint64, h HeldSequence) *sequenceLock {
 	s := a.handle(h.ID)
 	if s == nil {
@@ -149,7 +153,7 @@ func (a *Allocator) pinSequence(owner uint64, h HeldSequence) *sequenceLock {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.locker != owner || s.lock == nil || s.lock.released || !h.Unmoved(s.lock.at) {
+	if s.locker != owner || s.lock == nil || s.lock.released || !h.Unmoved(s.lock.at) || h.Reclaimed && !s.lock.first {
 		return nil
 	}
 	s.lock.pins++

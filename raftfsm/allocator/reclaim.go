@@ -13,7 +13,7 @@ import (
 //   - The node reclaims a lock only within the lifetime of its last grant (see package forward), so
 //     the previous leader cannot have freed it.
 //   - The leader accepts claims only for LockLease after it started, and only for locks that it has
-//     not granted to another session. A lock that expired under this leader is therefore lost for good.
+//     not granted to another session. A lock that expired under this leader is therefore lost permanently.
 //   - No third leader may have served in between (see SetPredecessor).
 //
 // Advisory locks protect work that seqd cannot roll back, so they also get a grace period in which no

@@ -86,7 +86,7 @@ func New(c Config) *Backend {
 	}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	b.requests.init(c.Gateway)
-	b.locks.owners, b.locks.taken = map[uint64]*holder{}, map[uint64]map[engine.SequenceID]engine.Position{}
+	b.locks.owners, b.locks.taken = map[uint64]*holder{}, map[uint64]map[engine.SequenceID]takenLock{}
 	b.keys.held, b.keys.wake = map[uint32]map[ownedKey]*keyGrant{}, make(chan struct{}, 1)
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
 	b.rows.stacks = map[uint64]*stack{}

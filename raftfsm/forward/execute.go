@@ -73,7 +73,7 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 		if err := b.regainKeys(ctx, owner); err != nil {
 			return err
 		}
-		if err := b.regainSequences(ctx, owner); err != nil {
+		if err := b.regainSequences(owner); err != nil {
 			return err
 		}
 	}
@@ -278,7 +278,7 @@ func appendHeld(b []byte, h *allocator.Held) []byte {
 	b = binary.AppendUvarint(b, uint64(len(h.Sequences)))
 	for _, s := range h.Sequences {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(s.ID.Database)), uint64(s.ID.Sequence))
-		b = appendPosition(b, s.At)
+		b = appendBool(appendPosition(b, s.At), s.Reclaimed)
 	}
 	return b
 }
@@ -290,7 +290,7 @@ func (r *reader) held() (h allocator.Held) {
 	}
 	for n := r.count(1 << 24); n > 0 && !r.failed; n-- {
 		id := engine.SequenceID{Database: engine.OID(r.uint32()), Sequence: engine.OID(r.uint32())}
-		h.Sequences = append(h.Sequences, allocator.HeldSequence{ID: id, At: r.position()})
+		h.Sequences = append(h.Sequences, allocator.HeldSequence{ID: id, At: r.position(), Reclaimed: r.bool()})
 	}
 	return h
 }

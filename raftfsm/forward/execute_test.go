@@ -10,6 +10,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 )
 
@@ -68,9 +69,6 @@ func eachLockAndEnding(t *testing.T, between func(t *testing.T, c *fakeCluster, 
 					defer release()
 					between(t, c, func() {
 						release, err := lock(t.Context(), c.nodes[2], 8, locked)
-						if err == nil {
-							_, _, err = locked.at(t, c.nodes[2]).Next(t.Context(), 8)
-						}
 						if err != nil {
 							t.Fatal(err)
 						}
@@ -159,6 +157,40 @@ func TestGracePeriodEndsWhenAllNodesHaveAnswered(t *testing.T) {
 		start = time.Now()
 		if c.nodes[2].tryKey(t, 2, 9, nil) || time.Since(start) > 2*time.Second {
 			t.Errorf("with a silent node, a try succeeded or took %v", time.Since(start))
+		}
+	})
+}
+
+func TestCommitFailsAfterALockedSequenceWasUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.lead(0)
+		b, s := c.nodes[1].backend, c.nodes[1].create(t, "s", nil)
+		if _, err := b.Lock(t.Context(), 7, s.id); err != nil {
+			t.Fatal(err)
+		}
+		defer b.Unlock(7)
+		c.lead(2)
+		if _, _, err := s.Next(t.Context(), 8); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := b.Commit(t.Context(), 7, nil); !errors.Is(err, allocator.ErrLocksLost) {
+			t.Errorf("got %v, want 40001", err)
+		}
+	})
+}
+
+// The fake leader never finds a lease. That proves nothing if an earlier attempt may have released it.
+func TestReleaseOfAWorkerIDAfterALostAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.lead(0)
+		c.nodes[0].workersUnknown.Store(true)
+		for _, want := range []sqlstate.Outcome{sqlstate.Unknown, sqlstate.Committed} {
+			_, err := c.nodes[1].backend.Workers(t.Context(), engine.PostgresDatabase, engine.WorkerRequest{Do: engine.WorkerRelease})
+			if sqlstate.OutcomeOf(err) != want {
+				t.Errorf("got %v, want outcome %d", err, want)
+			}
 		}
 	})
 }

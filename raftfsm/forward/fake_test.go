@@ -71,6 +71,8 @@ type fakeNode struct {
 	isolated  atomic.Bool  // its calls do not arrive
 	freeze    atomic.Int64 // for how long it is isolated, and does not read the answer, after its next call
 
+	workersUnknown atomic.Bool // the outcome of its next request for worker IDs is unknown
+
 	mu        sync.Mutex
 	knows     int // the leader
 	serving   uint64
@@ -320,7 +322,10 @@ func (n *fakeNode) Sequence(id engine.SequenceID) *allocator.Sequence {
 	return n.allocator.Sequence(id)
 }
 func (n *fakeNode) Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error) {
-	return nil, allocator.ErrNotServing
+	if n.workersUnknown.Swap(false) {
+		return nil, sqlstate.UnknownOutcome(nil)
+	}
+	return nil, nil
 }
 
 func (n *fakeNode) AllocateOID(context.Context) (engine.OID, error) {

@@ -199,7 +199,7 @@ func (b *Backend) renewGrant(applied uint64) error {
 	err := b.run(b.ctx, &operation{
 		kind: kindGrant,
 		before: func(r *route) error {
-			from, asked = r, b.node.Now() // read anew before each attempt, since the grant counts from here
+			from, asked = r, b.node.Now() // read again before each attempt, since the grant counts from here
 			return nil
 		},
 		request: func() *request { return &request{} },

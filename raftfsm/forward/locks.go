@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 )
 
@@ -17,8 +16,15 @@ import (
 type locks struct {
 	mu     sync.Mutex
 	owners map[uint64]*holder // Sessions that may hold locks on another node that leads, or led.
-	// taken has, for each session, the positions at which it first locked its sequences.
-	taken map[uint64]map[engine.SequenceID]engine.Position
+	// taken has, for each session, the locks that it was granted.
+	taken map[uint64]map[engine.SequenceID]takenLock
+}
+
+// takenLock is the first grant of a lock on a sequence to a transaction.
+type takenLock struct {
+	at        engine.Position
+	from      *route
+	reclaimed bool // The lock may have been lost, and was granted again.
 }
 
 // holder is a session that may hold locks.
@@ -29,11 +35,16 @@ type holder struct {
 
 // Lock keeps all other owners from using a sequence until Unlock, and returns its exact position.
 // When it returns, this node has applied all that was committed under earlier locks.
-func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (p engine.Position, err error) {
+func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
+	return b.lock(ctx, owner, id, false)
+}
+
+func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, reclaim bool) (p engine.Position, err error) {
 	if err := b.locks.begin(ctx, owner); err != nil {
 		return p, err
 	}
 	var index uint64
+	var from *route
 	err = b.run(ctx, &operation{
 		kind: kindLock, waits: true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
@@ -43,28 +54,27 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 		},
 		answer: func(r *reply) { p, index = r.body.position(), r.applied },
 		before: func(r *route) error {
-			if !r.self {
+			if from = r; !r.self {
 				b.hold(owner, r)
 			}
 			return nil
 		},
 	})
 	if err == nil {
-		b.locks.note(owner, id, p)
+		b.locks.note(owner, id, takenLock{p, from, reclaim})
 	}
 	return p, b.caughtUp(ctx, index, err)
 }
 
 // regainSequences locks a session's sequences again after the locks were lost. It fails if one of them
-// has been used in the meantime.
-func (b *Backend) regainSequences(ctx context.Context, owner uint64) error {
+// has been used in the meantime, or cannot be locked soon.
+func (b *Backend) regainSequences(owner uint64) error {
 	for _, s := range b.locks.sequences(owner) {
-		p, err := b.Lock(ctx, owner, s.ID)
-		if err == nil && !s.Unmoved(p) || sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
+		ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
+		p, err := b.lock(ctx, owner, s.ID, true)
+		cancel()
+		if err != nil || !s.Unmoved(p) {
 			return allocator.ErrLocksLost
-		}
-		if err != nil {
-			return err
 		}
 	}
 	return nil
@@ -83,16 +93,17 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 	return b.caughtUp(ctx, index, err)
 }
 
-// note records a lock on a sequence, unless the session had locked it before.
-func (l *locks) note(owner uint64, id engine.SequenceID, at engine.Position) {
+// note records a grant of a lock on a sequence. The position of the session's first grant is kept.
+func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.taken[owner] == nil {
-		l.taken[owner] = map[engine.SequenceID]engine.Position{}
+		l.taken[owner] = map[engine.SequenceID]takenLock{}
 	}
-	if _, known := l.taken[owner][id]; !known {
-		l.taken[owner][id] = at
+	if first, known := l.taken[owner][id]; known {
+		grant.at, grant.reclaimed = first.at, grant.reclaimed || first.reclaimed || grant.from != first.from
 	}
+	l.taken[owner][id] = grant
 }
 
 // had reports whether owner has locked a sequence.
@@ -108,8 +119,8 @@ func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
 	l.mu.Lock()
 	taken := l.taken[owner] // Only the owner changes this map.
 	l.mu.Unlock()
-	for id, at := range taken {
-		list = append(list, allocator.HeldSequence{ID: id, At: at})
+	for id, x := range taken {
+		list = append(list, allocator.HeldSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
 	}
 	slices.SortFunc(list, func(a, b allocator.HeldSequence) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
 	return list

@@ -38,7 +38,7 @@ func someRequests() map[byte]request {
 		kindLockKey: key, kindKeepKeys: key, kindUnlockKey: key, kindLockRows: rows}
 	execute, reclaimed := entry, q
 	execute.held = allocator.Held{Top: 9, Keys: []allocator.HeldKey{{Key: key.keys[0].key, Exclusive: true}},
-		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}}}}
+		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
 	m[kindExecute], m[kindReclaimed] = execute, reclaimed
 	for kind := range handlers {

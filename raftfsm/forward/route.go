@@ -215,6 +215,7 @@ type operation struct {
 	waits   bool                            // on the leader it may wait for other sessions, for as long as they like
 	changes bool                            // it changes replicated state, so its outcome can be unknown
 	before  func(*route) error              // if set, called before each attempt; an error ends the operation
+	inDoubt bool                            // set by run: an attempt that failed may have had an effect
 	// unblock waits for a lock because of which the operation was not begun. If it is nil, run
 	// returns ErrBlocked. lost is trouble.lost.
 	unblock func(ctx context.Context, lost bool) error
@@ -250,6 +251,7 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 			continue
 		}
 		t.failed(err)
+		o.inDoubt = t.lost
 		if time.Since(t.since) >= b.maxWait {
 			return o.outcome(&t, b.errNoLeader(err))
 		}

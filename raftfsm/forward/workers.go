@@ -5,13 +5,14 @@ import (
 	"encoding/binary"
 
 	"seqd/engine"
+	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/workers"
 )
 
 // Workers leases, renews, releases or lists the worker IDs of a database. If the leader is lost while it
 // leases one, another one is leased: the first comes back when its time is over.
 func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) (ids []engine.LeasedID, err error) {
-	err = b.run(ctx, &operation{
+	o := &operation{
 		kind:    kindWorkers,
 		changes: q.Do == engine.WorkerLease || q.Do == engine.WorkerRelease,
 		request: func() *request { return &request{id: engine.SequenceID{Database: database}, workers: q} },
@@ -20,7 +21,10 @@ func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.Wor
 			return err
 		},
 		answer: func(p *reply) { ids = p.body.leasedIDs() },
-	})
+	}
+	if err = b.run(ctx, o); err == nil && q.Do == engine.WorkerRelease && len(ids) == 0 && o.inDoubt {
+		err = sqlstate.UnknownOutcome(nil) // The lease has ended, but an earlier attempt may have ended it.
+	}
 	return ids, err
 }
 
