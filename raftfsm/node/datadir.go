@@ -147,7 +147,7 @@ func (d *dataDir) identify(node string) error {
 		return fmt.Errorf("data directory %s has format %d, this seqd knows up to %d; run the newer version that wrote it",
 			d.path, id.Format, FolderVersion)
 	case node != "" && node != id.Node:
-		return fmt.Errorf("data directory %s belongs to node %q, not %q", d.path, id.Node, node)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass it to seqd restore as well", d.path, id.Node, node)
 	}
 	_ = os.Remove(d.file(initFile)) // left over if the process ended just after the identity was there
 	_, err = os.Stat(d.file(joiningFile))
