@@ -15,7 +15,7 @@ import (
 //
 // would set it back to 1, and all its values would come again. So a statement that reads a table which
 // never had a row can't move a sequence back. One that reads a table that has a part of its rows
-// (lacking.go) can't move it at all: the greatest key may be among the others.
+// (partial_table.go) can't move it at all: the greatest key may be among the others.
 
 // rowlessEvaluator is the evaluator of such a statement.
 type rowlessEvaluator struct {

@@ -21,7 +21,7 @@ type inForce struct {
 	readOnly          bool
 	isolation         isolation
 	bounded           bool // lockTimeout or valuesPerSecond is set
-	loading           bool // see load.go
+	loading           bool // see dump_restore.go
 	logged            statementLog
 	// plain tells that no setting needs a look at the single statement: see plainDraw.
 	plain      bool

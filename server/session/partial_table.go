@@ -13,7 +13,7 @@ import (
 // A dump can be larger than the room for rows. Then some of a table's rows are here, and its greatest
 // key says nothing about those that are not. A sequence that is set by it gives their keys again. So a
 // table that has refused rows of elsewhere is marked, for as long as it exists or until TRUNCATE, and no
-// statement that reads it can set a sequence (rowless.go).
+// statement that reads it can set a sequence (setval_guard.go).
 
 // markWithin is how long a session tries to mark a table.
 const markWithin = 10 * time.Second
