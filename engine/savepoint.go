@@ -1,6 +1,6 @@
 package engine
 
-import "seqd/engine/long"
+import "seqd/engine/bigslice"
 
 // Savepoint is a state of a transaction that it can go back to. Going back undoes CREATE and
 // ALTER, because they give a sequence a new PrivatePosition. It does not undo nextval and
@@ -72,7 +72,7 @@ func (t *Tx) add(w Write) {
 	}
 	t.shared = t.shared || k.Class.Shared()
 	t.at[k] = len(t.writes)
-	t.writes = long.Append(t.writes, w)
+	t.writes = bigslice.Append(t.writes, w)
 	t.live++
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"seqd/protocol/accept"
 	"seqd/protocol/eventloop"
-	"seqd/protocol/repeats"
+	"seqd/protocol/logthrottle"
 	"seqd/protocol/wire"
 )
 
@@ -27,7 +27,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	defer s.removeListener(ln)
 	var delay time.Duration
-	failures := repeats.Repeats[struct{}]{Every: noteEvery}
+	failures := logthrottle.Repeats[struct{}]{Every: noteEvery}
 	for {
 		err := s.roomForMore()
 		if err == nil {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/protocol/repeats"
+	"seqd/protocol/logthrottle"
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
 )
@@ -124,7 +124,7 @@ type Server struct {
 	sockets            atomic.Int64 // how many connections are open
 	// strange are connections of what speaks another protocol, by address and error: a node that was
 	// told to join at the port for clients comes again and again.
-	strange repeats.Repeats[[2]string]
+	strange logthrottle.Repeats[[2]string]
 	ctx     context.Context // ends when the server begins to close
 	end     context.CancelFunc
 
@@ -147,7 +147,7 @@ func New(cfg Config) *Server {
 		registry:  newRegistry(cfg.MaxConnections),
 		settling:  newSettling(),
 		listeners: map[net.Listener]struct{}{},
-		strange:   repeats.Repeats[[2]string]{Every: time.Hour},
+		strange:   logthrottle.Repeats[[2]string]{Every: time.Hour},
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/long"
+	"seqd/engine/bigslice"
 )
 
 // Commit proposes a transaction's changes. Some of them concern sequences that must go on exactly
@@ -76,7 +76,7 @@ func (a *Allocator) heldStill(owner uint64, c *engine.Commit) *engine.Commit {
 			continue
 		}
 		if writes == nil {
-			writes = long.Clone(c.Writes)
+			writes = bigslice.Clone(c.Writes)
 		}
 		overtaken := *put
 		overtaken.ExpectSerial = neverLogged

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/long"
+	"seqd/engine/bigslice"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/lease"
@@ -118,7 +118,7 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 			}
 		}
 		if writes == nil {
-			writes = long.Clone(c.Writes)
+			writes = bigslice.Clone(c.Writes)
 		}
 		writes[i] = &fit
 	}

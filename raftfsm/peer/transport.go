@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"seqd/protocol/repeats"
+	"seqd/protocol/logthrottle"
 )
 
 // Transport is a node's cluster port, and also makes its connections to the ports of others.
@@ -28,8 +28,8 @@ type Transport struct {
 	serving  sync.WaitGroup // connections whose calls are answered
 	raft     *raftLayer
 
-	strangers chan struct{}              // has a place for each stranger who is being told why he is refused
-	refusals  repeats.Repeats[[2]string] // by the address that asked and the reason
+	strangers chan struct{}                  // has a place for each stranger who is being told why he is refused
+	refusals  logthrottle.Repeats[[2]string] // by the address that asked and the reason
 
 	mu         sync.Mutex
 	closed     bool

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/cmd/e2e/harness/required"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // seedSession is what the seed "permission denied for sequence" types into psql, up to
@@ -44,7 +44,7 @@ SELECT current_database(), session_user;
 // on both servers: alike at every step, 42501 before the GRANT and a value after it.
 func TestSeedPermissionDenied(t *testing.T) {
 	if err := runs("node", "-e", "require('pg')")(); err != nil {
-		required.Missing(t, required.Clients, err)
+		testskip.Missing(t, testskip.Clients, err)
 	}
 	pg, seqd, _ := both(t)
 	var said []string

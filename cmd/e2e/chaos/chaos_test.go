@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"seqd/cmd/e2e/harness/required"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func TestMain(m *testing.M) {
@@ -59,9 +59,9 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 		switch {
 		case !selected.MatchString(f.name):
 		case f.network && b.noNetwork != nil:
-			t.Run(f.name, func(t *testing.T) { required.Missing(t, required.Root, b.noNetwork) })
+			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noNetwork) })
 		case f.disk && b.noDisks != nil:
-			t.Run(f.name, func(t *testing.T) { required.Missing(t, required.Root, b.noDisks) })
+			t.Run(f.name, func(t *testing.T) { testskip.Missing(t, testskip.Root, b.noDisks) })
 		default:
 			usable = append(usable, f)
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
-	"seqd/cmd/e2e/harness/required"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -29,7 +29,7 @@ const freshEnv = "SEQD_FRESH_DEBIAN"
 func TestDebianPackage(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("dpkg"); err != nil {
-		required.Missing(t, required.Root, err)
+		testskip.Missing(t, testskip.Root, err)
 	}
 	like := "/"
 	if fresh := os.Getenv(freshEnv); fresh != "" {

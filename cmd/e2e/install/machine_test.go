@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"seqd/cmd/e2e/harness/required"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -53,7 +53,7 @@ exec cat`
 func newMachine(t *testing.T, like string, network []string, mounts ...mount) *machine {
 	t.Helper()
 	if os.Getuid() != 0 {
-		required.Missing(t, required.Root, errors.New("only root can make a system to install on"))
+		testskip.Missing(t, testskip.Root, errors.New("only root can make a system to install on"))
 	}
 	dir := t.TempDir()
 	args := append(slices.Clone(network), "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", begin, "sh", dir, like)
@@ -74,7 +74,7 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 	})
 	if _, err := io.ReadFull(out, make([]byte, len("there\n"))); err != nil {
 		_ = m.holder.Wait()
-		required.Missing(t, required.Root, fmt.Errorf("no system to install on: %s", strings.TrimSpace(said.String())))
+		testskip.Missing(t, testskip.Root, fmt.Errorf("no system to install on: %s", strings.TrimSpace(said.String())))
 	}
 	return m
 }

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
+	"seqd/protocol/logthrottle"
 	"seqd/protocol/loopback"
-	"seqd/protocol/repeats"
 	"seqd/server/audit"
 )
 
@@ -16,7 +16,7 @@ import (
 type refusals struct {
 	audit audit.Sink
 	now   func() time.Time
-	told  repeats.Repeats[refusal]
+	told  logthrottle.Repeats[refusal]
 }
 
 // refusal is who was refused, and where: each gets lines of its own.

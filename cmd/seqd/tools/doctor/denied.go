@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"strings"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // membersShown is how many members of a role are named.
 const membersShown = 3
 
 // lacks is a role whose inserts fail for want of a right.
-func lacks(d database.Denied) Finding {
+func lacks(d pginspect.Denied) Finding {
 	f := Finding{Kind: Denied, Sequence: d.Sequence.SQL(), Column: d.Column.SQL()}
 	into := d.Into
 	if into != d.Column.Table.SQL() {

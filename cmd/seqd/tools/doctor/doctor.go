@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // Kind is a kind of finding.
@@ -58,28 +58,28 @@ type Options struct {
 
 // Look examines one database.
 func Look(ctx context.Context, dsn string, o Options) *Report {
-	conn, err := database.Connect(ctx, dsn)
+	conn, err := pginspect.Connect(ctx, dsn)
 	if err != nil {
 		return &Report{Error: err.Error()}
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-	r := &Report{Database: database.Where(conn), Findings: []Finding{}}
-	db, err := database.Read(ctx, conn)
+	r := &Report{Database: pginspect.Where(conn), Findings: []Finding{}}
+	db, err := pginspect.Read(ctx, conn)
 	if err != nil {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, database.Reason(err))
+		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
 	}
 	beyond, err := db.ReadBeyond(ctx, conn, o.Scan)
 	if err != nil {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, database.Reason(err))
+		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
 	}
 	denied, err := db.ReadDenied(ctx, conn)
 	if err != nil && conn.IsClosed() {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, database.Reason(err))
+		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
 	} else if err != nil {
-		db.Unread = append(db.Unread, database.Unread{What: "privileges", Why: database.Reason(err)})
+		db.Unread = append(db.Unread, pginspect.Unread{What: "privileges", Why: pginspect.Reason(err)})
 	}
 	r.Version, r.Standby, r.Sequences = db.Version, db.Standby, len(db.Sequences)
 	for _, u := range db.Unread {

@@ -7,7 +7,7 @@ package feed
 import (
 	"time"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // Block is a run of values that one server may give. First is given first, also by a sequence that
@@ -21,7 +21,7 @@ type Block struct {
 func (b Block) bounds() (lowest, highest int64) { return min(b.First, b.Last), max(b.First, b.Last) }
 
 // isOf tells whether a sequence is bounded by the block.
-func (b Block) isOf(s *database.Sequence) bool {
+func (b Block) isOf(s *pginspect.Sequence) bool {
 	lowest, highest := b.bounds()
 	return s.Min == lowest && s.Max == highest
 }
@@ -40,7 +40,7 @@ func (b Block) behind(last, increment int64) int64 {
 }
 
 // has tells whether at least half of the block lies behind a value of a sequence.
-func (b Block) has(last int64, s *database.Sequence) bool {
+func (b Block) has(last int64, s *pginspect.Sequence) bool {
 	return s.Later(b.First+(b.Last-b.First)/2, last)
 }
 
@@ -56,7 +56,7 @@ const (
 
 // state is what is known of a sequence of one database.
 type state struct {
-	sequence *database.Sequence
+	sequence *pginspect.Sequence
 	recorded *Block // what the source has noted for this server
 	applied  *Block // what the database has noted, if it was for this server
 	floor    *int64 // the farthest value that a database had when it was taken over
@@ -93,7 +93,7 @@ type pace struct {
 
 // measure notes a position. A time that is busier counts at once, a quieter one little by little. The
 // way to another block is no use.
-func (p *pace) measure(now time.Time, s *database.Sequence) {
+func (p *pace) measure(now time.Time, s *pginspect.Sequence) {
 	begin := s.Min
 	if !s.Ascending() {
 		begin = s.Max

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // TestShards: whatever a shard begins behind, no other one ever gives its values.
@@ -33,7 +33,7 @@ func TestShards(t *testing.T) {
 
 // TestLater: a value that was given is no free one, whichever way a sequence counts.
 func TestLater(t *testing.T) {
-	up, down := &database.Sequence{Increment: 2}, &database.Sequence{Increment: -2}
+	up, down := &pginspect.Sequence{Increment: 2}, &pginspect.Sequence{Increment: -2}
 	for _, c := range []struct {
 		a, b     int64
 		up, down bool
@@ -56,8 +56,8 @@ func TestBehind(t *testing.T) {
 }
 
 func TestStep(t *testing.T) {
-	at := func(b Block, last int64) *database.Sequence {
-		return &database.Sequence{Type: database.BigInt, Increment: 1, Min: b.First, Max: b.Last, Last: last, Called: true, Read: true}
+	at := func(b Block, last int64) *pginspect.Sequence {
+		return &pginspect.Sequence{Type: pginspect.BigInt, Increment: 1, Min: b.First, Max: b.Last, Last: last, Called: true, Read: true}
 	}
 	one, two := Block{1, 1000}, Block{5001, 6000}
 	floor := int64(500)
@@ -84,22 +84,22 @@ func TestStep(t *testing.T) {
 // TestWanted: a block lasts through a busy moment, and restarts do not use up an integer.
 func TestWanted(t *testing.T) {
 	for _, c := range []struct {
-		kind      database.Type
+		kind      pginspect.Type
 		ends      int64 // 0: not known
 		block     uint64
 		perSecond float64
 		want      uint64
 	}{
-		{kind: database.BigInt, want: 1_000_000},
-		{kind: database.BigInt, ends: math.MinInt64, want: 1_000_000},
-		{kind: database.BigInt, ends: math.MaxInt32, want: 20_000},
-		{kind: database.Integer, want: 20_000},
-		{kind: database.SmallInt, want: 1638},
-		{kind: database.Integer, block: 300, want: 300},
-		{kind: database.BigInt, perSecond: 1000, want: 86_400_000},
-		{kind: database.Integer, perSecond: 1000, want: 2_147_483},
+		{kind: pginspect.BigInt, want: 1_000_000},
+		{kind: pginspect.BigInt, ends: math.MinInt64, want: 1_000_000},
+		{kind: pginspect.BigInt, ends: math.MaxInt32, want: 20_000},
+		{kind: pginspect.Integer, want: 20_000},
+		{kind: pginspect.SmallInt, want: 1638},
+		{kind: pginspect.Integer, block: 300, want: 300},
+		{kind: pginspect.BigInt, perSecond: 1000, want: 86_400_000},
+		{kind: pginspect.Integer, perSecond: 1000, want: 2_147_483},
 	} {
-		s := &database.Sequence{Schema: "public", Name: "s", Type: c.kind, Increment: 1}
+		s := &pginspect.Sequence{Schema: "public", Name: "s", Type: c.kind, Increment: 1}
 		to := &target{notes: map[string]note{}, paces: map[string]*pace{s.SQL(): {perSecond: c.perSecond}}}
 		if c.ends != 0 {
 			to.notes[s.SQL()] = note{Ends: c.ends}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // Shard says which of several databases keeps which values once they count for themselves: the one
@@ -45,14 +45,14 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 	defer func() { _ = t.conn.Close(context.WithoutCancel(ctx)) }()
 	alone := false
 	if err := t.conn.QueryRow(ctx, nobodyIs).Scan(&alone); err != nil || !alone {
-		return cmp.Or(err, fmt.Errorf("%s: a seqd feed is at work there; end it first", database.Where(t.conn)))
+		return cmp.Or(err, fmt.Errorf("%s: a seqd feed is at work there; end it first", pginspect.Where(t.conn)))
 	}
 	if err := t.read(ctx); err != nil {
-		return fmt.Errorf("%s: %s", database.Where(t.conn), database.Reason(err))
+		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
 	}
 	all, err := t.reaches(ctx, scan)
 	if err != nil {
-		return fmt.Errorf("%s: %s", database.Where(t.conn), database.Reason(err))
+		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
 	}
 	seqd := source{dsn: from}
 	if shard.Of > 1 {
@@ -74,16 +74,16 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 		if shard.Of > 1 {
 			at, err := seqd.end(ctx, s.SQL())
 			if err != nil {
-				return fmt.Errorf("%s: %s", s.SQL(), database.Reason(err))
+				return fmt.Errorf("%s: %s", s.SQL(), pginspect.Reason(err))
 			}
 			if s.Later(at, r.far) {
 				r.far = at
 			}
 		}
 		if err := t.giveBack(ctx, s, n, shard, r.far); t.conn.IsClosed() || ctx.Err() != nil {
-			return fmt.Errorf("%s: %s; %d sequences are returned, run this again for the others", s.SQL(), database.Reason(err), returned)
+			return fmt.Errorf("%s: %s; %d sequences are returned, run this again for the others", s.SQL(), pginspect.Reason(err), returned)
 		} else if err != nil {
-			log.Warn("a sequence can't be returned", "database", t.db.Server, "sequence", s.SQL(), "error", database.Reason(err))
+			log.Warn("a sequence can't be returned", "database", t.db.Server, "sequence", s.SQL(), "error", pginspect.Reason(err))
 			kept++
 			continue
 		}
@@ -101,7 +101,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 
 // giveBack makes one sequence as it was, in a transaction that takes away its note. It gives nothing
 // up to far.
-func (t *target) giveBack(ctx context.Context, s *database.Sequence, n note, shard Shard, far int64) error {
+func (t *target) giveBack(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
 	for try := 1; ; try++ {
 		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
 			now, err := hold(ctx, tx, s, "1s")
@@ -121,7 +121,7 @@ func (t *target) giveBack(ctx context.Context, s *database.Sequence, n note, sha
 			_, err = tx.Exec(ctx, change+"; "+comment(s, words, nil))
 			return err
 		})
-		if err == nil || try == 20 || !database.Locked(err) {
+		if err == nil || try == 20 || !pginspect.Locked(err) {
 			return err
 		}
 		if ctx.Err() != nil {

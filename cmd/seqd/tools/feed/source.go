@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // source is the connection to seqd, which has the sequences and the record of blocks.
@@ -33,7 +33,7 @@ func (s *source) connect(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	conn, err := database.Connect(ctx, s.dsn)
+	conn, err := pginspect.Connect(ctx, s.dsn)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s *source) connect(ctx context.Context) error {
 	}
 	if err != nil {
 		_ = conn.Close(ctx)
-		return fmt.Errorf("%s: %s", database.Where(conn), database.Reason(err))
+		return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
 	}
 	s.conn = conn
 	return nil
@@ -61,7 +61,7 @@ func (s *source) read(ctx context.Context) (*known, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	k := &known{blocks: map[[2]string]Block{}, floors: map[string]int64{}, at: map[string]int64{}}
-	db, err := database.ReadSequences(ctx, s.conn)
+	db, err := pginspect.ReadSequences(ctx, s.conn)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ type beginning struct {
 
 // take takes n values for a server, if its block is still the one that was seen, and notes them. A
 // block that goes on where the last one ends is added to it, if from is nil.
-func (s *source) take(ctx context.Context, name, server string, seen *Block, n uint64, from *beginning, of *database.Sequence) (b Block, err error) {
+func (s *source) take(ctx context.Context, name, server string, seen *Block, n uint64, from *beginning, of *pginspect.Sequence) (b Block, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
@@ -153,7 +153,7 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, taken = now(
 
 // room is how many values there are until the end of a sequence that is fed: another database may
 // have a larger type.
-func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *database.Sequence) (uint64, error) {
+func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect.Sequence) (uint64, error) {
 	at := *of
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&at.Last, &at.Called); err != nil {
 		return 0, err
@@ -187,7 +187,7 @@ func (s *source) end(ctx context.Context, name string) (last int64, err error) {
 }
 
 // beyond makes the source's sequence go on behind a value. It is made if it is not there.
-func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64, of *database.Sequence) error {
+func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64, of *pginspect.Sequence) error {
 	var last, increment, lowest, highest int64
 	var called bool
 	var there *string
@@ -201,7 +201,7 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 			bound = "MAXVALUE"
 		}
 		_, err := tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d %s %d START %d",
-			database.Identifier(of.Schema), name, of.Increment, bound, start, start))
+			pginspect.Identifier(of.Schema), name, of.Increment, bound, start, start))
 		return err
 	}
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&last, &called); err != nil {
@@ -232,7 +232,7 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 }
 
 // after is the first value behind from that a sequence would reach.
-func after(from int64, s *database.Sequence) int64 {
+func after(from int64, s *pginspect.Sequence) int64 {
 	steps := (from - s.Last) / s.Increment
 	return s.Last + (steps+1)*s.Increment
 }

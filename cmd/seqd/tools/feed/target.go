@@ -11,14 +11,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"seqd/cmd/seqd/tools/database"
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // target is a database whose sequences are fed.
 type target struct {
 	dsn    string
 	conn   *pgx.Conn
-	db     *database.Database
+	db     *pginspect.Database
 	all    map[string]reach // see reaches; nil: not read since the last look
 	server string           // who it is, see identity
 	notes  map[string]note
@@ -43,12 +43,12 @@ type note struct {
 	Server string `json:"server"`
 }
 
-// marked begins the note: see database.FedMark.
-var marked = strings.TrimSuffix(database.FedMark, "{")
+// marked begins the note: see pginspect.FedMark.
+var marked = strings.TrimSuffix(pginspect.FedMark, "{")
 
 // split parts a comment into what people wrote and the note, if there is one.
 func split(comment string) (words string, n *note, err error) {
-	i := strings.LastIndex(comment, database.FedMark)
+	i := strings.LastIndex(comment, pginspect.FedMark)
 	if i < 0 {
 		return comment, nil, nil
 	}
@@ -60,7 +60,7 @@ func split(comment string) (words string, n *note, err error) {
 }
 
 // comment is the statement that makes words and a note the comment of a sequence.
-func comment(s *database.Sequence, words string, n *note) string {
+func comment(s *pginspect.Sequence, words string, n *note) string {
 	if n != nil {
 		text, _ := json.Marshal(n) // numbers and a text
 		if words != "" {
@@ -71,7 +71,7 @@ func comment(s *database.Sequence, words string, n *note) string {
 	if words == "" {
 		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
 	}
-	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + database.Literal(words)
+	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + pginspect.Literal(words)
 }
 
 // identity tells running servers apart. A clone, a restored backup, a dump and a promoted standby
@@ -86,7 +86,7 @@ func (t *target) connect(ctx context.Context) error {
 	if t.conn != nil && !t.conn.IsClosed() {
 		return nil
 	}
-	conn, err := database.Connect(ctx, t.dsn)
+	conn, err := pginspect.Connect(ctx, t.dsn)
 	if err != nil {
 		return err
 	}
@@ -94,11 +94,11 @@ func (t *target) connect(ctx context.Context) error {
 	if err := conn.QueryRow(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err == nil && standby {
 		err = errors.New("it is a standby, and read-only")
 		_ = conn.Close(ctx)
-		return fmt.Errorf("%s: %w", database.Where(conn), err)
+		return fmt.Errorf("%s: %w", pginspect.Where(conn), err)
 	}
 	if err := conn.QueryRow(ctx, identity).Scan(&t.server); err != nil {
 		_ = conn.Close(ctx)
-		return fmt.Errorf("%s: %s", database.Where(conn), database.Reason(err))
+		return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
 	}
 	t.conn = conn
 	return nil
@@ -114,7 +114,7 @@ const (
 func (t *target) read(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if t.db, err = database.ReadSequences(ctx, t.conn); err != nil {
+	if t.db, err = pginspect.ReadSequences(ctx, t.conn); err != nil {
 		return err
 	}
 	t.notes, t.all = map[string]note{}, nil
@@ -133,7 +133,7 @@ var errChanged = errors.New("it was changed meanwhile")
 var errPassed = errors.New("it has gone past the block")
 
 // hold keeps everybody else from a sequence until COMMIT, and tells how it is then.
-func hold(ctx context.Context, tx pgx.Tx, s *database.Sequence, wait string) (now database.Sequence, err error) {
+func hold(ctx context.Context, tx pgx.Tx, s *pginspect.Sequence, wait string) (now pginspect.Sequence, err error) {
 	if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL lock_timeout = '%s'; ALTER SEQUENCE %s CACHE %d", wait, s.SQL(), s.Cache)); err != nil {
 		return now, err
 	}
@@ -147,7 +147,7 @@ FROM pg_sequence WHERE seqrelid = $1`, s.OID).Scan(&now.Min, &now.Max, &now.Comm
 // apply bounds a sequence by a block, or adds to the one that it has. It is looked at again before it
 // is changed, since another feeder, or this one after a long pause, may be late: a block that was used
 // already must not come back. A sequence that gets its first block begins behind a value, nil otherwise.
-func (t *target) apply(ctx context.Context, s *database.Sequence, b Block, ends int64, behind *int64, wait string) error {
+func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends int64, behind *int64, wait string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	lowest, highest := b.bounds()
@@ -197,7 +197,7 @@ func (t *target) apply(ctx context.Context, s *database.Sequence, b Block, ends 
 // wait is how long a change of a sequence may wait for the transactions that have drawn from it. Others
 // that draw wait behind it, so it is short as long as there is time. When the block is about to end, they
 // had better wait than be refused.
-func (t *target) wait(s *database.Sequence, fed bool) string {
+func (t *target) wait(s *pginspect.Sequence, fed bool) string {
 	lasts := t.paces[s.SQL()].lasts(s.Left(s.Limit(nil)))
 	switch {
 	case fed && lasts < 30*time.Second:
@@ -221,7 +221,7 @@ func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach
 	if t.all != nil {
 		return t.all, nil
 	}
-	db, err := database.Read(ctx, t.conn)
+	db, err := pginspect.Read(ctx, t.conn)
 	if err != nil {
 		return nil, err
 	}

@@ -10,15 +10,15 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/seqd/tools/bench/own"
 	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/cmd/seqd/tools/bench/spawn"
 )
 
 // Target is a server, with a session of its own for what is not measured.
 type Target struct {
 	Info    result.Target
 	Servers []*pgconn.Config // where clients log in, in turn
-	own     *own.Servers     // nil: not ours
+	own     *spawn.Servers   // nil: not ours
 
 	admin  *pgconn.PgConn
 	schema string
@@ -36,7 +36,7 @@ func New(name string, d DSN) *Target {
 }
 
 // Own is one that was started for the benchmark.
-func Own(name string, nodes int, prelog *uint64, servers *own.Servers) (*Target, error) {
+func Own(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Target, error) {
 	t := &Target{Info: result.Target{Name: name, Local: true, Own: true, Nodes: nodes, PrelogMax: prelog}, own: servers, kept: map[string]bool{}}
 	for _, dsn := range servers.DSNs() {
 		c, err := pgconn.ParseConfig(dsn)

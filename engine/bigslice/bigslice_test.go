@@ -1,4 +1,4 @@
-package long
+package bigslice
 
 import (
 	"slices"

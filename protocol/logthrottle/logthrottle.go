@@ -1,5 +1,5 @@
-// Package repeats keeps events that happen again and again from filling a log.
-package repeats
+// Package logthrottle keeps events that happen again and again from filling a log.
+package logthrottle
 
 import (
 	"cmp"

@@ -1,7 +1,7 @@
-// Package database reads which sequences a PostgreSQL database has, which columns they feed, and
+// Package pginspect reads which sequences a PostgreSQL database has, which columns they feed, and
 // where they stand. It knows the catalogs of PostgreSQL from 12 on, and those of servers that
 // imitate them.
-package database
+package pginspect
 
 import (
 	"fmt"

@@ -1,6 +1,6 @@
-// Package required ends tests that lack something which is not part of the repository:
+// Package testskip ends tests that lack something which is not part of the repository:
 // they are skipped aloud, or fail where it must be there.
-package required
+package testskip
 
 import (
 	"fmt"

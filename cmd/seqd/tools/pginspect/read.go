@@ -1,4 +1,4 @@
-package database
+package pginspect
 
 import (
 	"context"

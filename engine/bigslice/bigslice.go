@@ -1,7 +1,7 @@
-// Package long appends to and clones slices that may have a million entries. Go copies a slice
+// Package bigslice appends to and clones slices that may have a million entries. Go copies a slice
 // in one step that nothing can interrupt. The garbage collector and other goroutines would
 // wait for it, up to a tenth of a second. This package copies in small steps.
-package long
+package bigslice
 
 // step is how many entries are copied without a chance to interrupt.
 const step = 1024

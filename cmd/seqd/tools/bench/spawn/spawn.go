@@ -1,8 +1,8 @@
-// Package own starts servers for a benchmark: seqd processes of this very program, on
+// Package spawn starts servers for a benchmark: seqd processes of this very program, on
 // loopback ports of their own, with data in a folder that is thrown away. They write
 // to a disk like any other: without it, what is durable would be compared with what
 // is not.
-package own
+package spawn
 
 import (
 	"context"
