@@ -95,7 +95,7 @@ func TestNoLoad(t *testing.T) {
 	_, seqd := ownServers(t)
 	const function = "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';\n"
 	out := clientRunAs(t, seqd, "postgres", function+"SET check_function_bodies = off;\n"+function+function, psql, "-X", "-d", "postgres")
-	if !strings.Contains(out, "ERROR:  seqd does not serve CREATE FUNCTION") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
+	if !strings.Contains(out, "ERROR:  seqd does not support CREATE FUNCTION") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
 		t.Error(out)
 	}
 }

@@ -349,7 +349,7 @@ func (p *ruleParser) method() {
 	default:
 		if unsupported[t.Text] {
 			p.fail(`invalid authentication method "%s": not supported by this build`, t.Text).Hint =
-				"seqd serves trust, reject, scram-sha-256, md5, password, cert, and for Unix sockets peer."
+				"seqd supports trust, reject, scram-sha-256, md5, password, cert and, on Unix sockets, peer."
 		} else {
 			p.fail(`invalid authentication method "%s"`, t.Text)
 		}

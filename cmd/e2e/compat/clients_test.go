@@ -135,7 +135,7 @@ func hibernateJars() string {
 // hibernateOpens is what Hibernate needs to make its classes.
 const hibernateOpens = "--add-opens=java.base/java.lang=ALL-UNNAMED"
 
-const otherTypes = "geometric and range types are not served"
+const otherTypes = "geometric and range types are not supported"
 
 var clients = []client{
 	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx"), notes: "all five modes"},

@@ -101,7 +101,7 @@ func (s *executor) runSharedDDL(stmt parser.Statement) (string, error) {
 	case *parser.GrantStmt:
 		return s.grant(stmt)
 	}
-	return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not serve this statement (%T)", stmt)
+	return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support this statement (%T)", stmt)
 }
 
 func (s *executor) renameAny(r *parser.RenameStmt) (string, error) {

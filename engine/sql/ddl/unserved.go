@@ -6,11 +6,11 @@ import (
 
 // Unserved is the error for a statement that PostgreSQL has and seqd does not serve.
 func Unserved(tag string) error {
-	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not serve %s", tag)
+	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s", tag)
 	if hint, ok := hints[tag]; ok {
 		return err.WithHint("%s", hint)
 	}
-	return err.WithHint("seqd serves sequences: CREATE, ALTER and DROP SEQUENCE, nextval, currval, lastval, setval, and SELECT of expressions.")
+	return err.WithHint("seqd implements a subset of PostgreSQL, including sequences, tables, views, schemas and roles. The seqd manual lists the differences.")
 }
 
 // hints say, by the command tag of an unserved statement, what to do instead.

@@ -49,6 +49,6 @@ func (r *Result) String() string {
 	remark(r.Alternative, "by an alternative output")
 	remark(r.Hung, "hung")
 	remark(r.All-r.played(), "not played after that")
-	remark(len(r.Refused), "statements of the setup not served")
+	remark(len(r.Refused), "statements of the setup not supported")
 	return line
 }

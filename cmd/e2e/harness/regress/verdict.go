@@ -20,7 +20,7 @@ const (
 	// before them. They say nothing of seqd.
 	Moot Verdict = "moot"
 	// NotServed statements are refused by seqd with 0A000, and played on neither server.
-	NotServed Verdict = "not served"
+	NotServed Verdict = "unsupported"
 	// Different is everything else.
 	Different Verdict = "different"
 )

@@ -120,7 +120,7 @@ func (t *Tally) Sum(version string) string {
 	line := fmt.Sprintf("%d cases, %d statements, %d equal to PostgreSQL %s, %d deliberate differences",
 		t.Cases, t.Statements, t.Equal, version, t.Different)
 	if t.NotYet > 0 {
-		line += fmt.Sprintf(", %d not served yet (refused with 0A000)", t.NotYet)
+		line += fmt.Sprintf(", %d not supported yet (refused with 0A000)", t.NotYet)
 	}
 	return line
 }

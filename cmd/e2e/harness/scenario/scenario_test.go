@@ -151,7 +151,7 @@ func TestCompare(t *testing.T) {
 	}
 	c.Steps[1].Differs, c.Steps[1].Seqd, c.Steps[1].NotYet = "", nil, "three"
 	if r := Compare(c, [][]string{{"1", "2"}, {"ERROR: 0A000: no"}}, true, nil); r != "" {
-		t.Errorf("a refusal of what is not served yet: %q", r)
+		t.Errorf("a refusal of what is not supported yet: %q", r)
 	}
 	if r := Compare(c, [][]string{{"1", "2"}, {"3"}}, true, nil); !strings.Contains(r, "- (refused") {
 		t.Errorf("a mark that is not needed any more: %q", r)
