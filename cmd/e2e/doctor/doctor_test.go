@@ -153,7 +153,7 @@ func TestInTheWay(t *testing.T) {
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for dsn, want := range map[string]string{
 		pg.DSN("nosuch"): `FATAL: database "nosuch" does not exist (SQLSTATE 3D000)`,
-		"port=x":         "connection string: invalid port",
+		"port=x":         "invalid connection string: invalid port",
 	} {
 		if out, exit := run(t, "doctor", dsn); exit != 2 || !strings.Contains(out, want) {
 			t.Errorf("%s: exit code %d:\n%s", dsn, exit, out)
@@ -164,7 +164,7 @@ func TestInTheWay(t *testing.T) {
 CREATE ROLE clerk LOGIN; CREATE ROLE reader LOGIN IN ROLE pg_read_all_data; GRANT INSERT ON b TO clerk`)
 	must(t, conn, "BEGIN; LOCK a")
 	out, exit := run(t, "doctor", "--skip", "denied", pg.DSN("postgres"))
-	if exit != 2 || !strings.Contains(out, "nothing found") || !strings.Contains(out, "public.a.id: somebody has locked the table") {
+	if exit != 2 || !strings.Contains(out, "no findings") || !strings.Contains(out, "public.a.id: the table is locked by another session") {
 		t.Errorf("exit code %d:\n%s", exit, out)
 	}
 	must(t, conn, "ROLLBACK")

@@ -15,7 +15,7 @@ func lacks(d pginspect.Denied) Finding {
 	f := Finding{Kind: Denied, Sequence: d.Sequence.SQL(), Column: d.Column.SQL()}
 	into := d.Into
 	if into != d.Column.Table.SQL() {
-		into += ", a view of " + d.Column.Table.SQL()
+		into += " (a view of " + d.Column.Table.SQL() + ")"
 	}
 	whose := "its inserts"
 	if n := len(d.Members); n > 0 {
@@ -23,15 +23,15 @@ func lacks(d pginspect.Denied) Finding {
 		if n > membersShown {
 			names += fmt.Sprintf(" and %d more", n-membersShown)
 		}
-		whose = "inserts of its members (" + names + ")"
+		whose = "inserts by its members (" + names + ")"
 	}
 	if d.Schema != "" {
-		f.Text = fmt.Sprintf("%s may insert into %s, but not use the schema %s: %s fail (permission denied for schema)",
+		f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on schema %s: %s fail (permission denied for schema)",
 			d.Role, into, d.Schema, whose)
-		f.SQL, f.Care = []string{fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema, d.Role)}, "it may be kept out on purpose"
+		f.SQL, f.Care = []string{fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema, d.Role)}, "the role may have been denied access to the schema on purpose"
 		return f
 	}
-	f.Text = fmt.Sprintf("%s may insert into %s, but not draw from %s: %s fail (permission denied for sequence)",
+	f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on sequence %s: %s fail (permission denied for sequence)",
 		d.Role, into, d.Sequence.SQL(), whose)
 	f.SQL = []string{fmt.Sprintf("GRANT USAGE ON SEQUENCE %s TO %s", d.Sequence.SQL(), d.Role)}
 	return f

@@ -14,34 +14,34 @@ func (r *Report) Print(out io.Writer) error {
 	case r.Error != "":
 		fmt.Fprintf(&b, "%s\n", visible(r.Error))
 	case len(r.Findings) == 0:
-		fmt.Fprintf(&b, "%s: %s, nothing found\n", visible(r.Database), count(r.Sequences, "sequence"))
+		fmt.Fprintf(&b, "%s: %s, no findings\n", visible(r.Database), count(r.Sequences, "sequence"))
 	default:
 		fmt.Fprintf(&b, "%s: %s, %s\n", visible(r.Database), count(r.Sequences, "sequence"), count(len(r.Findings), "finding"))
 	}
 	if r.Standby && len(r.Findings) > 0 {
-		b.WriteString("It is a standby, and read-only: the SQL is for its primary.\n")
+		b.WriteString("This server is a read-only standby. Run the SQL on its primary.\n")
 	}
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "\n%-8s  %s\n", f.Kind, f.Text)
 		comment := "" // what needs care is not run by who pastes all of it
 		if f.Care != "" {
 			comment = "-- "
-			fmt.Fprintf(&b, "          -- With care: %s\n", f.Care)
+			fmt.Fprintf(&b, "          -- Review before running: %s\n", f.Care)
 		}
 		for _, statement := range f.script() {
 			fmt.Fprintf(&b, "          %s%s;\n", comment, statement)
 		}
 	}
 	if len(r.Unread) > 0 {
-		b.WriteString("\nNot looked at:\n")
+		b.WriteString("\nNot checked:\n")
 		for _, u := range r.Unread[:min(len(r.Unread), unreadShown)] {
 			fmt.Fprintf(&b, "          %s\n", visible(u))
 		}
 		if more := len(r.Unread) - unreadShown; more > 0 {
-			fmt.Fprintf(&b, "          and %d more (--json has all)\n", more)
+			fmt.Fprintf(&b, "          and %d more (use --json to list all)\n", more)
 		}
 		if slices.ContainsFunc(r.Unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
-			b.WriteString("seqd doctor --rights ROLE prints the SQL that lets a role look at all.\n")
+			b.WriteString("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --rights ROLE\n")
 		}
 	}
 	_, err := io.WriteString(out, b.String())

@@ -45,7 +45,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 	defer func() { _ = t.conn.Close(context.WithoutCancel(ctx)) }()
 	alone := false
 	if err := t.conn.QueryRow(ctx, nobodyIs).Scan(&alone); err != nil || !alone {
-		return cmp.Or(err, fmt.Errorf("%s: a seqd feed is at work there; end it first", pginspect.Where(t.conn)))
+		return cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", pginspect.Where(t.conn)))
 	}
 	if err := t.read(ctx); err != nil {
 		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
@@ -81,20 +81,20 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 			}
 		}
 		if err := t.giveBack(ctx, s, n, shard, r.far); t.conn.IsClosed() || ctx.Err() != nil {
-			return fmt.Errorf("%s: %s; %d sequences are returned, run this again for the others", s.SQL(), pginspect.Reason(err), returned)
+			return fmt.Errorf("%s: %s; %d sequences were detached, run the command again to detach the rest", s.SQL(), pginspect.Reason(err), returned)
 		} else if err != nil {
-			log.Warn("a sequence can't be returned", "database", t.db.Server, "sequence", s.SQL(), "error", pginspect.Reason(err))
+			log.Warn("cannot detach sequence", "database", t.db.Server, "sequence", s.SQL(), "error", pginspect.Reason(err))
 			kept++
 			continue
 		}
-		log.Info("a sequence counts for itself again", "database", t.db.Server, "sequence", s.SQL())
+		log.Info("detached sequence", "database", t.db.Server, "sequence", s.SQL())
 		returned++
 	}
 	if kept > 0 {
-		return fmt.Errorf("%s: %d sequences are returned, and %d are not: see above", t.db.Server, returned, kept)
+		return fmt.Errorf("%s: detached %d sequences and failed to detach %d; see the warnings above", t.db.Server, returned, kept)
 	}
 	if returned == 0 {
-		return fmt.Errorf("%s: none of its sequences is fed", t.db.Server)
+		return fmt.Errorf("%s: no sequence in this database is managed by seqd feed", t.db.Server)
 	}
 	return nil
 }

@@ -15,13 +15,13 @@ import (
 func Table(lines []Line, rows int) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "database\tsequence\tblock\tleft\tlasts\t")
+	fmt.Fprintln(w, "database\tsequence\tblock\tvalues left\ttime left\t")
 	for _, l := range lines[:min(rows, len(lines))] {
 		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, lasting(l.Lasts), l.Problem)
 	}
 	_ = w.Flush() // a Builder takes everything
 	if more := len(lines) - rows; more > 0 {
-		fmt.Fprintf(&b, "and %d more that last longer\n", more)
+		fmt.Fprintf(&b, "and %d more sequences whose blocks last longer\n", more)
 	}
 	return b.String()
 }
@@ -44,9 +44,9 @@ func (f *Feeder) Metrics() http.Handler {
 	labels := []string{"database", "sequence"}
 	f.gauges = &gauges{
 		seconds: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_block_lasts_seconds",
-			Help: "How long the block of a sequence lasts at its rate."}, labels),
+			Help: "Estimated time until the sequence's block is exhausted at the current rate, in seconds."}, labels),
 		values: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_block_left_values",
-			Help: "How many values the block of a sequence has left."}, labels),
+			Help: "Number of values left in the sequence's block."}, labels),
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(f.gauges.seconds, f.gauges.values)

@@ -91,7 +91,7 @@ func (s *source) read(ctx context.Context) (*known, error) {
 const alone = "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"
 
 // errTaken says that another feeder was quicker.
-var errTaken = errors.New("another feeder has taken a block for it")
+var errTaken = errors.New("another seqd feed process has already allocated a block for the sequence")
 
 // beginning is where the first block of a server begins.
 type beginning struct {
@@ -160,7 +160,7 @@ func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect
 	}
 	left := at.Left(of.Limit(nil))
 	if left == 0 {
-		return 0, fmt.Errorf("seqd is at %d, and its type ends at %d", at.Last, of.Limit(nil))
+		return 0, fmt.Errorf("no values left: the sequence in seqd is at %d, and the limit in this database is %d", at.Last, of.Limit(nil))
 	}
 	return left, nil
 }
@@ -222,7 +222,7 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 		increment = of.Increment
 	}
 	if increment != of.Increment {
-		return fmt.Errorf("it counts by %d, and the sequence of this name in seqd by %d; if that is another one, use a database of its own in seqd", of.Increment, increment)
+		return fmt.Errorf("the sequence has INCREMENT %d, but the sequence of the same name in seqd has INCREMENT %d; if the two are unrelated, use a separate database in seqd", of.Increment, increment)
 	}
 	if behind := (from - last) / increment; behind > 0 || behind == 0 && from == last && !called {
 		_, err := tx.Exec(ctx, "SELECT seqd.nextval_range($1::text::regclass, $2)", name, behind+1)

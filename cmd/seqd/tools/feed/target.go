@@ -54,7 +54,7 @@ func split(comment string) (words string, n *note, err error) {
 	}
 	n = &note{}
 	if err := json.Unmarshal([]byte(comment[i+len(marked):]), n); err != nil {
-		return "", nil, errors.New("what seqd feed has noted in its comment can't be read")
+		return "", nil, errors.New("cannot parse the seqd feed note at the end of the sequence's comment")
 	}
 	return strings.TrimSuffix(comment[:i], "\n"), n, nil
 }
@@ -92,7 +92,7 @@ func (t *target) connect(ctx context.Context) error {
 	}
 	var standby bool
 	if err := conn.QueryRow(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err == nil && standby {
-		err = errors.New("it is a standby, and read-only")
+		err = errors.New("the server is a read-only standby; connect to the primary")
 		_ = conn.Close(ctx)
 		return fmt.Errorf("%s: %w", pginspect.Where(conn), err)
 	}
@@ -127,10 +127,10 @@ func (t *target) read(ctx context.Context) (err error) {
 }
 
 // errChanged says that a sequence is not as it was when it was decided what to do.
-var errChanged = errors.New("it was changed meanwhile")
+var errChanged = errors.New("the sequence was altered concurrently")
 
 // errPassed says that a sequence has gone past the block that it was to have.
-var errPassed = errors.New("it has gone past the block")
+var errPassed = errors.New("the sequence has already advanced past its new block")
 
 // hold keeps everybody else from a sequence until COMMIT, and tells how it is then.
 func hold(ctx context.Context, tx pgx.Tx, s *pginspect.Sequence, wait string) (now pginspect.Sequence, err error) {

@@ -113,7 +113,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			case how == "i":
 				c.Formula = &Formula{Factor: 1}
 			case expression == "?":
-				r.db.Unread = append(r.db.Unread, Unread{c.SQL(), "somebody has locked the table"})
+				r.db.Unread = append(r.db.Unread, Unread{c.SQL(), "the table is locked by another session"})
 			case expression != "" && (c.Type != Other || category == "S"):
 				if c.Formula = formulaOf(expression); c.Formula != nil && category == "S" {
 					c.Formula.Text = true

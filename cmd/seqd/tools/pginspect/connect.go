@@ -74,9 +74,9 @@ func refused(cfg *pgx.ConnConfig, err error) error {
 	text := err.Error()
 	switch {
 	case pgconn.Timeout(err):
-		return fmt.Errorf("%s: no answer within %v", where(cfg), cfg.ConnectTimeout)
+		return fmt.Errorf("%s: connection timed out after %v", where(cfg), cfg.ConnectTimeout)
 	case strings.Contains(text, "invalid body length"):
-		return fmt.Errorf("%s: what answers there does not speak PostgreSQL's protocol", where(cfg))
+		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", where(cfg))
 	}
 	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} { // pgx tells of every address that it has tried
 		if i := strings.LastIndex(text, before); i >= 0 {
@@ -93,7 +93,7 @@ func withoutPassword(err error) string {
 	if i := strings.LastIndex(text, "`: "); i >= 0 {
 		text = text[i+3:]
 	}
-	return "connection string: " + text
+	return "invalid connection string: " + text
 }
 
 // where names a database as people do: shop on db1:5432.

@@ -97,7 +97,7 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 				continue // a label with a number in it may be anybody's
 			}
 			if why := c.slow(); why != "" && c.Table.Bytes > unindexed {
-				why = fmt.Sprintf("%s, and the table has %d MiB (--scan reads it)", why, c.Table.Bytes>>20)
+				why = fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, c.Table.Bytes>>20)
 				db.Unread = append(db.Unread, Unread{c.SQL(), why})
 				continue
 			}
@@ -114,9 +114,9 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 func (c *Column) slow() string {
 	switch {
 	case c.Formula.Text:
-		return "its numbers are part of a text, by which no index finds them"
+		return "the column embeds its numbers in text, so no index can find the largest one"
 	case !c.Table.Find(c.Number):
-		return "no index begins with it"
+		return "no index starts with this column"
 	}
 	return ""
 }

@@ -37,11 +37,11 @@ func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 		return nil, err
 	}
 	if err := r.readSequences(ctx); err != nil {
-		return nil, fmt.Errorf("its sequences: %w", err)
+		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
 	for _, read := range []func(context.Context) error{r.readRoots, r.readDomains, r.readColumns} {
 		if err := read(ctx); err != nil { // nothing can be said of a sequence without its columns
-			return nil, fmt.Errorf("which columns draw from the sequences: %w", err)
+			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
 	}
 	for _, part := range []struct {
@@ -50,7 +50,7 @@ func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 	}{
 		{"owners", r.readOwners},
 		{"indexes", r.readIndexes},
-		{"how many rows were inserted", r.readInserts},
+		{"insert statistics", r.readInserts},
 		{"comments", r.readComments},
 	} {
 		if err := part.read(ctx); err != nil {
@@ -79,7 +79,7 @@ func ReadSequences(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 // Reason is an error in the server's own words, if it has some.
 func Reason(err error) string {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
-		return "the server has closed the connection"
+		return "the server closed the connection"
 	}
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Sprintf("%s (SQLSTATE %s)", pg.Message, pg.Code)

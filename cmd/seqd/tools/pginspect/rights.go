@@ -96,9 +96,9 @@ WHERE c.relpersistence <> 't' GROUP BY o.rolname, o.rolsuper ORDER BY o.rolname`
 		case owner == r.Name:
 		case super:
 			notes = append(notes,
-				fmt.Sprintf("%s, a superuser, owns %d of its sequences, and only the owner may change one.", owner, sequences),
-				"Give the tables to a role that is none, and ask again: ALTER TABLE … OWNER TO …",
-				fmt.Sprintf("Or run this, after which %s can do whatever a superuser can: GRANT %s TO %s", r.Name, owner, r.Name))
+				fmt.Sprintf("Superuser %s owns %d of this database's sequences, and only the owner can alter a sequence.", owner, sequences),
+				"Transfer the tables to a role that is not a superuser (ALTER TABLE … OWNER TO …), then run this command again.",
+				fmt.Sprintf("Alternatively, run the following statement, which effectively makes %s a superuser: GRANT %s TO %s", r.Name, owner, r.Name))
 		default:
 			sql = append(sql, fmt.Sprintf("GRANT %s TO %s", owner, r.Name))
 		}

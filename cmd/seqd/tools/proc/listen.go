@@ -36,10 +36,10 @@ func StartListening(cmd *exec.Cmd, port int) (*Process, error) {
 		}
 		select {
 		case <-p.Done():
-			return nil, fmt.Errorf("%s ended at start\n%s", cmd.Path, p.Tail())
+			return nil, fmt.Errorf("%s exited during startup\n%s", cmd.Path, p.Tail())
 		case <-timeout:
 			_ = p.End(syscall.SIGKILL, listenTimeout)
-			return nil, fmt.Errorf("%s does not listen: %w\n%s", cmd.Path, err, p.Tail())
+			return nil, fmt.Errorf("%s is not accepting connections: %w\n%s", cmd.Path, err, p.Tail())
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

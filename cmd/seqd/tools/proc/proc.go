@@ -111,7 +111,7 @@ func (p *Process) Wait(d time.Duration) error {
 	case <-p.done:
 		return nil
 	case <-time.After(d):
-		return fmt.Errorf("process %d still runs after %v", p.PID(), d)
+		return fmt.Errorf("process %d is still running after %v", p.PID(), d)
 	}
 }
 
