@@ -1,7 +1,6 @@
-// Package charset converts texts between UTF-8, which the server speaks, and the other encodings
-// that PostgreSQL lets a client speak. Names, numbers, errors and each single character are
-// PostgreSQL's. The tables are those of golang.org/x/text; where PostgreSQL has others,
-// differences.txt says so.
+// Package charset converts text between the server encoding, UTF-8, and PostgreSQL's other client encodings.
+// Encoding names, encoding IDs, errors and character mappings all match PostgreSQL's. The mappings come from
+// golang.org/x/text, and differences.txt lists the corrections where PostgreSQL differs.
 package charset
 
 import (
@@ -14,29 +13,29 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Encoding is an encoding that PostgreSQL knows.
+// Encoding is one of PostgreSQL's character encodings.
 type Encoding struct {
-	Name   string // as PostgreSQL shows it
-	Number int    // pg_conversion and pg_database have it
-	// MaxLength is how many bytes a character takes at the most.
+	Name   string // PostgreSQL's canonical name
+	Number int    // encoding ID, as stored in pg_conversion and pg_database
+	// MaxLength is the maximum number of bytes in one character.
 	MaxLength int
 
-	text   encoding.Encoding // x/text's; nil: nothing can be converted
+	text   encoding.Encoding // the x/text implementation; nil if there is no conversion
 	length lengthFunc
 	tables func() *tables
 }
 
-// UTF8 is the server's own encoding.
+// UTF8 is the server encoding.
 var UTF8 = &encodings[6]
 
-// Plain tells whether texts in e go to the server and come from it as they are. That is so for
-// SQL_ASCII, too: a client that says so takes whatever the server has.
+// Plain reports whether text in e needs no conversion. This is true for UTF8, and also for SQL_ASCII, whose clients
+// receive the server's bytes unchanged.
 func (e *Encoding) Plain() bool { return e == UTF8 || e.Number == 0 }
 
-// Served tells whether texts can be converted between e and UTF8.
+// Supported reports whether text can be converted between e and UTF8.
 func (e *Encoding) Served() bool { return e.Plain() || e.text != nil }
 
-// ByNumber returns an encoding, or nil if there is no such number.
+// ByNumber returns the encoding with ID n, or nil if there is none.
 func ByNumber(n int64) *Encoding {
 	if n < 0 || n >= int64(len(encodings)) {
 		return nil
@@ -44,10 +43,11 @@ func ByNumber(n int64) *Encoding {
 	return &encodings[n]
 }
 
-// Find returns an encoding by any name that PostgreSQL takes for it, or nil.
+// Find returns the encoding with the given name or alias, or nil if there is none.
 func Find(name string) *Encoding { return byName[clean(name)] }
 
-// clean keeps letters and digits, since only they count: 'utf-8', "UTF_8" and Utf8 are the same.
+// clean normalizes an encoding name by keeping only letters and digits and converting to lowercase, so that
+// "utf-8", "UTF_8" and "Utf8" are equal.
 func clean(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -60,7 +60,8 @@ func clean(name string) string {
 	}, name)
 }
 
-// IsASCII tells whether b is the same in all encodings. A zero byte is not: it is invalid in each.
+// IsASCII reports whether b contains only nonzero ASCII bytes, which are the same in all encodings. A zero byte is
+// invalid in every encoding.
 func IsASCII[T string | []byte](b T) bool {
 	for i := range len(b) {
 		if b[i] >= utf8.RuneSelf || b[i] == 0 {
@@ -70,7 +71,7 @@ func IsASCII[T string | []byte](b T) bool {
 	return true
 }
 
-// Decode appends a text of the client to dst in UTF-8.
+// Decode converts text from e to UTF-8 and appends the result to dst.
 func (e *Encoding) Decode(dst, text []byte) ([]byte, error) {
 	if e.Plain() {
 		if err := InvalidUTF8(text); err != nil {
@@ -100,7 +101,7 @@ func (e *Encoding) Decode(dst, text []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// Encode appends a text of the server, which is UTF-8, to dst as the client has it.
+// Encode converts text from UTF-8 to e and appends the result to dst.
 func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
 	if e.Plain() {
 		return append(dst, text...), nil
@@ -127,7 +128,7 @@ func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// DecodeString is Decode for a whole string. It allocates only if there is something to convert.
+// DecodeString is like Decode, but for a string. It does not allocate for ASCII text.
 func (e *Encoding) DecodeString(text string) (string, error) {
 	if IsASCII(text) {
 		return text, nil
@@ -136,7 +137,7 @@ func (e *Encoding) DecodeString(text string) (string, error) {
 	return string(b), err
 }
 
-// EncodeString is Encode for a whole string. It allocates only if there is something to convert.
+// EncodeString is like Encode, but for a string. It allocates only if conversion is needed.
 func (e *Encoding) EncodeString(text string) (string, error) {
 	if e.Plain() || IsASCII(text) {
 		return text, nil
@@ -145,8 +146,8 @@ func (e *Encoding) EncodeString(text string) (string, error) {
 	return string(b), err
 }
 
-// Missing returns the error for an encoding that can't be converted. PostgreSQL has no conversion
-// between UTF8 and MULE_INTERNAL either.
+// NoConversion returns the error for an unsupported conversion. For MULE_INTERNAL it returns PostgreSQL's error,
+// because PostgreSQL cannot convert that encoding to or from UTF8 either.
 func Missing(from, to *Encoding) error {
 	if from.Name == "MULE_INTERNAL" || to.Name == "MULE_INTERNAL" {
 		return sqlstate.Errorf(sqlstate.UndefinedFunction,
@@ -155,14 +156,14 @@ func Missing(from, to *Encoding) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not convert from %s to %s", from.Name, to.Name)
 }
 
-// untranslatable is PostgreSQL's report_untranslatable_char.
+// untranslatable returns the error of PostgreSQL's report_untranslatable_char.
 func untranslatable(from, to *Encoding, char []byte) error {
 	return sqlstate.Errorf(sqlstate.UntranslatableCharacter,
 		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`, shown(char), from.Name, to.Name)
 }
 
-// invalid is PostgreSQL's report_invalid_encoding. It shows as many bytes as the first one
-// announces.
+// invalid returns the error of PostgreSQL's report_invalid_encoding. The message shows as many bytes as the
+// character's lead byte implies.
 func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {
@@ -184,8 +185,8 @@ func invalid(e *Encoding, sequence []byte) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "%s": %s`, e.Name, shown(sequence))
 }
 
-// InvalidUTF8 returns the error for a text that is not UTF-8 or has a zero byte, nil for any other.
-// The error shows the first invalid sequence.
+// InvalidUTF8 returns an error if text is not valid UTF-8 or contains a zero byte, and nil otherwise. The message
+// shows the first invalid byte sequence.
 func InvalidUTF8(text []byte) error {
 	if utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 {
 		return nil
@@ -214,12 +215,12 @@ func InvalidUTF8(text []byte) error {
 	return nil
 }
 
-// isUTF16 tells whether a text begins with the mark of UTF-16 and a character of ASCII.
+// isUTF16 reports whether text starts with a UTF-16 byte order mark followed by an ASCII character.
 func isUTF16(text []byte) bool {
 	return len(text) > 3 && (string(text[:2]) == "\xff\xfe" && text[3] == 0 || string(text[:3]) == "\xfe\xff\x00")
 }
 
-// shown returns bytes as error messages have them.
+// formatBytes formats b in hexadecimal for an error message, as in "0xc3 0x28".
 func shown(b []byte) string {
 	const digits = "0123456789abcdef"
 	var s strings.Builder

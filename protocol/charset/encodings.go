@@ -11,8 +11,8 @@ import (
 	"golang.org/x/text/encoding/traditionalchinese"
 )
 
-// encodings are PostgreSQL's encodings by number. x/text has no EUC_TW, JOHAB and MULE_INTERNAL,
-// and not the editions of 2004 of the Japanese ones.
+// encodings lists PostgreSQL's encodings, indexed by ID. x/text does not implement EUC_TW, JOHAB, MULE_INTERNAL,
+// EUC_JIS_2004 or SHIFT_JIS_2004.
 var encodings = [...]Encoding{
 	{Name: "SQL_ASCII", MaxLength: 1},
 	{Name: "EUC_JP", MaxLength: 3, text: japanese.EUCJP, length: eucJPLength},
@@ -49,7 +49,7 @@ var encodings = [...]Encoding{
 	single("WIN1255", charmap.Windows1255),
 	single("WIN1257", charmap.Windows1257),
 	single("KOI8U", charmap.KOI8U),
-	// Clients alone may use those from here on.
+	// The remaining encodings are client-only.
 	{Name: "SJIS", MaxLength: 2, text: japanese.ShiftJIS, length: sjisLength},
 	{Name: "BIG5", MaxLength: 2, text: traditionalchinese.Big5, length: doubleLength},
 	{Name: "GBK", MaxLength: 2, text: simplifiedchinese.GBK, length: doubleLength},
@@ -59,17 +59,17 @@ var encodings = [...]Encoding{
 	{Name: "SHIFT_JIS_2004", MaxLength: 2},
 }
 
-// firstOfClients is the number of the first encoding that no server can have.
+// firstClientOnly is the ID of the first encoding that cannot be a server encoding.
 const firstOfClients = 35
 
-// OfClientsOnly tells whether no database can have the encoding.
+// ClientOnly reports whether e can be a client encoding only, and not the encoding of a database.
 func (e *Encoding) OfClientsOnly() bool { return e.Number >= firstOfClients }
 
 func single(name string, text encoding.Encoding) Encoding {
 	return Encoding{Name: name, MaxLength: 1, text: text, length: singleLength}
 }
 
-// aliases are names besides those of the encodings themselves, all as Find cleans them.
+// aliases maps an encoding's name to its alternative names, which are already normalized by clean.
 var aliases = map[string][]string{
 	"BIG5": {"win950", "windows950"}, "GBK": {"win936", "windows936"},
 	"KOI8R":  {"koi8"},

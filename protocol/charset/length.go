@@ -1,8 +1,8 @@
 package charset
 
-// lengthFunc returns how many bytes the first character of a text takes, 0 if it is invalid. The
-// text is not empty. These are PostgreSQL's verifychar functions, which tell valid from invalid;
-// whether a valid character has an equivalent is up to the tables.
+// lengthFunc returns the length in bytes of the first character of text, or 0 if that character is invalid. text
+// must not be empty. The implementations correspond to PostgreSQL's verifychar functions: they check only validity,
+// not whether the character has a Unicode equivalent.
 type lengthFunc func(text []byte) int
 
 func singleLength(text []byte) int {
@@ -14,7 +14,7 @@ func singleLength(text []byte) int {
 
 func high(c byte) bool { return c >= 0x80 }
 
-// euc tells whether c may be a byte of a character of EUC.
+// euc reports whether c is valid as a byte of a multibyte EUC character.
 func euc(c byte) bool { return c >= 0xa1 && c <= 0xfe }
 
 func eucLength(text []byte) int {
@@ -56,7 +56,8 @@ func sjisLength(text []byte) int {
 	return 0
 }
 
-// doubleLength is that of BIG5, GBK and UHC. PostgreSQL keeps 8d 20 for what can't be valid.
+// doubleLength is the lengthFunc for BIG5, GBK and UHC. PostgreSQL reserves the sequence 0x8d 0x20 as always
+// invalid.
 func doubleLength(text []byte) int {
 	switch {
 	case !high(text[0]):

@@ -8,14 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// tables have the characters of an encoding that are not ASCII. Codes are the bytes of a character
-// as a number, the first one highest.
+// tables maps the non-ASCII characters of an encoding to and from Unicode. A code is a character's bytes
+// interpreted as a big-endian integer.
 type tables struct {
 	toRune   map[uint32]rune
 	fromRune map[rune]uint32
 }
 
-// makeTables asks x/text for each character, and puts the differences over that.
+// makeTables builds the tables by decoding every possible code with x/text and then applying PostgreSQL's
+// differences.
 func makeTables(e *Encoding, differences []difference) *tables {
 	t := &tables{toRune: map[uint32]rune{}, fromRune: map[rune]uint32{}}
 	candidates := e.candidates()
@@ -28,7 +29,7 @@ func makeTables(e *Encoding, differences []difference) *tables {
 		}
 	}
 	t.correct(differences, candidates)
-	for _, code := range candidates { // of several codes for a character the last one is taken
+	for _, code := range candidates { // if several codes map to one character, the last code wins
 		if r, ok := t.toRune[code]; ok {
 			t.fromRune[r] = code
 		}
@@ -41,8 +42,8 @@ func makeTables(e *Encoding, differences []difference) *tables {
 	return t
 }
 
-// candidates are the codes of one and two bytes that begin with no ASCII byte, and those of three
-// bytes. GB18030 also has codes of four bytes, which x/text computes.
+// candidates returns every valid non-ASCII code of up to three bytes. The four-byte codes of GB18030 are not stored
+// in the tables; x/text converts them on demand.
 func (e *Encoding) candidates() (codes []uint32) {
 	try := func(b ...byte) {
 		if e.length(b) == len(b) {
@@ -88,7 +89,7 @@ func appendCode(dst []byte, code uint32) []byte {
 	return dst
 }
 
-// decode returns the character that has these bytes.
+// decode returns the Unicode character for the bytes in char, and reports whether there is one.
 func (t *tables) decode(e *Encoding, char []byte) (rune, bool) {
 	if len(char) < 4 {
 		r, ok := t.toRune[codeOf(char)]
@@ -99,7 +100,7 @@ func (t *tables) decode(e *Encoding, char []byte) (rune, bool) {
 	return r, err == nil && r != utf8.RuneError
 }
 
-// encode appends the bytes of a character.
+// encode appends the encoding of r to dst, and reports whether e can represent r.
 func (t *tables) encode(e *Encoding, dst []byte, r rune) ([]byte, bool) {
 	if code, ok := t.fromRune[r]; ok {
 		return appendCode(dst, code), true
@@ -111,18 +112,19 @@ func (t *tables) encode(e *Encoding, dst []byte, r rune) ([]byte, bool) {
 	return append(dst, b...), err == nil && len(b) == 4
 }
 
-// differencesText is recorded from PostgreSQL. Its lines are:
+// differencesText lists the mappings in which PostgreSQL differs from x/text. It was recorded from PostgreSQL, and
+// has three kinds of lines:
 //
-//	SJIS 8160-8162 301c    these codes are 301c and the characters behind that
-//	SJIS 8160-8162 -       these codes have no character
-//	SJIS 2225 < 8161       the character is encoded so, whatever that code means
+//	SJIS 8160-8162 301c    the codes map to consecutive characters starting at U+301C
+//	SJIS 8160-8162 -       the codes map to no character
+//	SJIS 2225 < 8161       U+2225 is encoded as 8161, whatever 8161 decodes to
 //
 //go:embed differences.txt
 var differencesText string
 
 type difference struct {
-	from, to uint32 // codes
-	char     rune   // of the first one; negative: there is none
+	from, to uint32 // inclusive range of codes
+	char     rune   // the character for the first code; negative if the codes are unmapped
 	backOnly bool
 }
 
@@ -130,7 +132,7 @@ func differencesOf(name string) (list []difference) {
 	hex := func(s string) uint32 {
 		n, err := strconv.ParseUint(s, 16, 32)
 		if err != nil {
-			panic(err) // the file is a part of the program
+			panic(err) // cannot happen, because the file is embedded
 		}
 		return uint32(n)
 	}
@@ -152,7 +154,8 @@ func differencesOf(name string) (list []difference) {
 	return list
 }
 
-// correct puts PostgreSQL's differences into toRune. A range counts candidates, not numbers.
+// correct applies PostgreSQL's differences to toRune. Within a range, consecutive characters are assigned to valid
+// codes only, skipping the numbers between them.
 func (t *tables) correct(differences []difference, candidates []uint32) {
 	for _, d := range differences {
 		if d.backOnly {

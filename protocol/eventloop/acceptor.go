@@ -2,14 +2,15 @@ package eventloop
 
 import "net"
 
-// Acceptor is a listener for which the leaders accept, so that nobody is woken for a new client.
+// Acceptor is a listener whose connections are accepted by the pollers, so that no goroutine has to be woken for a
+// new client.
 type Acceptor interface {
-	// AcceptAll calls accepted for each connection, which must not wait. It returns the first error, its own or
-	// that of accepted.
+	// AcceptAll calls accepted for each new connection. The callback must not block. AcceptAll returns the first
+	// error from the listener or from the callback.
 	AcceptAll(accepted func(net.Conn) error) error
 }
 
-// AcceptAll does what an Acceptor does, with any listener.
+// AcceptAll is like Acceptor.AcceptAll, but works with any listener.
 func AcceptAll(l net.Listener, accepted func(net.Conn) error) error {
 	if a, ok := l.(Acceptor); ok {
 		return a.AcceptAll(accepted)

@@ -1,28 +1,30 @@
 package eventloop
 
-// A leader first serves all connections of a round, and then sends their answers. A write runs through much of the
-// kernel, and leaves nothing of the sessions' code in the processor's caches. This way only the first session of a
-// round pays for that. With a ring all answers are one system call, so the first client that wakes up can't take the
-// processor from the leader while the others wait.
+// A poller serves all connections of a round (one batch of epoll events) before it sends their responses. A write
+// executes enough kernel code to evict the session code from the CPU caches, and with batching only the first
+// session of a round pays for those cache misses. With io_uring, all responses are sent in one system call, so the
+// first client to wake up cannot preempt the poller while the other responses are still unsent.
 
-// answersMax is how many bytes of answers a leader keeps.
+// batchMax is the maximum number of response bytes that a poller buffers in one round.
 const answersMax = 64 << 10
 
-// answer is output that a leader has taken over, together with its connection.
+// response is output that a poller will send at the end of its round, after which it parks the connection.
 type answer struct {
 	to    *Conn
-	bytes []byte // in leader.output
+	bytes []byte // a slice of poller.output
 }
 
-// SendBack is Send and Back in one, which the leader does at the end of its round. If it returns false it has
-// done neither. Otherwise serve must begin with Unsent.
+// SendAndPark asks the poller to call Send and then Park at the end of its round. If it returns false, neither
+// happens and the caller still owns the connection. If it returns true, serve must call Unsent before it writes
+// anything.
 func (c *Conn) SendBack(b []byte, serve func()) bool {
 	l, turn := c.leads, c.turn
-	if l == nil || !c.drained || !l.turn.CompareAndSwap(turn, turn+1) { // now nobody can replace the leader
+	// the swap prevents the poller from being replaced while it is modified below
+	if l == nil || !c.drained || !l.turn.CompareAndSwap(turn, turn+1) {
 		return false
 	}
 	at := len(l.output)
-	taken := (l.next < l.n || at > 0) && at+len(b) <= answersMax // the only one of a round gains nothing
+	taken := (l.next < l.n || at > 0) && at+len(b) <= answersMax // batching gains nothing if this is the only response of the round
 	if taken {
 		c.serve, c.leads = serve, nil
 		l.output = append(l.output, b...)
@@ -32,8 +34,8 @@ func (c *Conn) SendBack(b []byte, serve func()) bool {
 	return taken
 }
 
-// Unsent returns what the socket has not taken of the last SendBack, once. The owner has to write it before
-// anything else.
+// Unsent returns and clears the bytes from the last SendAndPark that the socket did not accept. The owner must
+// write them before any other output.
 func (c *Conn) Unsent() []byte {
 	if c.unsent == "" {
 		return nil
@@ -43,7 +45,8 @@ func (c *Conn) Unsent() []byte {
 	return b
 }
 
-// send sends the answers that the leader keeps. A connection that has more to do gets a goroutine.
+// send sends the batched responses and parks their connections. A connection that has unsent output or new input is
+// served in a new goroutine instead.
 func (l *leader) send() {
 	together := l.ring != nil && len(l.answers) > 1
 	if together {
@@ -54,7 +57,7 @@ func (l *leader) send() {
 		if !together {
 			rest, _ = c.Send(rest)
 		}
-		if len(rest) > 0 { // the owner meets an error again
+		if len(rest) > 0 { // after a send error, the owner retries and gets the error itself
 			c.unsent = string(rest)
 		} else if c.Back(c.serve) {
 			continue

@@ -13,67 +13,69 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn is a socket whose events go to the leaders. It is a net.Conn, but for one thing: only its
-// owner may read and write, and the descriptor is open until the owner calls Release.
+// Conn is a socket whose events are delivered to the pollers. It implements net.Conn with two differences: only its
+// owner may read and write, and the file descriptor stays open until the owner calls Release.
 type Conn struct {
 	fd            int
 	local, remote net.Addr
 
 	state atomic.Int32
-	// ended tells that the client has closed its side: then a short read is not the last one.
+	// peerClosed is set when the client has closed its side. A short read then no longer means that the socket is
+	// drained, because EOF must still be read.
 	ended    atomic.Bool
-	writable atomic.Bool // there was an event for writing since writes were last refused
-	bounded  atomic.Bool // reading has a deadline, or the connection is closed
-	hurried  atomic.Bool // see Hurry
+	writable atomic.Bool // the socket may have become writable since a write last blocked
+	bounded  atomic.Bool // a read deadline is set, or the connection is closed
+	hurried  atomic.Bool // set by InterruptWrites
 	waiter   atomic.Pointer[chan struct{}]
 
-	// These fields are the owner's.
-	leads     *leader       // the leader that the owner is; nil: an ordinary goroutine
-	turn      uint64        // of the leader, for this connection
-	serve     func()        // what Back was given
-	unsent    string        // see Unsent
-	patience  time.Duration // see SetPatience
-	drained   bool          // the last read has left nothing behind
-	impatient bool          // see Impatient
+	// Only the connection's owner may access these fields.
+	leads     *leader       // the poller serving this connection; nil if it has its own goroutine
+	turn      uint64        // the poller's generation when it began serving this connection
+	serve     func()        // the callback passed to Park
+	unsent    string        // output left over from SendAndPark; see Unsent
+	patience  time.Duration // set by SetPeerTimeout
+	drained   bool          // the last read emptied the socket's receive buffer
+	impatient bool          // set by SetNonblocking
 
 	mu                      sync.Mutex
 	closed, released        bool
 	readUntil, writtenUntil deadline
 }
 
-// These are the values of Conn.state.
+// Values of Conn.state.
 const (
-	owned    int32 = iota // it has an owner
-	notified              // it has an owner, and there was an event since the owner last looked
-	waiting               // it has none: the next event finds it one
+	owned    int32 = iota // a goroutine owns the connection
+	notified              // owned, and an event has arrived since the owner last checked
+	waiting               // not owned; the next event assigns an owner
 )
 
-// errNothing is the error of an impatient Read. TLS goes on reading after it, since it is temporary.
+// errWouldBlock is the type of ErrWouldBlock. It is a temporary error, so crypto/tls allows further reads after it.
 type errNothing struct{}
 
 func (errNothing) Error() string   { return "nothing has arrived" }
 func (errNothing) Timeout() bool   { return false }
 func (errNothing) Temporary() bool { return true }
 
-// ErrNothing is what Read returns instead of waiting, see Impatient.
+// ErrWouldBlock is returned by a nonblocking Read when no input is available. See SetNonblocking.
 var ErrNothing net.Error = errNothing{}
 
-// Adopt takes a connection over: the caller owns the Conn, and must not use conn any more. It returns nil if
-// conn is no socket, or the system refuses.
+// Adopt moves conn to the event loop. The caller owns the returned Conn and must stop using conn. Adopt returns
+// nil, and leaves conn usable, if conn is not a socket or cannot be registered.
 func Adopt(conn net.Conn) *Conn {
 	switch conn := conn.(type) {
 	case *Conn:
 		return conn
 	case *net.TCPConn, *net.UnixConn:
 		if c := adopt(conn.(syscall.Conn), conn.LocalAddr(), conn.RemoteAddr()); c != nil {
-			_ = conn.Close() // the socket stays open by the other descriptor
+			_ = conn.Close() // the duplicated descriptor keeps the socket open
 			return c
 		}
 	}
 	return nil
 }
 
-// adopt registers a second descriptor for a socket, since the first can't leave Go's poller.
+// adopt registers a duplicate of the socket's descriptor, because the original cannot be removed from the Go
+// runtime's network poller.
 func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
 	raw, err := socket.SyscallConn()
 	if err != nil || !start() {
@@ -87,10 +89,9 @@ func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
 	return register(second, local, remote)
 }
 
-// register has the events of a descriptor go to the leaders. If the system refuses, it closes the descriptor
-// and returns nil.
+// register adds fd to the epoll instance. On failure, it closes fd and returns nil.
 func register(fd int, local, remote net.Addr) *Conn {
-	c := &Conn{fd: fd, local: local, remote: remote, drained: true} // input that is there already makes an event
+	c := &Conn{fd: fd, local: local, remote: remote, drained: true} // epoll reports any input that is already pending
 	if conns.add(c) {
 		if c.control(unix.EPOLL_CTL_ADD, input) == nil {
 			return c
@@ -101,16 +102,16 @@ func register(fd int, local, remote net.Addr) *Conn {
 	return nil
 }
 
-// input are the events that a connection is always registered for. Output is added only while
-// somebody waits for it: a Unix socket reports it each time that the client reads.
+// input is the set of events that every connection is registered for. EPOLLOUT is added only while a write is
+// blocked, because a Unix socket reports it every time the client reads.
 const input = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET
 
 func (c *Conn) control(op int, events uint32) error {
 	return unix.EpollCtl(epoll, op, c.fd, &unix.EpollEvent{Events: events, Fd: int32(c.fd)})
 }
 
-// event notes an event. It returns true if the connection had no owner: then the caller is the new
-// one, and has to serve it.
+// event records epoll events. It returns true if the connection was parked, in which case the caller is now the
+// owner and must serve it.
 func (c *Conn) event(events uint32) (mine bool) {
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 		c.ended.Store(true)
@@ -121,8 +122,8 @@ func (c *Conn) event(events uint32) (mine bool) {
 	return c.stir()
 }
 
-// stir makes the owner look again at what it waits for. If there is none, it returns true, and the
-// caller is the new one.
+// notify signals an event to the owner, and wakes the owner if it is blocked. If the connection is parked, notify
+// makes the caller the owner and returns true.
 func (c *Conn) stir() (mine bool) {
 	for {
 		switch c.state.Load() {
@@ -148,17 +149,17 @@ func (c *Conn) stir() (mine bool) {
 	}
 }
 
-// Wake has the connection served as if there were input. Any goroutine may call it, and it never
-// waits.
+// Wake causes the connection to be served as if input had arrived. It may be called from any goroutine and never
+// blocks.
 func (c *Conn) Wake() {
 	if c.stir() {
 		go c.serve()
 	}
 }
 
-// Back gives the connection back. From then on serve is called when there is input, or by Wake. It
-// returns false if there may be more input already; then the caller still owns the connection, and
-// has to read again.
+// Park gives up ownership of the connection. The event loop calls serve when input arrives or Wake is called. Park
+// returns false if more input may already be available; the caller then still owns the connection and must read
+// again.
 func (c *Conn) Back(serve func()) bool {
 	if !c.drained {
 		return false
@@ -174,8 +175,8 @@ func (c *Conn) Back(serve func()) bool {
 	return false
 }
 
-// Borrow runs f if the connection has no owner at the moment, and tells whether it has. Nobody serves the
-// connection meanwhile.
+// Borrow runs f as the temporary owner of the connection if the connection is parked, and reports whether it ran f.
+// Events that arrive in the meantime are served after f returns.
 func (c *Conn) Borrow(f func()) bool {
 	if !c.state.CompareAndSwap(waiting, owned) {
 		return false
@@ -188,8 +189,8 @@ func (c *Conn) Borrow(f func()) bool {
 	return true
 }
 
-// look takes note of events: there may be something to read. Whatever else a Wake may have meant must be asked
-// afterwards, or it is lost.
+// ackEvents clears a pending notification and marks the socket as possibly readable. The caller must check for any
+// other wake-up condition after this call, or it may miss a Wake.
 func (c *Conn) look() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
@@ -197,8 +198,8 @@ func (c *Conn) look() {
 	}
 }
 
-// PassOn must be called before the owner waits for something, or computes for long: then it can't
-// lead any more.
+// HandOff must be called before the owner blocks or starts a long computation. If the owner is running a poller,
+// another goroutine takes over the poller, and the caller continues as the connection's own goroutine.
 func (c *Conn) PassOn() {
 	if l := c.leads; l != nil {
 		c.leads = nil
@@ -206,7 +207,7 @@ func (c *Conn) PassOn() {
 	}
 }
 
-// Impatient makes Read return ErrNothing instead of waiting.
+// SetNonblocking sets whether Read returns ErrWouldBlock instead of blocking.
 func (c *Conn) Impatient(yes bool) { c.impatient = yes }
 
 // Read implements net.Conn.
@@ -240,7 +241,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// Await waits until Read has something to return.
+// Await blocks until the socket may be readable or the read deadline expires.
 func (c *Conn) Await() error {
 	if c.look(); !c.drained {
 		return nil
@@ -248,7 +249,7 @@ func (c *Conn) Await() error {
 	return c.await(&c.readUntil, func() bool { return c.state.Load() == notified })
 }
 
-// Send writes as much as the socket takes without waiting, and returns the rest.
+// Send writes as much of b as the socket accepts without blocking, and returns the rest.
 func (c *Conn) Send(b []byte) (rest []byte, err error) {
 	n, errno := transfer(unix.SYS_SENDTO, c.fd, b)
 	if errno != 0 && errno != unix.EAGAIN {
@@ -274,15 +275,15 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 }
 
-// Hurry makes writes fail that would have to wait for the client, now and later. Others go on to work. Any
-// goroutine may call it.
+// InterruptWrites makes current and future writes fail instead of blocking. Writes that can complete immediately
+// still succeed. It may be called from any goroutine.
 func (c *Conn) Hurry() {
 	c.hurried.Store(true)
 	c.Wake()
 }
 
-// transfer reads or writes once. The socket never blocks, so Go's scheduler need not know of the
-// system call, which saves a good part of its time. The calls for sockets are shorter than read and write.
+// transfer makes one recvfrom or sendto system call, which is cheaper than read or write. The socket is
+// nonblocking, so a raw system call is safe, and avoids the considerable cost of notifying the Go scheduler.
 func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	if len(b) == 0 {
 		return 0, 0
@@ -299,7 +300,8 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	}
 }
 
-// await waits until there is what the owner waits for, which stir announces, or until the deadline.
+// await blocks until ready returns true, the deadline expires or the connection is closed. It checks ready again
+// after each call to notify.
 func (c *Conn) await(until *deadline, there func() bool) error {
 	c.PassOn()
 	w := c.waiter.Load()
@@ -308,7 +310,7 @@ func (c *Conn) await(until *deadline, there func() bool) error {
 		w = &made
 		c.waiter.Store(w)
 	}
-	for !there() { // the look comes after waiter is set: stir does it the other way round
+	for !there() { // no wake-up is lost: await sets waiter before this check, and notify updates the state before it reads waiter
 		c.mu.Lock()
 		closed, end := c.closed, *until
 		c.mu.Unlock()
@@ -333,7 +335,7 @@ func (c *Conn) await(until *deadline, there func() bool) error {
 	return nil
 }
 
-// over tells why reading or writing has ended, nil if it has not.
+// checkOpen returns an error if the connection is closed or the given deadline has expired.
 func (c *Conn) over(until *deadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -346,8 +348,8 @@ func (c *Conn) over(until *deadline) error {
 	return nil
 }
 
-// SetReadDeadline implements net.Conn. Any goroutine may call it. A time that has passed also wakes
-// a connection without an owner.
+// SetReadDeadline implements net.Conn. It may be called from any goroutine. A nonzero deadline also wakes a parked
+// connection, so that an expired deadline takes effect immediately.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	c.readUntil = deadlineAt(t)
@@ -373,7 +375,8 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return c.SetReadDeadline(t)
 }
 
-// Close ends all traffic. Any goroutine may call it. The descriptor stays open until Release.
+// Close shuts down the socket in both directions. It may be called from any goroutine. The file descriptor stays
+// open until Release.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -382,13 +385,13 @@ func (c *Conn) Close() error {
 	}
 	c.closed = true
 	c.bounded.Store(true)
-	_ = unix.Shutdown(c.fd, unix.SHUT_RDWR) // fails if the client has ended the connection
+	_ = unix.Shutdown(c.fd, unix.SHUT_RDWR) // fails if the client has already disconnected
 	c.mu.Unlock()
 	c.Wake()
 	return nil
 }
 
-// Release closes the descriptor. The owner calls it, and does not use the connection any more.
+// Release closes the file descriptor. Only the owner may call it, and it must not use the connection afterward.
 func (c *Conn) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -400,7 +403,7 @@ func (c *Conn) Release() {
 	}
 }
 
-// CloseWrite tells the client that nothing more will come.
+// CloseWrite shuts down the writing side of the socket.
 func (c *Conn) CloseWrite() error {
 	return os.NewSyscallError("shutdown", unix.Shutdown(c.fd, unix.SHUT_WR))
 }
@@ -411,7 +414,7 @@ func (c *Conn) LocalAddr() net.Addr { return c.local }
 // RemoteAddr implements net.Conn.
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
-// SyscallConn implements syscall.Conn, for questions to the system. Any goroutine may ask.
+// SyscallConn implements syscall.Conn. The result supports only Control, which may be called from any goroutine.
 func (c *Conn) SyscallConn() (syscall.RawConn, error) { return questions{c}, nil }
 
 type questions struct{ c *Conn }

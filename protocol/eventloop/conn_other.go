@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Conn does not exist on this system.
+// Conn is a stub, because the event loop is only available on Linux.
 type Conn struct{ net.Conn }
 
-// ErrNothing is never returned.
+// ErrWouldBlock is never returned on this platform.
 var ErrNothing = errors.ErrUnsupported
 
-// Adopt returns nil.
+// Adopt always returns nil on this platform.
 func Adopt(net.Conn) *Conn { return nil }
 
-// Listen returns l.
+// Listen returns l unchanged on this platform.
 func Listen(l net.Listener) net.Listener { return l }
 
 func (*Conn) SendBack([]byte, func()) bool           { return false }

@@ -2,7 +2,8 @@ package eventloop
 
 import "time"
 
-// deadline is a time in a third of the room of a time.Time, since every connection has two. Zero means never.
+// deadline is a point in time, stored as an offset from origin. Zero means no deadline. Every connection has two
+// deadlines, and this type is a third of the size of a time.Time.
 type deadline time.Duration
 
 var origin = time.Now()

@@ -1,15 +1,16 @@
-// Package eventloop waits for the clients of all connections together, so that one that waits for
-// its client has neither a goroutine nor a buffer.
+// Package eventloop multiplexes all client connections on one epoll instance, so that an idle connection needs
+// neither a goroutine nor a buffer.
 //
-// A connection belongs to its owner: the goroutine that serves it. The owner gives it back when all
-// input is used up (Conn.Back), and the next input finds it a new one. That is a leader: a goroutine
-// that waits for the events of all connections, and serves them itself, one after the other, on its
-// own stack. So nobody is woken for a request that is answered at once.
+// A connection is owned by the goroutine that is serving it. When the owner has consumed all input, it parks the
+// connection (Conn.Park), and the next input assigns a new owner. The new owner is a poller: a goroutine that waits
+// for events on all connections and serves them one at a time on its own stack. A request that can be answered
+// immediately therefore wakes no other goroutine.
 //
-// An owner that has to wait for something else calls Conn.PassOn before: if it leads, another
-// goroutine begins to lead, and it goes on as an ordinary one. So code that may wait needs no second
-// version. Who forgets to call it, or computes for long, is noticed by the watch after some
-// milliseconds.
+// Before an owner blocks on anything else, it calls Conn.HandOff. If the owner is a poller, another goroutine takes
+// over polling, and the owner continues as an ordinary goroutine. Blocking code therefore needs no asynchronous
+// variant. If an owner blocks or computes for several milliseconds without calling HandOff, a watchdog hands the
+// poller off on its behalf.
 //
-// Only Linux has event loops. Elsewhere Adopt returns nil, and a goroutine waits for each client.
+// The event loop is only available on Linux. On other platforms, Adopt returns nil and each connection has its own
+// goroutine.
 package eventloop

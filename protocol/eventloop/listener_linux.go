@@ -12,14 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listener is a listening TCP socket whose events go to the leaders. Its connections never enter Go's poller.
+// listener is a listening TCP socket whose events are delivered to the pollers. Accepted connections bypass the Go
+// runtime's network poller.
 type listener struct {
 	socket *Conn
-	busy   sync.Mutex // held by who accepts, and thereby owns the socket
+	busy   sync.Mutex // held during Accept and AcceptAll; the holder owns socket
 }
 
-// Listen takes a TCP listener over, and closes it. What it returns is an Acceptor, and has SetDeadline. Only if l
-// is no TCP listener, or the system refuses, it returns l as it is.
+// Listen moves a TCP listener to the event loop and closes l. The result implements Acceptor and has a SetDeadline
+// method. If l is not a TCP listener or cannot be registered, Listen returns l unchanged.
 func Listen(l net.Listener) net.Listener {
 	tcp, ok := l.(*net.TCPListener)
 	if !ok {
@@ -30,11 +31,11 @@ func Listen(l net.Listener) net.Listener {
 		return l
 	}
 	_ = l.Close()
-	_ = unix.SetsockoptInt(socket.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // connections inherit it
+	_ = unix.SetsockoptInt(socket.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // inherited by accepted connections
 	return &listener{socket: socket}
 }
 
-// take accepts a connection. It returns ErrNothing if none waits.
+// tryAccept accepts a connection without blocking. It returns ErrWouldBlock if none is pending.
 func (l *listener) take() (*Conn, error) {
 	s := l.socket
 	s.look()
@@ -78,7 +79,8 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 	return addr
 }
 
-// turnAccepts is how many connections a leader accepts in a row. Then a goroutine of its own goes on.
+// acceptBurst is the number of consecutive connections that a poller accepts before it hands off polling to another
+// goroutine.
 const turnAccepts = 16
 
 // AcceptAll implements Acceptor.
@@ -99,7 +101,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			switch {
 			case err == nil:
 			case err != ErrNothing:
-				l.socket.leads = nil // the socket is the caller's again
+				l.socket.leads = nil // ownership of the socket returns to the caller of AcceptAll
 				failed <- err
 				return
 			case l.socket.Back(serve):
@@ -129,13 +131,15 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// SetDeadline sets when accepting ends with os.ErrDeadlineExceeded. AcceptAll notices only a time that has passed.
+// SetDeadline sets the time at which accepting fails with os.ErrDeadlineExceeded. AcceptAll does not run a timer,
+// so only a deadline in the past reliably stops it.
 func (l *listener) SetDeadline(t time.Time) error { return l.socket.SetReadDeadline(t) }
 
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.socket.local }
 
-// Close implements net.Listener. It does not wait for who accepts, but the port takes no connection any more.
+// Close implements net.Listener. The port stops accepting connections immediately, but Close does not wait for
+// Accept or AcceptAll to return.
 func (l *listener) Close() error {
 	err := l.socket.Close()
 	release := func() {

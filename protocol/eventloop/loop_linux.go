@@ -10,16 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All connections are in one epoll instance, and all leaders wait for it. So whoever is free takes
-// the next event, and no connection has to move from one to another.
+// All pollers wait on a single epoll instance that contains every connection. Any free poller can take the next
+// event, so connections never need to be rebalanced.
 var (
 	epoll   int
-	leaders []*leader // there is one for each processor, but not all lead
+	leaders []*leader // one for each CPU; only some of them are running
 	begin   sync.Once
 	begun   bool
 )
 
-// start makes the epoll instance and the first leader, once.
+// start creates the epoll instance and starts the first poller on its first call. It reports whether the event loop
+// is available.
 func start() bool {
 	begin.Do(func() {
 		fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
@@ -27,9 +28,9 @@ func start() bool {
 			return
 		}
 		epoll = fd
-		// A leader that waits keeps its place in Go's scheduler. Were there no more places than processors,
-		// the scheduler would take the place away every 20 µs, and give it back at the next event: that
-		// took a tenth of all processor time.
+		// A poller that is blocked in epoll_wait keeps its P (the Go scheduler's logical processor). Without a
+		// spare P, the runtime would take it away every 20 µs and the poller would have to reacquire it for the
+		// next event, which was measured at 10% of total CPU time.
 		runtime.GOMAXPROCS(Processors() + 1)
 		for range Processors() {
 			leaders = append(leaders, new(leader))
@@ -40,29 +41,32 @@ func start() bool {
 	return begun
 }
 
-// eventsMax is how many events a leader takes at once. The others can't help with these.
+// eventsMax is the maximum number of events that a poller fetches at once. Other pollers cannot steal fetched
+// events.
 const eventsMax = 64
 
-// leader is the place of one leading goroutine. Another goroutine can take it.
+// poller holds the state of one polling loop. One goroutine runs it at a time, and another goroutine can take it
+// over.
 type leader struct {
-	// turn is odd while the leader serves a connection, and has another value each time. Whoever
-	// changes it from the value of a connection's turn decides who leads on.
+	// generation is incremented before and after the poller serves a connection, so it is odd while a connection is
+	// being served. The poller's goroutine, HandOff and the watchdog all advance an odd value with
+	// compare-and-swap. The winner decides which goroutine runs the poller next.
 	turn    atomic.Uint64
-	idle    atomic.Bool // it waits for events
-	wanted  atomic.Bool // it is to go on when it has nothing to do
+	idle    atomic.Bool // the poller is blocked in epoll_wait
+	wanted  atomic.Bool // if false, the poller stops at the end of its round
 	running atomic.Bool
-	yield   atomic.Bool // the watch asks it to, see wait
+	yield   atomic.Bool // set by the watchdog to request runtime.Gosched; see wait
 
-	// These fields belong to the goroutine that leads.
+	// Only the goroutine that runs the poller may access these fields.
 	events  [eventsMax]unix.EpollEvent
-	next, n int      // events[next:n] are to be looked at
-	crowded bool     // the last look has found several events
-	answers []answer // see SendBack
+	next, n int      // events[next:n] have not been processed yet
+	crowded bool     // the last poll returned more than one event
+	answers []answer // batched responses; see SendAndPark
 	output  []byte
-	ring    *ring // nil: each answer takes a system call
+	ring    *ring // nil without io_uring; each response then needs its own system call
 }
 
-// lead serves connections until another goroutine takes the place, or it is not wanted any more.
+// run serves connections until another goroutine takes over the poller or the poller is no longer wanted.
 func (l *leader) lead() {
 	turn := l.turn.Load()
 	for {
@@ -76,7 +80,7 @@ func (l *leader) lead() {
 			turn++
 			l.turn.Store(turn)
 			c.leads, c.turn = l, turn
-			c.serve() // afterwards c may belong to somebody else
+			c.serve() // another goroutine may own c after this call
 			if !l.turn.CompareAndSwap(turn, turn+1) {
 				return
 			}
@@ -90,20 +94,21 @@ func (l *leader) lead() {
 	}
 }
 
-// replace has another goroutine lead, if the turn is still that one.
+// replace moves the poller to another goroutine, unless the poller has already advanced past the given generation.
 func (l *leader) replace(turn uint64) {
 	if l.turn.CompareAndSwap(turn, turn+1) {
 		l.fill()
 	}
 }
 
-// rest ends a leader that is not wanted. It returns false if it was called back meanwhile.
+// stop marks an unwanted poller as stopped. It returns false if the poller was reactivated concurrently and the
+// caller must keep running it.
 func (l *leader) rest() bool {
 	l.running.Store(false)
 	return !l.wanted.Load() || !l.running.CompareAndSwap(false, true)
 }
 
-// call makes a leader that rests go on.
+// activate marks the poller as wanted, and starts it if it is not running.
 func (l *leader) call() {
 	l.wanted.Store(true)
 	if l.running.CompareAndSwap(false, true) {
@@ -114,11 +119,11 @@ func (l *leader) call() {
 	}
 }
 
-// wait returns the number of new events. While there is much to do, the next event is often there
-// already, and a look at it costs less than a wait.
+// wait fetches the next batch of events and returns their number. Under load it first tries a nonblocking poll,
+// which is cheaper than a blocking wait and usually finds events.
 func (l *leader) wait() int {
-	// Go's monitor interrupts a goroutine that has not yielded for 10 ms, and then looks every 20 µs for a
-	// while. To yield before that costs much less.
+	// The Go runtime's sysmon thread preempts a goroutine that has run for 10 ms, and then wakes up every 20 µs
+	// for a while. Yielding voluntarily before that is much cheaper.
 	if l.yield.Load() {
 		l.yield.Store(false)
 		runtime.Gosched()
@@ -131,15 +136,15 @@ func (l *leader) wait() int {
 		}
 	}
 	l.idle.Store(true)
-	n, _ := unix.EpollWait(epoll, l.events[:], -1) // an error can only be a signal that came
+	n, _ := unix.EpollWait(epoll, l.events[:], -1) // the only possible error is EINTR
 	l.idle.Store(false)
 	watch()
 	l.crowded = n > 1
 	return max(n, 0)
 }
 
-// table finds connections by their descriptors. It has two levels, so that it is small as long as
-// there are few, and nobody waits while it grows.
+// table maps file descriptors to connections. It has two levels, so that it is small when there are few connections
+// and can grow without locking.
 type table [4096]atomic.Pointer[page]
 
 type page [1024]atomic.Pointer[Conn]

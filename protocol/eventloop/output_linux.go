@@ -9,18 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetPatience tells how long a write waits for a client whose machine does not answer any more. One that
-// answers, but whose program does not read, has all the time that it wants, as with PostgreSQL. Zero leaves
-// both to the system.
+// SetPeerTimeout sets how long a write blocks when the client's host is unreachable. As in PostgreSQL, there is no
+// limit if the host responds but the client application is not reading. Zero leaves both cases to the kernel's TCP
+// timeouts.
 func (c *Conn) SetPatience(d time.Duration) { c.patience = d }
 
-// awaitOutput waits until the socket takes more.
+// awaitOutput blocks until the socket is writable.
 func (c *Conn) awaitOutput() error {
 	c.writable.Store(false)
-	if err := c.control(unix.EPOLL_CTL_MOD, input|unix.EPOLLOUT); err != nil { // if there is room, the event comes at once
+	// epoll reports an event immediately if the socket is already writable
+	if err := c.control(unix.EPOLL_CTL_MOD, input|unix.EPOLLOUT); err != nil {
 		return os.NewSyscallError("epoll_ctl", err)
 	}
-	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // can't fail after the first call
+	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the first call succeeded
 	there := func() bool { return c.writable.Load() || c.hurried.Load() }
 	var err error
 	if c.patience > 0 && c.writtenUntil == 0 {
@@ -34,8 +35,9 @@ func (c *Conn) awaitOutput() error {
 	return err
 }
 
-// awaitReader waits as long as the client's machine answers. With a user timeout Linux would end the connection
-// even if it does.
+// awaitReader blocks until ready returns true, for as long as the client's host stays reachable. It disables
+// TCP_USER_TIMEOUT while it waits, because with that option Linux also drops a reachable client that is not
+// reading.
 func (c *Conn) awaitReader(there func() bool) error {
 	if _, tcp := c.remote.(*net.TCPAddr); tcp {
 		if set, err := unix.GetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err == nil && set > 0 {
@@ -51,8 +53,8 @@ func (c *Conn) awaitReader(there func() bool) error {
 	}
 }
 
-// vanished tells whether the client's machine has answered nothing for as long as patience. Its program may
-// have stopped to read: then Linux asks now and then whether there is room, and is answered.
+// peerUnreachable reports whether the client's host has acknowledged nothing for peerTimeout. A client that has
+// merely stopped reading does not count, because its host still acknowledges zero-window probes.
 func (c *Conn) vanished() bool {
 	if _, tcp := c.remote.(*net.TCPAddr); !tcp {
 		return false

@@ -5,6 +5,6 @@ import (
 	"sync"
 )
 
-// Processors returns how many processors Go may use. Ask here and not the runtime: while there are event
-// loops, its GOMAXPROCS is larger by one.
+// Processors returns the number of CPUs available to the process. Use it instead of runtime.GOMAXPROCS, which the
+// event loop increases by one.
 var Processors = sync.OnceValue(func() int { return runtime.GOMAXPROCS(0) })

@@ -4,8 +4,9 @@ import "sync/atomic"
 
 var ringless, ringMade atomic.Bool
 
-// AvoidIOUring keeps the process from ever asking for io_uring. It must be called before Listen and Adopt.
+// AvoidIOUring disables io_uring, so that the process never makes its system calls. It must be called before Listen
+// and Adopt.
 func AvoidIOUring() { ringless.Store(true) }
 
-// UsesIOUring tells, after Listen, whether answers are sent by io_uring.
+// UsesIOUring reports whether responses are sent with io_uring. The result is valid after Listen.
 func UsesIOUring() bool { return ringMade.Load() }

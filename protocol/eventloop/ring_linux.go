@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring, which sends the answers of a round by one system call. No send waits for its client, so
-// nothing is under way between two calls of send: the kernel keeps neither a socket nor memory of ours.
+// ring is an io_uring instance that sends all responses of a round in one system call. Every send is nonblocking
+// and completes before ring.send returns, so between calls the kernel holds no reference to a socket or to Go
+// memory.
 type ring struct {
 	fd                   int
 	mapped               [][]byte
@@ -18,10 +19,10 @@ type ring struct {
 	completions          *[2 * eventsMax]completion
 }
 
-// queue has the two counters of a queue that is shared with the kernel.
+// queue holds the head and tail counters of a ring buffer that is shared with the kernel.
 type queue struct{ head, tail *atomic.Uint32 }
 
-// These are io_uring_sqe, io_uring_cqe and io_uring_params of io_uring(7), as far as they are used.
+// These types mirror io_uring_sqe, io_uring_cqe and io_uring_params from io_uring(7). Unused fields are blank.
 type (
 	submission struct {
 		opcode           uint8
@@ -45,13 +46,13 @@ type (
 )
 
 const (
-	setupSubmitAll    = 1 << 7 // Linux 5.18 has it, and all else that ring relies on
+	setupSubmitAll    = 1 << 7 // requires Linux 5.18, which also has every other feature that ring needs
 	enterGetEvents    = 1
 	opSend            = 26
 	submissionsOffset = 0x10000000
 )
 
-// newRing returns nil if the system has no io_uring, or forbids it, as most containers do.
+// newRing creates a ring. It returns nil if io_uring is unavailable or forbidden, as it is in most containers.
 func newRing() *ring {
 	p := ringParameters{flags: setupSubmitAll}
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, eventsMax, uintptr(unsafe.Pointer(&p)), 0)
@@ -67,7 +68,7 @@ func newRing() *ring {
 	return r
 }
 
-// share maps the queues into memory.
+// mapQueues maps the submission and completion queues into memory and reports whether it succeeded.
 func (r *ring) share(p *ringParameters) bool {
 	mmap := func(offset int64, size uintptr) unsafe.Pointer {
 		b, err := unix.Mmap(r.fd, offset, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -92,10 +93,11 @@ func (r *ring) share(p *ringParameters) bool {
 	return true
 }
 
-// probe is what works sends. It may not be on a stack, which can move.
+// probe is the test payload of ring.works. It is a global variable because the kernel gets its address, and
+// goroutine stacks can move.
 var probe = []byte{0}
 
-// works tries a send. A sandbox may allow a ring to be made, and refuse its use.
+// works reports whether a test send succeeds. A sandbox may allow creating a ring but forbid using it.
 func (r *ring) works() bool {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -114,8 +116,9 @@ func (r *ring) close() {
 	_ = unix.Close(r.fd)
 }
 
-// send writes as much of each answer as its socket takes, and leaves the rest in it. After an error that is
-// all of it. There may be eventsMax answers, whose bytes must not be on a stack.
+// send writes as much of each response as its socket accepts, and leaves the remainder in the response's bytes
+// field. A failed send leaves all bytes. There must be at most eventsMax responses, and their bytes must not be on
+// a goroutine stack.
 func (r *ring) send(answers []answer) {
 	first := r.submitted.tail.Load()
 	for i, a := range answers {
@@ -127,10 +130,10 @@ func (r *ring) send(answers []answer) {
 	r.submitted.tail.Store(first + uint32(len(answers)))
 	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(answers)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
-	r.submitted.tail.Store(first + taken) // what the kernel has not taken now, it must never send
+	r.submitted.tail.Store(first + taken) // withdraw the entries that the kernel did not consume, so that it cannot send them later
 
 	at := r.completed.head.Load()
-	for r.completed.tail.Load()-at < taken { // Linux completes them at once, but does not promise it
+	for r.completed.tail.Load()-at < taken { // Linux completes these sends immediately, but does not guarantee it
 		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), 0, uintptr(taken), enterGetEvents, 0, 0)
 	}
 	for i := range taken {

@@ -4,19 +4,20 @@ import (
 	"sync/atomic"
 )
 
-// On a node that does not lead its cluster every request waits, and so passes the loop on. A new goroutine each
-// time would have to grow its stack, for a seventh of the node's processor time. So goroutines that have led stay
-// as spares, until the watch dismisses them.
+// On a Raft follower, every request blocks and therefore hands off its poller. Starting a new goroutine for each
+// handoff would spend a seventh of the node's CPU time on growing stacks. Goroutines that have run a poller are
+// therefore kept as spares until the watchdog stops them.
 
-// sparesMax is how many spares there are at most.
+// sparesMax is the maximum number of spare goroutines.
 const sparesMax = 256
 
 var (
 	spares    atomic.Int32
-	vacancies = make(chan *leader) // spares wait here; nil dismisses one
+	vacancies = make(chan *leader) // spares receive a poller to run from this channel, or nil to exit
 )
 
-// fill has a goroutine take the place of a leader, which must have none.
+// spawn runs the poller on a spare goroutine, or on a new one if no spare is waiting. No goroutine may be running
+// the poller already.
 func (l *leader) fill() {
 	select {
 	case vacancies <- l:
@@ -35,7 +36,7 @@ func work(l *leader) {
 	}
 }
 
-// dismiss ends all spares.
+// stopSpares makes all waiting spare goroutines exit.
 func dismiss() {
 	for range spares.Load() {
 		select {

@@ -8,20 +8,21 @@ import (
 )
 
 const (
-	// watchEvery is how often the watch looks. A leader that serves one connection for longer is
-	// replaced: it computes, or waits for a mutex or for memory.
+	// watchdogInterval is the time between watchdog checks. A poller that serves one connection for a whole
+	// interval is handed off to another goroutine, because it is computing or blocked on a mutex or on memory.
 	watchEvery = 5 * time.Millisecond
-	// samples is after how many looks the watch decides how many leaders there are to be.
+	// samples is the number of watchdog checks between adjustments of the number of pollers.
 	samples = 20
-	// callAt and restAt are numbers of looks, and full is a share of a processor: see needed.
+	// growAt and shrinkAt are thresholds for the number of checks in which all pollers were busy. saturated is the
+	// CPU utilization at which a poller counts as fully loaded. See needed.
 	callAt, restAt = 16, 1
 	full           = 0.8
 )
 
 var watched atomic.Bool
 
-// watch begins to look after the leaders, unless somebody does. It ends when all have been idle for
-// a while, so that a quiet server does nothing.
+// startWatchdog starts the watchdog unless it is already running. The watchdog exits when all pollers have been
+// idle for a while, so that an idle server uses no CPU time.
 func watch() {
 	if !watched.Load() && watched.CompareAndSwap(false, true) {
 		go look()
@@ -32,7 +33,7 @@ func look() {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	last := make([]uint64, len(leaders))
-	busy := make([]int, len(leaders)+1) // how often so many leaders were busy at least
+	busy := make([]int, len(leaders)+1) // busy[i] counts the checks in which at least i pollers were busy
 	var meter meter
 	meter.read()
 	for n := 1; ; n++ {
@@ -54,7 +55,8 @@ func look() {
 		if !adapt(busy, meter.read()) {
 			watched.Store(false)
 			dismiss()
-			// A leader that went to work just before has relied on this watch.
+			// A poller that became busy just now may have seen the flag still set and not started a new watchdog.
+			// In that case, keep running.
 			if working() == 0 || !watched.CompareAndSwap(false, true) {
 				return
 			}
@@ -63,7 +65,7 @@ func look() {
 	}
 }
 
-// working returns how many leaders serve somebody, or look for whom to serve.
+// working returns the number of pollers that are running and not blocked in epoll_wait.
 func working() (n int) {
 	for _, l := range leaders {
 		if l.running.Load() && !l.idle.Load() {
@@ -73,7 +75,8 @@ func working() (n int) {
 	return n
 }
 
-// adapt calls another leader, or lets one go. It returns false if none was busy.
+// adapt starts or stops one poller if the load requires it. It returns false if there is only one poller and it was
+// idle in every check.
 func adapt(busy []int, used float64) bool {
 	lead := 0
 	for _, l := range leaders {
@@ -81,7 +84,9 @@ func adapt(busy []int, used float64) bool {
 			lead++
 		}
 	}
-	if !UsesIOUring() { // long rounds save little then, so it only counts whether all are busy
+	// without io_uring, larger batches save little, so ignore CPU usage and consider only how often all pollers
+	// were busy
+	if !UsesIOUring() {
 		used = float64(lead)
 	}
 	switch n := needed(lead, busy[lead], used); {
@@ -93,9 +98,11 @@ func adapt(busy []int, used float64) bool {
 	return busy[1] > 0 || lead > 1
 }
 
-// needed returns how many should lead. So many do, all were busy in so many looks, and the process has used so many
-// processors. A leader is busy, too, while it waits for a processor. Then another one would only make the rounds
-// shorter and dearer, unless the leaders never catch up.
+// needed returns the desired number of pollers. active is the current number, busy is the number of checks in which
+// all of them were busy, and used is the process's CPU usage in cores.
+//
+// A poller also appears busy while it is waiting for a CPU. Another poller would then only make the batches smaller
+// and less efficient, so with low CPU usage one is added only if the pollers were busy in every check.
 func needed(lead, busy int, used float64) int {
 	switch {
 	case busy == samples, busy >= callAt && used >= full*float64(lead):
@@ -106,16 +113,16 @@ func needed(lead, busy int, used float64) int {
 	return lead
 }
 
-// meter measures the processor time of the process.
+// meter measures the CPU usage of the process.
 type meter struct {
 	at   time.Time
 	used unix.Timespec
 }
 
-// read returns how many processors the process has used since the last call.
+// read returns the average CPU usage, in cores, since the previous call.
 func (m *meter) read() float64 {
 	last := *m
 	m.at = time.Now()
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &m.used) // fails for an unknown clock only
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &m.used) // fails only for an invalid clock ID
 	return float64(m.used.Nano()-last.used.Nano()) / float64(m.at.Sub(last.at))
 }

@@ -1,4 +1,4 @@
-// Package logthrottle keeps events that happen again and again from filling a log.
+// Package logthrottle rate-limits repeated events so that they do not flood the server log.
 package logthrottle
 
 import (
@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// repeatsMax is how many kinds are told in Every at most.
+// maxKinds is the maximum number of distinct event kinds reported in one interval.
 const repeatsMax = 100
 
-// Repeats decides when to report events that happen again and again. The first event of a kind is
-// reported at once, and then how many there were, at most once in Every. The zero value is ready for
-// use.
+// Throttle decides when to log a repeated event. The first event of each kind is reported immediately. After that,
+// a kind is reported at most once per interval, with the number of events since its last report. The zero value is
+// ready to use.
 type Repeats[Kind comparable] struct {
-	Every  time.Duration // 0: a minute
+	Every  time.Duration // the interval; 0 means one minute
 	mu     sync.Mutex
 	latest map[Kind]*repeat
 }
 
 type repeat struct {
 	told time.Time
-	more int // how many were not told since then
+	more int // number of events suppressed since the last report
 }
 
-// Due notes an event of kind x. It returns how many events of that kind are to be reported now,
-// this one included; 0: none, they are reported later.
+// Due records an event of kind x. If the event should be logged now, Due returns the number of events of that kind
+// since the last report, including this one. Otherwise it returns 0.
 func (r *Repeats[Kind]) Due(x Kind, now time.Time) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,9 +1,8 @@
-// Package loopback finds out which user of this machine is at the other end of a TCP connection
-// over the loopback interface, or of a Unix socket. It asks the kernel, so the program at the other end need not do
-// anything.
+// Package loopback identifies the local OS user at the other end of a loopback TCP connection or a Unix socket. It
+// queries the kernel, so it needs no cooperation from the peer.
 //
-// Ports without a password decide by the answer who may use them. So it is never a guess: if the
-// kernel does not know the user for certain, the result is an error.
+// Ports that require no password use the result for access control, so the package never guesses. If the kernel
+// cannot identify the user with certainty, the result is an error.
 package loopback
 
 import (
@@ -19,16 +18,16 @@ import (
 	"time"
 )
 
-// User is the number of a user of this machine.
+// User is the numeric ID (UID) of a local OS user.
 type User int
 
 // Root is the superuser.
 const Root User = 0
 
-// Self returns the user that this process runs as.
+// Self returns the effective user of this process.
 func Self() User { return User(os.Geteuid()) }
 
-// String returns the user's name, or the number if there is no name.
+// String returns the user's name, or the UID if it has no name.
 func (u User) String() string {
 	number := strconv.Itoa(int(u))
 	if known, err := user.LookupId(number); err == nil {
@@ -37,7 +36,7 @@ func (u User) String() string {
 	return number
 }
 
-// Stranger is the error for a user of this machine who may not use a port.
+// UntrustedError is the error for a local user who is not allowed to use a port.
 type Stranger struct{ User User }
 
 func (s *Stranger) Error() string {
@@ -48,9 +47,9 @@ func (s *Stranger) Error() string {
 	return fmt.Sprintf("this is for %s, not for user %s", who, s.User)
 }
 
-// Trust returns nil if the other end of a connection belongs to the user who runs this process, or
-// to root. These two can read everything that the process has anyway. For another user the error is
-// a *Stranger. If the user is not known, it is an error of Peer.
+// Trust returns nil if the peer of conn is root or the user running this process. Both can already read all of the
+// process's data. For any other user, it returns an *UntrustedError. If the user cannot be identified, it returns
+// the error from Peer.
 func Trust(ctx context.Context, conn net.Conn) error {
 	u, err := Peer(ctx, conn)
 	if err == nil && u != Self() && u != Root {
@@ -59,15 +58,15 @@ func Trust(ctx context.Context, conn net.Conn) error {
 	return err
 }
 
-// These are the reasons why a user is not known. Every error of Peer wraps one of them.
+// Reasons why the peer's user cannot be identified. Every error returned by Peer wraps one of them.
 var (
 	ErrElsewhere = errors.New("the connection comes from another machine")
 	ErrEnded     = errors.New("the connection has ended")
 	ErrUnknown   = errors.New("the system does not tell which user is at its other end")
 )
 
-// Peer returns the user who has opened the other end of a connection. If this process has dialled,
-// the other end belongs to nobody until it is accepted. Peer waits for that as long as ctx allows.
+// Peer returns the user who owns the other end of conn. If this process is the client, the other end has no owner
+// until the server accepts the connection, and Peer waits for that until ctx is done.
 func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -86,8 +85,8 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		u, known, err := opener(there, here)
-		// This check must come after the question. As long as our end is open, no other connection
-		// can have the same ports. If it was closed before, the answer may be about a later one.
+		// This check must follow the lookup. While our end is open, no other connection can have the same addresses
+		// and ports. If it has been closed, the lookup may have found a newer connection.
 		if open, err := established(socket); err != nil || !open {
 			return 0, ErrEnded
 		}
@@ -105,7 +104,7 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 }
 
-// endOf returns an address in a form that can be compared.
+// addrPort returns a in a normalized form that can be compared with ==.
 func endOf(a net.Addr) netip.AddrPort {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// opener returns the user who has the end of a connection whose own address is end. Newer systems
-// show users only their own connections. That is enough to recognize these.
+// socketOwner returns the owner of the TCP socket whose local address is end and whose remote address is other.
+// Recent versions of macOS list only the calling user's connections, which is enough to recognize that user.
 func opener(end, other netip.AddrPort) (User, bool, error) {
 	list, err := unix.SysctlRaw("net.inet.tcp.pcblist_n")
 	if err != nil {
@@ -21,7 +21,7 @@ func opener(end, other netip.AddrPort) (User, bool, error) {
 // stateEstablished is TCPS_ESTABLISHED.
 const stateEstablished = 4
 
-// established tells whether both sides can still speak on a connection.
+// established reports whether neither side has closed the connection.
 func established(conn syscall.Conn) (open bool, err error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

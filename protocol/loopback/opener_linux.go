@@ -12,18 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket has what the kernel tells about one end of a connection.
+// socket holds the kernel's information about one end of a connection.
 type socket struct {
 	state uint8
 	uid   uint32
-	inode uint32 // 0: no process has this socket
+	inode uint32 // 0 if no process has the socket open
 }
 
-// opener returns the user who has the end of a connection whose own address is end.
+// socketOwner returns the owner of the TCP socket whose local address is end and whose remote address is other.
 //
-// A socket that no process has, because it is closed or waits to be accepted, looks as if it were
-// root's. The answer may be wrong while that changes, so opener asks twice, and both answers must
-// be the same.
+// A socket that is closed or not yet accepted belongs to no process and appears to be owned by root. A lookup that
+// races with such a state change may be inconsistent, so socketOwner looks the socket up twice and requires
+// identical results.
 func opener(end, other netip.AddrPort) (u User, known bool, err error) {
 	s, err := ask(end, other)
 	if err != nil || s.state != stateEstablished || s.inode == 0 {
@@ -39,12 +39,12 @@ func opener(end, other netip.AddrPort) (u User, known bool, err error) {
 	return User(s.uid), true, nil
 }
 
-// ask returns what the kernel knows about a socket, and the zero value if there is no such socket.
+// lookup returns the kernel's information about a socket, or the zero value if the socket does not exist.
 func ask(end, other netip.AddrPort) (socket, error) {
 	s, err := askKernel(end, other)
 	if err != nil {
-		// There is no such connection, or the kernel or a sandbox does not support this question.
-		// The table always works, but is slower, because it lists all connections.
+		// Either the connection does not exist, or the kernel or a sandbox does not support sock_diag. Reading
+		// /proc always works, but is slower because it lists all connections.
 		return askTable(end, other)
 	}
 	return s, nil
@@ -65,7 +65,7 @@ const (
 	netlinkReply = 4096
 )
 
-// askKernel asks the kernel for one connection by its ports and addresses (sock_diag).
+// lookupDiag looks up one connection by its addresses and ports, using sock_diag(7).
 func askKernel(end, other netip.AddrPort) (s socket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
@@ -76,7 +76,7 @@ func askKernel(end, other netip.AddrPort) (s socket, err error) {
 		return s, err
 	}
 	b := make([]byte, netlinkReply)
-	n, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT) // Sendto returns after the kernel has answered
+	n, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT) // the kernel queues its reply before Sendto returns
 	if err != nil {
 		return s, err
 	}
@@ -106,7 +106,7 @@ func diagMessage(end, other netip.AddrPort) []byte {
 	b = binary.NativeEndian.AppendUint32(b, uint32(size))
 	b = binary.NativeEndian.AppendUint16(b, unix.SOCK_DIAG_BY_FAMILY)
 	b = binary.NativeEndian.AppendUint16(b, unix.NLM_F_REQUEST)
-	b = append(b, make([]byte, 8)...) // sequence number and port: ours is the only question
+	b = append(b, make([]byte, 8)...) // sequence number and port ID; zero, because the socket carries only this request
 	b = append(b, family, unix.IPPROTO_TCP, 0, 0)
 	b = binary.NativeEndian.AppendUint32(b, anyState)
 	b = binary.BigEndian.AppendUint16(b, end.Port())
@@ -120,16 +120,16 @@ func diagMessage(end, other netip.AddrPort) []byte {
 	return binary.NativeEndian.AppendUint64(b, anyCookie)
 }
 
-// askTable looks for the connection in the kernel's table of all connections.
+// lookupProc searches for a connection in /proc/net/tcp and /proc/net/tcp6.
 func askTable(end, other netip.AddrPort) (s socket, err error) {
 	files := []string{"/proc/net/tcp6"}
 	if end.Addr().Is4() {
-		files = []string{"/proc/net/tcp", "/proc/net/tcp6"} // an IPv6 socket can speak IPv4
+		files = []string{"/proc/net/tcp", "/proc/net/tcp6"} // an IPv6 socket can carry an IPv4 connection
 	}
 	for _, file := range files {
 		table, err := os.ReadFile(file)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // a system without IPv6
+			continue // the system has no IPv6 support
 		}
 		if err != nil {
 			return s, err
@@ -141,7 +141,7 @@ func askTable(end, other netip.AddrPort) (s socket, err error) {
 	return s, nil
 }
 
-// findInTable looks for a connection in a table of the form of /proc/net/tcp, see proc(5).
+// findInTable searches for a connection in a table with the format of /proc/net/tcp. See proc(5).
 func findInTable(table string, end, other netip.AddrPort) (s socket, ok bool) {
 	for line := range strings.Lines(table) {
 		f := strings.Fields(line)
@@ -158,8 +158,8 @@ func findInTable(table string, end, other netip.AddrPort) (s socket, ok bool) {
 	return s, false
 }
 
-// isEnd tells whether a field such as 0100007F:15E1 stands for an address and port. The address is
-// written in words of four bytes in the machine's byte order.
+// matchesAddr reports whether a field such as "0100007F:15E1" denotes the given address and port. The field holds
+// the address as hexadecimal 32-bit words in host byte order.
 func isEnd(field string, end netip.AddrPort) bool {
 	address, port, _ := strings.Cut(field, ":")
 	if n, err := strconv.ParseUint(port, 16, 16); err != nil || uint16(n) != end.Port() {
@@ -179,10 +179,10 @@ func isEnd(field string, end netip.AddrPort) bool {
 
 var errOutsider = errors.New("it is a user of another user namespace")
 
-// hasNumber returns an error if uid may stand for any of several users. The kernel shows all users
-// that have no number in this user namespace under the same one, for example those of a host whose
-// network a container shares. This number is usually nobody's, too. It is certain only if the
-// network belongs to our own namespace.
+// checkMapped returns an error if uid is ambiguous. The kernel reports every user that is not mapped into this user
+// namespace as the overflow UID, which is usually also the UID of "nobody". This happens, for example, to host
+// users when a container shares the host's network. The overflow UID is unambiguous only if our own user namespace
+// owns the network namespace.
 func hasNumber(uid uint32) error {
 	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {
@@ -195,12 +195,12 @@ func hasNumber(uid uint32) error {
 	defer network.Close()
 	owner, err := unix.IoctlRetInt(int(network.Fd()), unix.NS_GET_USERNS)
 	if err != nil {
-		return errOutsider // the kernel refuses if the network belongs to a user namespace around ours
+		return errOutsider // the ioctl fails if an ancestor user namespace owns the network namespace
 	}
 	return unix.Close(owner)
 }
 
-// established tells whether neither side has closed the connection.
+// established reports whether neither side has closed the connection.
 func established(conn syscall.Conn) (open bool, err error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

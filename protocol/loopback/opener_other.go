@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// opener always fails, because this system does not tell which user has a socket.
+// socketOwner always fails, because looking up the owner of a socket is not supported on this platform.
 func opener(_, _ netip.AddrPort) (User, bool, error) { return 0, false, errors.ErrUnsupported }
 
 func established(syscall.Conn) (bool, error) { return true, nil }

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 )
 
-// macOS returns a list of connections (sysctl net.inet.tcp.pcblist_n). It begins with a header.
-// Several records follow for each connection, whose fields are aligned to 4 bytes, and whose ends
-// are padded to 8. A record begins with its length and kind. The record with the addresses comes
-// before the one with the user.
+// Layout of the connection list that macOS returns for the sysctl net.inet.tcp.pcblist_n. A header is followed by
+// several records for each connection. Each record starts with its length and kind, has fields aligned to 4 bytes,
+// and is padded to a multiple of 8 bytes. A connection's address record precedes its socket record, which contains
+// the UID.
 const (
 	recordSocket    = 0x01 // struct xsocket_n
 	recordAddresses = 0x10 // struct xinpcb_n
@@ -17,20 +17,20 @@ const (
 	socketUID = 64
 	socketMin = 68
 
-	addressesPorts  = 16 // the other end's port, then the own one, both in network order
+	addressesPorts  = 16 // remote port, then local port, both in network byte order
 	addressesFamily = 44
 	addressesOther  = 48
 	addressesOwn    = 64
 	addressesMin    = 80
-	familyIPv4      = 1 // this bit of the family means IPv4: the address is the last of four words
+	familyIPv4      = 1 // family bit for IPv4; the address is then the last 4 of the 16 bytes
 )
 
 var errList = errors.New("the system's list of connections has an unknown form")
 
-// findInList returns the user who has the end of a connection whose own address is end. Only opener
-// on macOS calls it. It is in a file for all systems so that its test runs everywhere.
+// findInList returns the owner of the socket whose local address is end and whose remote address is other. It is
+// used only on macOS, but is compiled on all platforms so that its test runs everywhere.
 func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err error) {
-	found := false // the last record with addresses was that of the connection
+	found := false // the last address record matched the connection
 	for first := true; len(list) >= 8; first = false {
 		size, kind := binary.NativeEndian.Uint32(list), binary.NativeEndian.Uint32(list[4:])
 		padded := (uint64(size) + 7) &^ 7
@@ -40,7 +40,7 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 		record := list[:size]
 		list = list[padded:]
 		switch {
-		case first: // the header, whose second word is a number of connections and no kind
+		case first: // the header, whose second word is a connection count rather than a record kind
 		case kind == recordAddresses && size >= addressesMin:
 			found = ownAddress(record) == end && otherAddress(record) == other
 		case kind == recordSocket && size >= socketMin && found:

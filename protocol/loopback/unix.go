@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// peerOfUnix returns the user who has opened the other end of a Unix socket.
+// peerOfUnix returns the user at the other end of a Unix socket.
 func peerOfUnix(conn syscall.Conn) (u User, err error) {
 	err = control(conn, func(fd int) (failed error) {
 		u, failed = unixOpener(fd)
@@ -15,9 +15,9 @@ func peerOfUnix(conn syscall.Conn) (u User, err error) {
 	return u, err
 }
 
-// Near returns nil if the other end of a Unix socket belongs to a process that could have come
-// over loopback as well. Others reach a socket through a folder that they share with this
-// machine: containers that have a network of their own.
+// SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace, so that it could
+// also have connected over loopback. It returns an error for a container that has its own network and reaches the
+// socket through a shared directory.
 func Near(conn net.Conn) error {
 	socket, ok := conn.(syscall.Conn)
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !ok || !local {

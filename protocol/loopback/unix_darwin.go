@@ -14,5 +14,5 @@ func unixOpener(fd int) (User, error) {
 	return User(c.Uid), nil
 }
 
-// sharesNetwork returns nil: there is one network.
+// sharesNetwork always returns nil, because macOS has no network namespaces.
 func sharesNetwork(int) error { return nil }

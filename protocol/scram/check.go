@@ -10,8 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// attributes reads the attributes of a message one by one. At the end it returns the byte 0, as in
-// PostgreSQL's C. That is safe because checkWhole refuses a message with a NUL.
+// attributes reads the attributes of a SCRAM message one at a time. Like PostgreSQL's C code, it uses a zero byte
+// to signal the end of the message. That is unambiguous because checkWhole rejects messages that contain a NUL.
 type attributes struct{ rest []byte }
 
 func (a *attributes) peek() byte {
@@ -27,7 +27,8 @@ func (a *attributes) skip() {
 	}
 }
 
-// any reads the next attribute, whatever its name, and the comma after it (read_any_attr).
+// any reads the next attribute, whatever its name, and the comma after it. It corresponds to PostgreSQL's
+// read_any_attr.
 func (a *attributes) any() (name byte, value []byte, err error) {
 	name = a.peek()
 	switch {
@@ -40,7 +41,8 @@ func (a *attributes) any() (name byte, value []byte, err error) {
 	return name, value, err
 }
 
-// read reads the value of the next attribute, which must have this name (read_attr_value).
+// read returns the value of the next attribute, which must have the given name. It corresponds to PostgreSQL's
+// read_attr_value.
 func (a *attributes) read(name byte) ([]byte, error) {
 	if c := a.peek(); c != name {
 		return nil, malformed(`Expected attribute "%c" but found "%s".`, name, sanitize(c))
@@ -59,7 +61,7 @@ func (a *attributes) value(name byte) ([]byte, error) {
 	return value, nil
 }
 
-// sanitize returns a byte from the client in a form that is safe in a message.
+// sanitize formats a byte from the client so that it is safe to include in an error message.
 func sanitize(c byte) string {
 	if c >= 0x21 && c <= 0x7e {
 		return fmt.Sprintf("'%c'", c)
@@ -67,7 +69,8 @@ func sanitize(c byte) string {
 	return fmt.Sprintf("0x%02x", c)
 }
 
-// sanitizeText returns the beginning of a text from the client in a form that is safe in a message.
+// sanitizeText returns the first 30 bytes of s, with unprintable bytes replaced so that it is safe to include in an
+// error message.
 func sanitizeText(s []byte) string {
 	s = bytes.Clone(s[:min(len(s), 30)])
 	for i, c := range s {
@@ -88,7 +91,7 @@ func checkWhole(message []byte) error {
 	return nil
 }
 
-// checkFirst checks client-first-message, as read_client_first_message does.
+// checkFirst validates the client-first-message, like PostgreSQL's read_client_first_message.
 func (e *Exchange) checkFirst(message []byte) error {
 	if err := checkWhole(message); err != nil {
 		return err
@@ -128,9 +131,9 @@ func (e *Exchange) checkFirst(message []byte) error {
 	return nil
 }
 
-// checkBinding reads the gs2-cbind-flag, which tells whether the client uses channel binding. It
-// refuses a client that could use it and believes that the server can't: somebody in the middle may
-// have removed it from the server's offer.
+// checkBinding validates the gs2-cbind-flag, which indicates whether the client uses channel binding. It rejects a
+// client that supports channel binding but wrongly assumes that the server does not, because that may be a
+// downgrade attack.
 func (e *Exchange) checkBinding(a *attributes) error {
 	e.flag = a.peek()
 	switch e.flag {
@@ -164,7 +167,8 @@ func (e *Exchange) checkBinding(a *attributes) error {
 	return nil
 }
 
-// checkFinal checks client-final-message, as read_client_final_message and verify_final_nonce do.
+// checkFinal validates the client-final-message, like PostgreSQL's read_client_final_message and
+// verify_final_nonce.
 func (e *Exchange) checkFinal(message []byte) error {
 	if err := checkWhole(message); err != nil {
 		return err
@@ -200,8 +204,8 @@ func (e *Exchange) checkFinal(message []byte) error {
 	return nil
 }
 
-// checkBound checks the client's channel-binding data. If they are those of another certificate,
-// the client is not connected to this server directly.
+// checkBound validates the client's channel binding data. If the data is for a different certificate, the client is
+// not connected directly to this server.
 func (e *Exchange) checkBound(bound []byte) error {
 	want := []byte{e.flag, ',', ','}
 	if e.plus {

@@ -10,13 +10,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// The names of the mechanisms.
+// SASL mechanism names.
 const (
 	SHA256     = "SCRAM-SHA-256"
 	SHA256Plus = "SCRAM-SHA-256-PLUS"
 )
 
-// Mechanisms returns the mechanisms to offer a client, the best one first. binding is the result of
+// Mechanisms returns the SASL mechanisms to offer a client, in order of preference. binding is the result of
 // EndPoint, or nil for a connection without TLS.
 func Mechanisms(binding []byte) []string {
 	if binding == nil {
@@ -25,14 +25,14 @@ func Mechanisms(binding []byte) []string {
 	return []string{SHA256Plus, SHA256}
 }
 
-// EndPoint returns the data for channel binding by tls-server-end-point (RFC 5929): the hash of the
-// certificate that the client got. It returns nil, and then there is no channel binding, if the
-// certificate's signature names no hash, as that of Ed25519.
+// EndPoint returns the channel binding data for tls-server-end-point (RFC 5929), which is a hash of the server's
+// certificate. It returns nil, which disables channel binding, if the certificate's signature algorithm does not
+// specify a hash function (for example, Ed25519).
 func EndPoint(certificate *x509.Certificate) []byte {
 	if certificate == nil {
 		return nil
 	}
-	// The library is made for clients, so it expects the certificate among those of the peer.
+	// This library function is designed for clients, so it expects the server's certificate in PeerCertificates.
 	binding, err := scram.NewTLSServerEndpointBinding(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}})
 	if err != nil {
 		return nil
@@ -40,24 +40,24 @@ func EndPoint(certificate *x509.Certificate) []byte {
 	return binding.Data
 }
 
-// Exchange is the server's side of one authentication. The caller must send its errors to the
-// client and end the connection.
+// Exchange is the server side of one SCRAM authentication. If a method returns an error, the caller must send it to
+// the client and close the connection.
 type Exchange struct {
 	conversation *scram.ServerConversation
 	binding      []byte
-	plus         bool   // the client has chosen SHA256Plus
+	plus         bool   // the client selected SHA256Plus
 	flag         byte   // the client's gs2-cbind-flag
-	nonce        string // the client's nonce and the server's together
+	nonce        string // the client's nonce followed by the server's
 }
 
-// NewExchange begins an exchange with the mechanism that the client has chosen. binding must be the
-// one that was given to Mechanisms.
+// NewExchange starts an exchange with the mechanism that the client selected. binding must be the value that was
+// passed to Mechanisms.
 func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error) {
 	e := &Exchange{binding: binding, plus: mechanism == SHA256Plus}
 	if mechanism != SHA256 && (!e.plus || binding == nil) {
 		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
 	}
-	// The user name in the messages is ignored. That of the start-up packet counts.
+	// Ignore the user name in the SCRAM message. As in PostgreSQL, the name in the startup packet is used.
 	server, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) {
 		return scram.StoredCredentials{
 			KeyFactors: scram.KeyFactors{Salt: string(v.Salt), Iters: v.Iterations},
@@ -76,7 +76,7 @@ func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error
 	return e, nil
 }
 
-// First takes client-first-message, and returns the challenge to answer with.
+// First processes the client-first-message and returns the server's challenge.
 func (e *Exchange) First(message []byte) ([]byte, error) {
 	if err := e.checkFirst(message); err != nil {
 		return nil, err
@@ -89,13 +89,13 @@ func (e *Exchange) First(message []byte) ([]byte, error) {
 	return []byte(challenge), nil
 }
 
-// Final takes client-final-message. It returns nil if the client does not know the password.
-// Otherwise it returns the answer, which proves to the client that the server knows the verifier.
+// Final processes the client-final-message. If the password is wrong, it returns nil and no error. Otherwise it
+// returns the server-final-message, which proves to the client that the server has the verifier.
 func (e *Exchange) Final(message []byte) ([]byte, error) {
 	if err := e.checkFinal(message); err != nil {
 		return nil, err
 	}
-	// checkFinal has refused everything else, so an error means that the proof is wrong.
+	// checkFinal has ruled out every other failure, so an error here means that the proof is wrong.
 	answer, err := e.conversation.Step(string(message))
 	if err != nil || !e.conversation.Valid() {
 		return nil, nil
@@ -103,7 +103,7 @@ func (e *Exchange) Final(message []byte) ([]byte, error) {
 	return []byte(answer), nil
 }
 
-// unexpected returns the error for a message that passed our checks, and that the library refuses.
+// unexpected returns the error for a message that passed this package's checks but was rejected by the library.
 func unexpected(err error) *sqlstate.Error {
 	e := malformed("The message is not one of SCRAM.")
 	e.Cause = err

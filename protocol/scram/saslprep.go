@@ -6,7 +6,7 @@ import (
 	"github.com/xdg-go/stringprep"
 )
 
-// These are the steps of SASLprep (RFC 4013) as PostgreSQL's pg_saslprep takes them.
+// The steps of SASLprep (RFC 4013), as implemented by PostgreSQL's pg_saslprep.
 var (
 	prohibited = stringprep.Profile{CheckBiDi: true, Prohibits: []stringprep.Set{
 		stringprep.TableA1, stringprep.TableC1_2, stringprep.TableC2_1, stringprep.TableC2_2, stringprep.TableC3, stringprep.TableC4,
@@ -15,15 +15,16 @@ var (
 	normalized = stringprep.Profile{Normalize: true}
 )
 
-// softHyphen is the Mongolian one. Table B.1 has it, and the library's copy does not.
+// softHyphen is the Mongolian soft hyphen. It is in table B.1 of RFC 3454, but is missing from the library's copy
+// of the table.
 const softHyphen = '\u1806'
 
-// prepare returns the password that the keys are computed of. libpq does the same with PostgreSQL's
-// rules, so each client that is built on it depends on them. They differ from stringprep.SASLprep in
-// three points: a space of zero width (U+200B) is a space, characters are checked before they are
-// normalized, and a password of which nothing remains is prohibited.
+// prepare normalizes a password before keys are derived from it. It must match PostgreSQL's rules exactly, because
+// libpq applies them on the client. They differ from stringprep.SASLprep in three ways: a zero-width space (U+200B)
+// maps to a space, prohibited characters are checked before normalization, and a password that maps to the empty
+// string is prohibited.
 //
-// A password that is prohibited, or no UTF-8, is used as it is.
+// A password that is prohibited or is not valid UTF-8 is used unchanged.
 func prepare(password string) string {
 	if isASCII(password) {
 		return password
@@ -51,8 +52,8 @@ func isASCII(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r >= 0x80 }) < 0
 }
 
-// prepareAsBefore is what release 0.1.0 did. A verifier that it has made of an odd password must
-// still fit that.
+// prepareLegacy normalizes a password as release 0.1.0 did. Verifiers created by that release must keep working for
+// the rare passwords where it differs from prepare.
 func prepareAsBefore(password string) string {
 	if prepared, err := stringprep.SASLprep.Prepare(password); err == nil {
 		return prepared

@@ -1,9 +1,9 @@
-// Package scram implements the server's side of SCRAM-SHA-256 as PostgreSQL does, with channel
-// binding (tls-server-end-point). It also makes and checks verifiers, which are stored in place of
-// passwords. The cryptography is done by github.com/xdg-go/scram. This package adds PostgreSQL's
-// form of a verifier, its checks and its messages.
+// Package scram implements the server side of SCRAM-SHA-256 as PostgreSQL does, including channel binding
+// (tls-server-end-point). It also creates and checks verifiers, which are stored instead of passwords. The
+// cryptography comes from github.com/xdg-go/scram; this package adds PostgreSQL's verifier format, validation and
+// error messages.
 //
-// A password can't be computed from its verifier, and this package never stores one.
+// A password cannot be recovered from its verifier, and this package never stores a password.
 package scram
 
 import (
@@ -19,34 +19,35 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// PostgreSQL's numbers for new verifiers.
+// PostgreSQL's parameters for new verifiers.
 const (
 	Iterations = 4096 // SCRAM_DEFAULT_ITERATIONS
 	saltLen    = 16   // SCRAM_DEFAULT_SALT_LEN
 )
 
-// checkMax bounds the iterations that Matches computes for one password. A user may set a verifier
-// with any number of them.
+// maxIterations limits the work that Matches does for one password, because a user can store a verifier with any
+// iteration count.
 const checkMax = 1_000_000
 
 const scheme = "SCRAM-SHA-256"
 
-// Verifier is stored in place of a password. It is enough to check one.
+// Verifier is stored instead of a password. It contains enough information to check a password, but not to recover
+// it.
 type Verifier struct {
 	Iterations                 int
 	Salt, StoredKey, ServerKey []byte
 }
 
-// NewVerifier makes a verifier with a new salt.
+// NewVerifier returns a verifier for password with a random salt.
 func NewVerifier(password string) Verifier {
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails
 	return derive(prepare(password), salt, Iterations)
 }
 
-// ParseVerifier reads a verifier in the form of pg_authid.rolpassword, which is
-// SCRAM-SHA-256$<iterations>:<salt>$<StoredKey>:<ServerKey>. It returns false for any other text,
-// which may be a plain password or a verifier of another kind.
+// ParseVerifier parses a verifier in the format of pg_authid.rolpassword:
+// SCRAM-SHA-256$<iterations>:<salt>$<StoredKey>:<ServerKey>. It returns false for any other string, such as a
+// plaintext password or an MD5 hash.
 func ParseVerifier(s string) (Verifier, bool) {
 	rest, ok := strings.CutPrefix(s, scheme+"$")
 	factors, keys, ok2 := strings.Cut(rest, "$")
@@ -75,13 +76,13 @@ func ParseVerifier(s string) (Verifier, bool) {
 	return v, true
 }
 
-// String returns the verifier in the form that ParseVerifier reads.
+// String returns the verifier in the format that ParseVerifier accepts.
 func (v Verifier) String() string {
 	b64 := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf("%s$%d:%s$%s:%s", scheme, v.Iterations, b64(v.Salt), b64(v.StoredKey), b64(v.ServerKey))
 }
 
-// Matches tells whether a password is right. It takes the same time for right and wrong ones.
+// Matches reports whether password is correct. It takes the same time for correct and incorrect passwords.
 func (v Verifier) Matches(password string) bool {
 	if v.Iterations > checkMax {
 		return false
@@ -94,10 +95,9 @@ func (v Verifier) Matches(password string) bool {
 	return fits
 }
 
-// Mock returns a verifier for a user who has none, or does not exist. No password fits it. Its salt
-// is always the same for one name, as a real one is. So nobody who does not know the secret can
-// tell it from a real verifier. For that the secret must be the same on all nodes, and never
-// change.
+// Mock returns a fake verifier, which matches no password, for a user who has no password or does not exist. Like a
+// real salt, its salt is always the same for a given user, so a client that does not know secret cannot tell that
+// it is fake. For this to hold, secret must be the same on all nodes and must never change.
 func Mock(secret []byte, user string) Verifier {
 	salt := hmac.New(sha256.New, secret)
 	salt.Write([]byte(user))
@@ -109,11 +109,11 @@ func Mock(secret []byte, user string) Verifier {
 	}
 }
 
-// derive computes the verifier of a prepared password.
+// derive computes the verifier for a password that has already been normalized.
 func derive(password string, salt []byte, iterations int) Verifier {
 	client, err := scram.SHA256.NewClientUnprepped("", password, "")
 	if err != nil {
-		panic(err) // can't happen: this client does not check the password
+		panic(err) // cannot happen, because NewClientUnprepped does not validate the password
 	}
 	stored, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(salt), Iters: iterations})
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package sqlstate has the error type that all layers of seqd share: an error with everything that
-// PostgreSQL tells a client. An error is made where its cause is known, and turned into a message
-// only in protocol/wire. The package imports nothing of seqd, so every layer may use it.
+// Package sqlstate defines the error type shared by all layers of seqd. It carries the fields that PostgreSQL
+// reports to a client. An error is created where its cause is known, and only protocol/wire converts it to a
+// protocol message. The package imports no other seqd package, so any layer may use it.
 package sqlstate
 
 import (
@@ -11,10 +11,10 @@ import (
 // Severity is the S/V field of ErrorResponse and NoticeResponse.
 type Severity string
 
-// Severities of PostgreSQL's elog.h. An Error with an empty Severity is SeverityError.
+// Severity levels, from PostgreSQL's elog.h. An empty Severity is treated as SeverityError.
 const (
 	SeverityError   Severity = "ERROR"
-	SeverityFatal   Severity = "FATAL" // the session ends
+	SeverityFatal   Severity = "FATAL" // terminates the session
 	SeverityPanic   Severity = "PANIC"
 	SeverityWarning Severity = "WARNING"
 	SeverityNotice  Severity = "NOTICE"
@@ -23,7 +23,7 @@ const (
 	SeverityDebug   Severity = "DEBUG1"
 )
 
-// Error has the fields of an ErrorResponse or, if the Severity is below ERROR, of a NoticeResponse.
+// Error holds the fields of an ErrorResponse or, if Severity is below ERROR, of a NoticeResponse.
 type Error struct {
 	Severity Severity
 	Code     Code
@@ -32,13 +32,13 @@ type Error struct {
 	Hint     string
 	// Where is the context of the error, which psql shows as CONTEXT.
 	Where string
-	// Position is where the error is in the text of the query. As in PostgreSQL, it is counted in
-	// characters, not bytes, and the first one is 1. 0 means that the error has no position.
+	// Position is the 1-based offset of the error in the query text. As in PostgreSQL, it counts characters, not
+	// bytes. Zero means that the error has no position.
 	Position int
-	// Schema, Table, Column, DataType and Constraint name the object that the error is about, if PostgreSQL
-	// does. They get lost between nodes, so only the session's own node may set them.
+	// Schema, Table, Column, DataType and Constraint identify the affected object, for errors where PostgreSQL
+	// reports it. They are not transmitted between nodes, so only the node that runs the session may set them.
 	Schema, Table, Column, DataType, Constraint string
-	// Cause is the error behind this one. It is for logs, and never sent to a client.
+	// Cause is the underlying error. It is for the server log and is never sent to a client.
 	Cause error
 }
 
@@ -47,20 +47,20 @@ func New(code Code, message string) *Error {
 	return &Error{Severity: SeverityError, Code: code, Message: message}
 }
 
-// Errorf is New with a format. A %w verb sets Cause.
+// Errorf is like New, but formats the message. A %w verb sets Cause.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	return &Error{Severity: SeverityError, Code: code, Message: err.Error(), Cause: errors.Unwrap(err)}
 }
 
-// Fatalf returns an error that ends the session.
+// Fatalf returns an error of severity FATAL, which terminates the session.
 func Fatalf(code Code, format string, args ...any) *Error {
 	e := Errorf(code, format, args...)
 	e.Severity = SeverityFatal
 	return e
 }
 
-// Noticef returns a NOTICE. Most notices of PostgreSQL have the code 00000.
+// Noticef returns a NOTICE. Most of PostgreSQL's notices use the code 00000 (successful_completion).
 func Noticef(code Code, format string, args ...any) *Error {
 	e := Errorf(code, format, args...)
 	e.Severity = SeverityNotice
@@ -82,8 +82,8 @@ func (e *Error) Error() string {
 // Unwrap returns Cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Is tells whether target is an Error with the same code, and with the same message or none. So
-// errors.Is(err, sqlstate.New(code, "")) tells whether err has a code.
+// Is reports whether target is an *Error with the same code and either the same message or an empty one. To test
+// only the code, use errors.Is(err, sqlstate.New(code, "")).
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Code == e.Code && (t.Message == "" || t.Message == e.Message)
@@ -107,17 +107,17 @@ func (e *Error) At(position int) *Error {
 	return e
 }
 
-// CopyAt returns a copy of err with a position. Use it instead of At for an error that others may
-// have, too, such as a variable of a package or an error that a plan keeps.
+// CopyAt returns a copy of err with Position set. Use it instead of At for an error that may be shared, such as a
+// package-level variable or an error cached in a plan.
 func CopyAt(err error, position int) *Error {
 	e := *From(err)
 	e.Position = position
 	return &e
 }
 
-// From turns any error into an *Error. It returns the one in the error's chain or, if there is
-// none, a new one with the code XX000 and the error's text. It returns nil for nil. An unknown
-// outcome takes precedence over any error that wraps it.
+// From converts any error to an *Error. It returns the *Error in err's chain if there is one, and otherwise a new
+// error with the code XX000 (internal_error) and the text of err. An unknown outcome (see OutcomeOf) takes
+// precedence over any error that wraps it. From(nil) is nil.
 func From(err error) *Error {
 	if err == nil {
 		return nil
@@ -132,7 +132,7 @@ func From(err error) *Error {
 	return &Error{Severity: SeverityError, Code: InternalError, Message: err.Error(), Cause: err}
 }
 
-// CodeOf returns the SQLSTATE of err, SuccessfulCompletion for nil.
+// CodeOf returns the SQLSTATE of err, or SuccessfulCompletion if err is nil.
 func CodeOf(err error) Code {
 	if err == nil {
 		return SuccessfulCompletion

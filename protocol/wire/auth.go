@@ -10,9 +10,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// ReceivePassword reads the client's answer to an authentication request. The message type is the
-// same for all answers, so authType, one of pgproto3's AuthType constants, decides whether it is a
-// PasswordMessage, SASLInitialResponse or SASLResponse. After any error the connection must end.
+// ReceivePassword reads the client's response to an authentication request. All responses share one message type,
+// so authType (a pgproto3.AuthType constant) selects whether it is decoded as a PasswordMessage,
+// SASLInitialResponse or SASLResponse. After any error, the caller must close the connection.
 func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error) {
 	expected, limit := "password", uint32(maxAuthTokenLen)
 	if authType == pgproto3.AuthTypeSASL || authType == pgproto3.AuthTypeSASLContinue {
@@ -44,8 +44,8 @@ func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error
 	return msg, nil
 }
 
-// checkPassword refuses broken answers with PostgreSQL's errors. pgproto3 has other ones, or does
-// not notice.
+// checkPassword rejects a malformed response with the error that PostgreSQL would report. pgproto3 reports
+// different errors, and misses some cases.
 func checkPassword(authType uint32, body []byte) error {
 	switch authType {
 	case pgproto3.AuthTypeCleartextPassword, pgproto3.AuthTypeMD5Password:
@@ -67,7 +67,7 @@ func checkPassword(authType uint32, body []byte) error {
 	return nil
 }
 
-// decodeFrame lets pgproto3.Backend decode a message.
+// decodeFrame decodes one complete message with pgproto3.Backend.
 func decodeFrame(typ byte, body []byte, authType uint32) (pgproto3.FrontendMessage, error) {
 	header := binary.BigEndian.AppendUint32([]byte{typ}, uint32(len(body)+4))
 	backend := pgproto3.NewBackend(io.MultiReader(bytes.NewReader(header), bytes.NewReader(body)), nil)

@@ -15,42 +15,41 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// Conn reads and writes the messages of one connection. Only one goroutine at a time may use it.
-// Interrupt, Wake, Borrow, SetReadDeadline, PeerGone, PeerWaits and Close are exceptions: any goroutine
-// may call them.
+// Conn reads and writes the messages of one connection. It is not safe for concurrent use, except for Interrupt,
+// Wake, Borrow, SetReadDeadline, PeerGone, PeerHasInput and Close, which any goroutine may call.
 type Conn struct {
-	net net.Conn // the accepted connection; with TLS, in and out use another one on top of it
-	// loop is net if event loops wait for its client; nil: a goroutine does.
+	net net.Conn // the accepted connection; with TLS, in and out use a tls.Conn that wraps it
+	// loop is the same connection as net if it is registered with the event loop. Otherwise it is nil, and a
+	// dedicated goroutine waits for input.
 	loop *eventloop.Conn
 	cfg  Config
 	in   input
 	out  output
-	tls  *TLS // nil: the connection is not encrypted
+	tls  *TLS // nil if the connection is not encrypted
 
-	beforeTLS struct { // see BeforeTLS
+	beforeTLS struct { // callbacks set by BeforeTLS
 		asked func()
 		turn  func() (done func(), err error)
 	}
 
 	*messages
-	message  []byte            // the bytes of the last message
-	encoding *charset.Encoding // see SetEncoding
-	oversize bool              // the last message was larger than a large buffer; see forget
+	message  []byte            // raw bytes of the last message received
+	encoding *charset.Encoding // client encoding; nil means UTF-8
+	oversize bool              // the last message was larger than largeBuffer; see dropLargeMessage
 
-	outOfStep bool // a header was broken, so it is unknown where the next message begins
+	outOfStep bool // an invalid header was received, so the start of the next message is unknown
 
-	woken     atomic.Bool // Wake was called, and Next has not said so yet
+	woken     atomic.Bool // a call to Wake is pending: Next has not yet returned for it
 	deadlines struct {
 		sync.Mutex
 		interrupted bool
-		staying     bool // a goroutine waits in Next, since there is no event loop
+		staying     bool // a goroutine is blocked in Next (only without an event loop)
 	}
 	closeOnce sync.Once
 	closeErr  error
 }
 
-// messages has the values that Receive returns, one for each frequent kind. They are used again for
-// each message, so that Receive does not allocate.
+// messages holds one struct for each frequent message type. Receive reuses them to avoid allocating.
 type messages struct {
 	query    pgproto3.Query
 	parse    pgproto3.Parse
@@ -61,12 +60,12 @@ type messages struct {
 	copyData pgproto3.CopyData
 }
 
-// New returns a Conn for an accepted connection. From then on the Conn owns the connection.
+// New returns a Conn that takes ownership of an accepted connection.
 func New(conn net.Conn, cfg Config) *Conn {
 	cfg = cfg.withDefaults()
 	loop, timeout := eventloop.Adopt(conn), cfg.WriteTimeout
 	if loop != nil {
-		conn, timeout = loop, 0 // it knows better when a client is gone: see SetKeepAlive
+		conn, timeout = loop, 0 // the event loop detects dead clients without a write deadline; see SetKeepAlive
 	}
 	c := &Conn{net: conn, loop: loop, cfg: cfg, in: newInput(conn, loop), out: output{dst: conn, loop: loop, timeout: timeout}}
 	c.SetKeepAlive(net.KeepAliveConfig{}, 0)
@@ -76,16 +75,16 @@ func New(conn net.Conn, cfg Config) *Conn {
 // RemoteAddr returns the client's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.net.RemoteAddr() }
 
-// NetConn is the connection itself, for questions to the system about its other end. Nobody
-// but Conn may read from it or write to it.
+// NetConn returns the underlying connection, for example to look up the peer's credentials. The caller must not
+// read from it or write to it.
 func (c *Conn) NetConn() net.Conn { return c.net }
 
-// LocalAddr returns the address that the client has connected to.
+// LocalAddr returns the server address that the client connected to.
 func (c *Conn) LocalAddr() net.Addr { return c.net.LocalAddr() }
 
-// SetReadDeadline sets the time when Receive stops waiting and returns os.ErrDeadlineExceeded. A
-// zero time means never. No input is lost: the next Receive continues even in the middle of a
-// message. SetReadDeadline has no effect after Interrupt.
+// SetReadDeadline sets the time at which Receive stops waiting and returns os.ErrDeadlineExceeded. A zero time
+// means no deadline. A timeout loses no input: the next Receive resumes, even in the middle of a message.
+// SetReadDeadline has no effect after Interrupt.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
@@ -95,10 +94,9 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return c.net.SetReadDeadline(t)
 }
 
-// Interrupt makes a Receive that waits return os.ErrDeadlineExceeded, and every later one that
-// would have to wait. Unlike a deadline it can't be taken back. So a session that sets a deadline
-// of its own at the same moment does not miss it. Writing still works, but does not wait for a client that
-// does not read.
+// Interrupt makes current and future calls to Receive return os.ErrDeadlineExceeded instead of blocking. Unlike a
+// deadline, it is permanent, so a concurrent SetReadDeadline cannot overwrite it. Writes still work, but do not
+// wait for a client that is not reading.
 func (c *Conn) Interrupt() {
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
@@ -106,14 +104,14 @@ func (c *Conn) Interrupt() {
 	if c.loop != nil {
 		c.loop.Hurry()
 	}
-	_ = c.net.SetReadDeadline(aLongTimeAgo) // fails on a closed connection only
+	_ = c.net.SetReadDeadline(aLongTimeAgo) // fails only if the connection is closed
 }
 
-// aLongTimeAgo is a deadline that ends a read at once.
+// aLongTimeAgo is a deadline in the past, used to interrupt a blocked read.
 var aLongTimeAgo = time.Unix(1, 0)
 
-// Close ends the connection. Output that was not flushed is lost. Only the first call has an
-// effect. What the system keeps for the connection is only free after Hangup.
+// Close closes the connection and discards unflushed output. It is idempotent. Hangup must still be called to
+// release the file descriptor.
 func (c *Conn) Close() error {
 	c.closeOnce.Do(func() {
 		c.Interrupt()
@@ -122,18 +120,18 @@ func (c *Conn) Close() error {
 	return c.closeErr
 }
 
-// These bound how long, and for how much input, Hangup waits for the client to stop sending.
+// Limits on the time that Hangup spends draining unread input, and on the number of bytes that it drains.
 const (
 	lingerTime  = 500 * time.Millisecond
 	lingerBytes = 256 << 10
 )
 
-// Hangup flushes the output and closes the connection. The goroutine that reads must call it, and
-// the Conn can't be used afterwards.
+// Hangup flushes the output, closes the connection and releases its resources. It must be called by the goroutine
+// that reads from the connection. The Conn cannot be used afterward.
 //
-// After a broken header the client is probably still sending. If a connection is closed while there
-// is unread input, the kernel resets it, and the client may lose the error message. So Hangup first
-// closes only the output, and throws away what still comes, within bounds.
+// After an invalid header, the client is probably still sending. Closing a socket with unread input makes the
+// kernel reset the connection, and the client may then lose the error message. In that case Hangup first closes
+// only the write side, and discards input up to lingerTime and lingerBytes.
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {
@@ -142,7 +140,7 @@ func (c *Conn) Hangup() error {
 	half, ok := c.net.(interface{ CloseWrite() error })
 	if ok && c.outOfStep && err == nil && half.CloseWrite() == nil {
 		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
-		_, _ = io.CopyN(io.Discard, c.net, lingerBytes) // ends by EOF, deadline or size: all are fine
+		_, _ = io.CopyN(io.Discard, c.net, lingerBytes) // stops at EOF, the deadline or the size limit; none is an error
 	}
 	c.in.release()
 	err = errors.Join(err, c.Close())
@@ -152,5 +150,5 @@ func (c *Conn) Hangup() error {
 	return err
 }
 
-// IsTimeout tells whether err means that a deadline or Interrupt has ended a Receive.
+// IsTimeout reports whether err means that Receive was stopped by a deadline or by Interrupt.
 func IsTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }

@@ -9,12 +9,12 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// cursor reads a message's body field by field. Its errors are those of PostgreSQL's pqformat.c.
-// After the first error all further fields are zero.
+// cursor reads a message body field by field, and reports the same errors as PostgreSQL's pqformat.c. After the
+// first error, all further reads return zero values.
 type cursor struct {
 	rest     []byte
 	err      *sqlstate.Error
-	encoding *charset.Encoding // of the texts; nil: UTF-8
+	encoding *charset.Encoding // encoding of strings; nil means UTF-8
 }
 
 func (c *cursor) fail(message string) {
@@ -34,8 +34,7 @@ func (c *cursor) byte() byte {
 	return b
 }
 
-// bytes returns the next n bytes. They are not copied, so they are valid only as long as the
-// message.
+// bytes returns the next n bytes without copying them. The result is valid only as long as the message is.
 func (c *cursor) bytes(n int) []byte {
 	if n < 0 || n > len(c.rest) || c.err != nil {
 		c.fail("insufficient data left in message")
@@ -60,8 +59,8 @@ func (c *cursor) uint32() uint32 {
 	return 0
 }
 
-// str reads a NUL-terminated string into dst. If dst already has the same text, it stays, so that a
-// client that repeats its messages causes no allocations.
+// str reads a NUL-terminated string into dst. It leaves dst unchanged if the value is the same, so repeated
+// messages cause no allocations.
 func (c *cursor) str(dst *string) {
 	i := bytes.IndexByte(c.rest, 0)
 	if i < 0 {
@@ -73,7 +72,8 @@ func (c *cursor) str(dst *string) {
 	c.text(b, dst)
 }
 
-// text does what str does, with the text alone.
+// text validates b, converts it to UTF-8 and stores it in dst. Like str, it does not allocate if dst already has
+// that value and no conversion is needed.
 func (c *cursor) text(b []byte, dst *string) {
 	if c.encoding != nil && !charset.IsASCII(b) {
 		c.convert(b, dst)
@@ -90,7 +90,7 @@ func (c *cursor) text(b []byte, dst *string) {
 	*dst = string(b)
 }
 
-// convert sets dst to a text of the client's encoding.
+// convert converts b from the client encoding to UTF-8 and stores it in dst.
 func (c *cursor) convert(b []byte, dst *string) {
 	text, err := c.encoding.Decode(nil, b)
 	if err != nil {
@@ -101,7 +101,7 @@ func (c *cursor) convert(b []byte, dst *string) {
 	*dst = string(text)
 }
 
-// end checks that the whole body was read.
+// end records an error unless the whole body has been read.
 func (c *cursor) end() {
 	if len(c.rest) != 0 {
 		c.fail("invalid message format")

@@ -8,11 +8,11 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// maxKeptFields bounds the slices that are kept for the next Bind or Parse. Larger ones are thrown
-// away.
+// maxKeptFields is the largest capacity of a slice that is reused for the next Bind or Parse message. Larger slices
+// are discarded.
 const maxKeptFields = 1024
 
-// decode decodes a message's body into the value that the Conn has for this type.
+// decode decodes a message body. Frequent message types are decoded into the reusable structs in c.messages.
 func (c *Conn) decode(typ byte, body []byte) (pgproto3.FrontendMessage, *sqlstate.Error) {
 	cur := cursor{rest: body, encoding: c.encoding}
 	if c.messages == nil {
@@ -50,7 +50,7 @@ func (c *Conn) decode(typ byte, body []byte) (pgproto3.FrontendMessage, *sqlstat
 	return c.decodeRare(typ, body)
 }
 
-// decodeRare decodes messages that are not frequent.
+// decodeRare decodes the infrequent message types.
 func (c *Conn) decodeRare(typ byte, body []byte) (pgproto3.FrontendMessage, *sqlstate.Error) {
 	switch typ {
 	case 'X':
@@ -66,7 +66,8 @@ func (c *Conn) decodeRare(typ byte, body []byte) (pgproto3.FrontendMessage, *sql
 		cur.text(text, &fail.Message)
 		return fail, cur.err
 	}
-	// Only FunctionCall is left. pgproto3 copies its values, so they don't refer to our buffer.
+	// The only remaining type is FunctionCall. pgproto3 copies its arguments, so they do not alias the input
+	// buffer.
 	msg, err := decodeFrame(typ, body, pgproto3.AuthTypeOk)
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.ProtocolViolation, "insufficient data left in message")
@@ -100,7 +101,7 @@ func (c *Conn) decodeBind(cur *cursor) {
 	}
 	b.Parameters = b.Parameters[:0]
 	for ; n > 0 && cur.err == nil; n-- {
-		// The length -1 means NULL, which is a nil slice. An empty value is an empty slice.
+		// A length of -1 means NULL, which is stored as a nil slice. An empty value is a non-nil empty slice.
 		length := int32(cur.uint32())
 		var value []byte
 		if length != -1 {
@@ -112,8 +113,7 @@ func (c *Conn) decodeBind(cur *cursor) {
 	cur.end()
 }
 
-// decodeFormats reads a list of format codes that begins with its length. It uses the memory of
-// old.
+// decodeFormats reads a length-prefixed list of format codes, reusing the memory of old.
 func decodeFormats(cur *cursor, old []int16) []int16 {
 	if cap(old) > maxKeptFields {
 		old = nil
@@ -125,7 +125,8 @@ func decodeFormats(cur *cursor, old []int16) []int16 {
 	return codes
 }
 
-// decodeTarget reads the body of Describe or Close: the kind and name of a statement or portal.
+// decodeTarget reads the body of a Describe or Close message. It stores the object's name in name and returns its
+// kind: 'S' for a statement or 'P' for a portal.
 func decodeTarget(cur *cursor, name *string, message string) byte {
 	kind := cur.byte()
 	cur.str(name)

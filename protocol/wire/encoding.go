@@ -5,12 +5,12 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// SetEncoding sets the encoding that the client speaks from now on; nil means UTF-8. Receive then
-// returns all strings in UTF-8, and SendError converts those of errors. Values of parameters and
-// all else that is sent are up to the session, since only that knows which of them are texts.
+// SetEncoding sets the client encoding; nil means UTF-8. Receive converts all strings from this encoding to UTF-8,
+// and SendError converts the fields of errors to it. The session must convert parameter values and all other
+// output, because only the session knows which values are text.
 func (c *Conn) SetEncoding(e *charset.Encoding) { c.encoding = e }
 
-// encodeError returns a copy of an error with its texts in the client's encoding.
+// encodeError returns a copy of e with its text fields converted to the client encoding.
 func (c *Conn) encodeError(e *sqlstate.Error) (*sqlstate.Error, error) {
 	encoded := *e
 	for _, text := range [...]*string{

@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// maxShortReads is after how many short reads in a row a connection gives up its large buffer.
+// maxShortReads is the number of consecutive short reads after which a connection releases its large buffer.
 const maxShortReads = 8
 
 var (
@@ -19,24 +19,24 @@ func bufferPool(size int) *sync.Pool {
 	return &sync.Pool{New: func() any { b := make([]byte, size); return &b }}
 }
 
-// input buffers what has arrived and was not consumed yet. It begins with a small buffer, and
-// borrows a large one while the client sends more. For a larger message the buffer grows by
-// doubling. So it is never larger than twice what has really arrived, whatever length a message
-// announces. While nothing has arrived, it has no buffer at all if event loops wait for the client,
-// and else a small one.
+// input buffers bytes that have been received but not yet consumed. It starts with a small buffer and borrows a
+// large one while the client sends more than that can hold. For an even larger message, the buffer grows by
+// doubling, so it never exceeds twice the bytes actually received, whatever length the header claims.
+//
+// An idle connection holds no buffer if it uses the event loop, and a small one otherwise.
 type input struct {
 	src    io.Reader
-	loop   *eventloop.Conn // src, or what TLS reads from; nil: there is no event loop
-	buf    []byte          // buf[r:w] has arrived and is not consumed
-	lent   *[]byte         // buf if it was borrowed from a pool
+	loop   *eventloop.Conn // src itself, or the connection beneath TLS; nil without an event loop
+	buf    []byte          // buf[r:w] holds the unconsumed bytes
+	lent   *[]byte         // the pooled buffer behind buf; nil if buf is not from a pool
 	from   *sync.Pool
 	r, w   int
-	small  []byte // a buffer that the input keeps; nil with an event loop
-	failed error  // the error that ended the input, which the next fill returns
+	small  []byte // permanently owned small buffer; nil with an event loop
+	failed error  // pending I/O error, returned by the next fill
 
-	filledUp   bool // the last read has filled the buffer, so there is probably more to read
-	crowded    bool // the client has recently sent more than fits in a small buffer
-	shortReads int  // reads in a row whose result would have fit in a small buffer
+	filledUp   bool // the last read filled the buffer, so more input is probably available
+	crowded    bool // the client recently sent more than fits in a small buffer
+	shortReads int  // number of consecutive reads that would have fit in a small buffer
 }
 
 // newInput returns an input that reads from src.
@@ -51,13 +51,13 @@ func newInput(src io.Reader, loop *eventloop.Conn) input {
 
 func (in *input) buffered() int { return in.w - in.r }
 
-// bytes returns what has arrived and was not consumed. It is valid until the next fill.
+// bytes returns the unconsumed bytes. The result is valid until the next fill.
 func (in *input) bytes() []byte { return in.buf[in.r:in.w] }
 
 func (in *input) discard(n int) { in.r += n }
 
-// fill reads until n bytes are buffered. After an error, what has arrived stays in the buffer. So
-// the next fill can continue after a deadline.
+// fill reads until at least n bytes are buffered. On error, the bytes received so far stay in the buffer, so the
+// next fill can resume after a timeout.
 func (in *input) fill(n int) error {
 	for empty := 0; in.buffered() < n; {
 		if err := in.failed; err != nil {
@@ -93,8 +93,8 @@ func (in *input) fill(n int) error {
 	return nil
 }
 
-// take reads what has arrived into a borrowed buffer. If there is nothing, it returns
-// eventloop.ErrNothing, and leaves no buffer. There must be an event loop, and nothing in the buffer.
+// tryRead reads the available input into a pooled buffer without blocking. If there is none, it returns
+// eventloop.ErrWouldBlock and holds no buffer. It requires an event loop and an empty buffer.
 func (in *input) take() error {
 	in.bare()
 	pool := in.pool()
@@ -104,7 +104,7 @@ func (in *input) take() error {
 	in.loop.Impatient(false)
 	if n == 0 {
 		pool.Put(lent)
-		if err == nil { // TLS has read something that is no data
+		if err == nil { // TLS consumed a record that has no application data
 			err = eventloop.ErrNothing
 		}
 		return err
@@ -115,13 +115,13 @@ func (in *input) take() error {
 	return nil
 }
 
-// bare gives up the buffer. There must be nothing in it.
+// dropBuffer releases the buffer, which must be empty.
 func (in *input) bare() {
 	in.r, in.w, in.buf = 0, 0, nil
 	in.giveBack()
 }
 
-// pool returns the pool with buffers of the right size for the next read.
+// pool returns the buffer pool to use for the next read, based on the size of recent reads.
 func (in *input) pool() *sync.Pool {
 	if in.crowded = in.crowded && in.shortReads <= maxShortReads || in.filledUp; in.crowded {
 		return largeBuffers
@@ -129,7 +129,7 @@ func (in *input) pool() *sync.Pool {
 	return smallBuffers
 }
 
-// makeRoom leaves at least one byte free in buf, for a message of n bytes.
+// makeRoom ensures that buf has at least one free byte. n is the size of the message being read.
 func (in *input) makeRoom(n int) {
 	if in.r == in.w {
 		in.r, in.w = 0, 0
@@ -143,7 +143,7 @@ func (in *input) makeRoom(n int) {
 		return
 	}
 	switch {
-	case len(in.buf) < largeBuffer: // one read has filled a small buffer, so more will come
+	case len(in.buf) < largeBuffer: // the small buffer is full, so more input is likely
 		large := largeBuffers.Get().(*[]byte)
 		in.use(*large, large, largeBuffers)
 		in.crowded = true
@@ -155,8 +155,8 @@ func (in *input) makeRoom(n int) {
 	}
 }
 
-// use makes buf the buffer, and copies what has arrived to it. lent and from are set if buf was
-// borrowed from a pool.
+// use moves the unconsumed bytes to buf and makes it the current buffer. lent and from are non-nil if buf comes
+// from a pool.
 func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	if &buf[0] == &in.buf[0] {
 		return
@@ -177,7 +177,7 @@ func (in *input) giveBack() {
 	}
 }
 
-// arrived adds n bytes that a read has put in the free part of buf.
+// arrived records that a read has appended n bytes to buf.
 func (in *input) arrived(n int) {
 	in.w += n
 	in.filledUp = in.w == len(in.buf)
@@ -188,7 +188,7 @@ func (in *input) arrived(n int) {
 	}
 }
 
-// release returns a borrowed buffer to its pool. Nothing may be read afterwards.
+// release returns any borrowed buffer to its pool. The input cannot be used afterward.
 func (in *input) release() {
 	in.bare()
 	in.buf = in.small

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// The defaults notice a client that has vanished without closing the connection after about two
-// minutes, whether an answer is under way or not. Linux's own ones would take two hours, and with
-// an answer under way a quarter of one. For so long the client's transaction and locks stay.
+// With these defaults, a client that disappears without closing its connection is detected after about two minutes.
+// Linux's defaults take two hours, or 15 minutes if a response is in flight, and the client's transaction would
+// hold its locks for that long.
 var defaultKeepAlive = net.KeepAliveConfig{Idle: time.Minute, Interval: 10 * time.Second, Count: 6}
 
 const defaultUserTimeout = 2 * time.Minute
 
-// SetKeepAlive sets how soon the system notices that a client has vanished. The fields of k are
-// about a client that is silent. userTimeout is how long what was sent may remain unacknowledged;
-// while it does, the system sends no probes. Zero means the default, with which a client that does not read is
-// not taken for one that has vanished.
+// SetKeepAlive sets how quickly a dead client is detected. k configures the TCP keepalive probes of an idle
+// connection. userTimeout (TCP_USER_TIMEOUT) limits how long sent data may remain unacknowledged; the kernel sends
+// no keepalive probes during that time. Zero values select the defaults. With the default userTimeout, a client
+// that is alive but not reading is not treated as dead.
 //
-// A Unix socket has no such options, since its other end can't vanish. What the system refuses,
-// such as an excessive time, stays as it was, as in PostgreSQL.
+// The TCP options do not apply to Unix sockets. As in PostgreSQL, an option keeps its previous value if the kernel
+// rejects the new one, for example because it is too large.
 func (c *Conn) SetKeepAlive(k net.KeepAliveConfig, userTimeout time.Duration) {
 	if c.loop != nil {
 		patience := max(c.cfg.WriteTimeout, 0)
@@ -31,7 +31,7 @@ func (c *Conn) SetKeepAlive(k net.KeepAliveConfig, userTimeout time.Duration) {
 	if _, tcp := c.net.LocalAddr().(*net.TCPAddr); !tcp {
 		return
 	}
-	// An error may also mean that the connection is gone already: the next read says so.
+	// Errors are ignored. If the connection is already broken, the next read reports it.
 	setKeepAlive(c.net, net.KeepAliveConfig{
 		Enable:   true,
 		Idle:     cmp.Or(k.Idle, defaultKeepAlive.Idle),

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setKeepAlive sets the options of a TCP connection, each by itself: one that the system refuses
-// leaves the others in force. userTimeout bounds how long what was sent may remain without an answer.
+// setKeepAlive sets the keepalive options of a TCP connection one at a time, so that a value that the kernel
+// rejects does not affect the others. userTimeout limits how long sent data may remain unacknowledged.
 func setKeepAlive(conn net.Conn, k net.KeepAliveConfig, userTimeout time.Duration) {
 	sc, ok := conn.(syscall.Conn)
 	if !ok {

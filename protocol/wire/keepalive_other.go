@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// setKeepAlive has no use for the user timeout: these systems have no such option, and their own
-// limit holds.
+// setKeepAlive sets the keepalive options of a TCP connection. It ignores the user timeout, because these platforms
+// have no TCP_USER_TIMEOUT; the operating system's own limit applies.
 func setKeepAlive(conn net.Conn, k net.KeepAliveConfig, _ time.Duration) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(k)

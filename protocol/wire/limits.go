@@ -7,43 +7,43 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Limits of PostgreSQL's protocol, with the names that its code gives them.
+// Protocol limits. The uppercase names are the corresponding constants in PostgreSQL's source.
 const (
-	minStartupPacketLen = 4     // a packet has at least the protocol version or a request code
-	maxStartupPacketLen = 10000 // MAX_STARTUP_PACKET_LENGTH, without the length word
-	smallMessageLimit   = 10000 // PQ_SMALL_MESSAGE_LIMIT, with the length word
+	minStartupPacketLen = 4     // a packet contains at least a protocol version or a request code
+	maxStartupPacketLen = 10000 // MAX_STARTUP_PACKET_LENGTH, excluding the length field
+	smallMessageLimit   = 10000 // PQ_SMALL_MESSAGE_LIMIT, including the length field
 	largeMessageLimit   = 0x3fffffff - 1
 	maxAuthTokenLen     = 65535 // PG_MAX_AUTH_TOKEN_LENGTH
 	maxSASLMessageLen   = 1024  // PG_MAX_SASL_MESSAGE_LENGTH
-	nameDataLen         = 64    // NAMEDATALEN: longer user and database names are cut
+	nameDataLen         = 64    // NAMEDATALEN; longer user and database names are truncated
 	minCancelKeyLen     = 4
 	maxCancelKeyLen     = 256
 )
 
-// Sizes of buffers, in bytes.
+// Buffer sizes, in bytes.
 const (
-	smallBuffer    = 2 << 10  // for input; most messages fit
-	largeBuffer    = 16 << 10 // for the input of clients that send much
-	flushThreshold = 64 << 10 // output of this size is written without waiting for Flush
-	smallOutput    = 4 << 10  // for output; most answers fit in half of it
+	smallBuffer    = 2 << 10  // initial input buffer; most messages fit
+	largeBuffer    = 16 << 10 // input buffer for large messages and pipelines
+	flushThreshold = 64 << 10 // output is flushed automatically at this size
+	smallOutput    = 4 << 10  // initial output buffer; most responses fit in half of it
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultMaxMessageSize = 64 << 20
 	DefaultWriteTimeout   = 2 * time.Minute
 )
 
-// Config bounds how much memory and time a client can cost. The zero value means the defaults.
+// Config holds a connection's resource limits and TLS configuration. Zero values select the defaults.
 type Config struct {
-	// MaxMessageSize is the size of the longest message that is accepted, in bytes with the length
-	// word. It can't be more than PostgreSQL's own limit of 1 GiB.
+	// MaxMessageSize is the maximum size of a message in bytes, including its length field. It is capped at
+	// PostgreSQL's limit of 1 GiB.
 	MaxMessageSize int
-	// WriteTimeout bounds how long a write waits for a client that has vanished, or, where the system does not tell
-	// that, for one that does not read its results. A negative value means no bound.
+	// WriteTimeout limits how long a write blocks on an unreachable client. On platforms that cannot detect this
+	// condition, it also applies to a client that is reachable but not reading. A negative value means no limit.
 	WriteTimeout time.Duration
-	// TLS returns the configuration for a new connection, which must not change afterwards. If it
-	// returns nil, or is nil itself, there is no TLS.
+	// TLS returns the TLS configuration for a new connection. The configuration must not be modified afterward. TLS
+	// is disabled if the function is nil or returns nil.
 	TLS func() *tls.Config
 }
 
@@ -58,8 +58,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// checkLength checks the type and length of a message before its body is read, as PostgreSQL's
-// SocketBackend does.
+// checkLength validates a message's type and length before its body is read, like PostgreSQL's SocketBackend.
 func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
 	var limit uint32
 	switch typ {
@@ -80,8 +79,8 @@ func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
 	return nil
 }
 
-// invalidLength returns the error for an impossible length. PostgreSQL only logs it and hangs up.
-// Here the client gets it, too, which does no harm.
+// invalidLength returns the error for an impossible message length. PostgreSQL only logs this error and closes the
+// connection; seqd also sends it to the client, which is harmless.
 func invalidLength() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.ProtocolViolation, "invalid message length")
 }

@@ -8,18 +8,21 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// First has serve called when a new client has sent something or has left, or after Interrupt. Without event
-// loops that is at once, in a new goroutine. The caller must not use the connection any more.
+// First arranges for serve to be called when a new client sends its first bytes or disconnects, or when Interrupt
+// is called. Without an event loop, it calls serve immediately in a new goroutine. Ownership of the connection
+// passes to serve, so the caller must not use it afterward.
 func (c *Conn) First(serve func()) {
 	if c.loop == nil || !c.loop.Back(serve) {
 		go serve()
 	}
 }
 
-// Next waits until the session has something to do: the client has sent something or has left, or
-// Wake was called. If that is not so yet, and the connection belongs to the event loops, Next returns
-// false at once, and serve is called later. It must call Next again. Until then nobody may use the
-// connection.
+// Next returns true when the session has work to do: the client has sent input or disconnected, or Wake was called.
+// Without an event loop, Next blocks until then.
+//
+// With an event loop, Next does not wait for input. If there is no work yet, it parks the connection and returns
+// false, and the caller must stop using the connection. The event loop later calls serve, which must call Next
+// again.
 func (c *Conn) Next(serve func()) bool {
 	if c.oversize {
 		c.forget()
@@ -48,15 +51,16 @@ func (c *Conn) Next(serve func()) bool {
 		if c.arrived() {
 			return true
 		}
-		if c.tls != nil && !c.woken.Load() && c.loop.Back(serve) { // the read has used up the event of a Wake
+		// check woken again, because the read may have consumed the event of a Wake
+		if c.tls != nil && !c.woken.Load() && c.loop.Back(serve) {
 			return false
 		}
 	}
 	return true
 }
 
-// arrived reads without waiting, and tells whether Receive has something to return then. With TLS only a read can
-// tell: it may have more records than it has returned.
+// pollInput reads without blocking and reports whether Receive has input or an error to return. With TLS this is
+// the only way to find out, because the TLS layer may have buffered records.
 func (c *Conn) arrived() bool {
 	if err := c.in.take(); err != nil && err != eventloop.ErrNothing {
 		c.in.failed = err
@@ -64,8 +68,8 @@ func (c *Conn) arrived() bool {
 	return c.Ready()
 }
 
-// sendBack gives the connection back together with its output, if an event loop takes both. Otherwise it writes
-// the output.
+// sendAndPark tries to pass both the connection and its pending output to the event loop, and reports whether it
+// succeeded. If it did not, it writes the output itself.
 func (c *Conn) sendBack(serve func()) bool {
 	o := &c.out
 	if o.lent == nil || o.err != nil {
@@ -78,7 +82,7 @@ func (c *Conn) sendBack(serve func()) bool {
 		c.seal()
 	}
 	buf, lent, from := o.buf, o.lent, o.from
-	o.buf, o.lent, o.due = nil, nil, false // before, since c may have another owner afterwards
+	o.buf, o.lent, o.due = nil, nil, false // reset these first, because another goroutine may own c once it is parked
 	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendBack(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
@@ -87,7 +91,7 @@ func (c *Conn) sendBack(serve func()) bool {
 	return taken
 }
 
-// sendRaw writes to the socket itself, below TLS. An error ends the input, too.
+// sendRaw writes b directly to the socket, bypassing TLS. A write error also fails the next read.
 func (c *Conn) sendRaw(b []byte) {
 	o := &c.out
 	if o.err == nil {
@@ -100,7 +104,7 @@ func (c *Conn) sendRaw(b []byte) {
 	}
 }
 
-// letGo drops what refers to the last message, whose buffer goes back to its pool.
+// dropMessage clears all references to the last message, because its buffer is about to be returned to the pool.
 func (c *Conn) letGo() {
 	if c.message == nil {
 		return
@@ -112,7 +116,8 @@ func (c *Conn) letGo() {
 	}
 }
 
-// stay waits where there are no event loops. A Wake ends that by a deadline.
+// blockForInput implements Next when there is no event loop. Wake interrupts it by setting a read deadline in the
+// past.
 func (c *Conn) stay() bool {
 	c.deadlines.Lock()
 	c.deadlines.staying = !c.woken.Swap(false)
@@ -126,7 +131,7 @@ func (c *Conn) stay() bool {
 	defer c.deadlines.Unlock()
 	c.deadlines.staying = false
 	if c.woken.Swap(false) && !c.deadlines.interrupted {
-		_ = c.net.SetReadDeadline(time.Time{}) // fails on a closed connection only
+		_ = c.net.SetReadDeadline(time.Time{}) // fails only if the connection is closed
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = nil
 		}
@@ -135,11 +140,11 @@ func (c *Conn) stay() bool {
 	return true
 }
 
-// Ready tells whether Receive has something to return: input, or the error that has ended it.
+// Ready reports whether buffered input or a pending error is available to Receive.
 func (c *Conn) Ready() bool { return c.in.buffered() > 0 || c.in.failed != nil }
 
-// Wake makes Next return although there is no input, now or the next time. Any goroutine may call
-// it, and it never waits.
+// Wake makes the current or next call to Next return true even if there is no input. It may be called from any
+// goroutine and never blocks.
 func (c *Conn) Wake() {
 	c.woken.Store(true)
 	if c.loop != nil {
@@ -153,8 +158,8 @@ func (c *Conn) Wake() {
 	}
 }
 
-// Borrow runs f if the client is silent and no goroutine waits for it. Nobody uses the connection
-// meanwhile. It tells whether it has.
+// Borrow runs f with exclusive access to the connection if the connection is parked in the event loop. It reports
+// whether it ran f.
 func (c *Conn) Borrow(f func()) bool {
 	return c.loop != nil && c.loop.Borrow(func() {
 		c.messages = nil
@@ -162,8 +167,8 @@ func (c *Conn) Borrow(f func()) bool {
 	})
 }
 
-// PassOn must be called before the goroutine that serves the connection waits for something other
-// than the client, or works for long: others may be waiting for it.
+// HandOff frees the event loop to serve other connections. The goroutine that serves this connection must call it
+// before it blocks on anything other than the client, and before a long computation. See eventloop.Conn.HandOff.
 func (c *Conn) PassOn() {
 	if c.loop != nil {
 		c.loop.PassOn()

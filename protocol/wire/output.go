@@ -12,7 +12,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// These pools have buffers for output, of two sizes.
+// Pools of small and large output buffers.
 var (
 	smallOutputs = outputPool(smallOutput)
 	largeOutputs = outputPool(flushThreshold + largeBuffer)
@@ -22,25 +22,25 @@ func outputPool(size int) *sync.Pool {
 	return &sync.Pool{New: func() any { b := make([]byte, 0, size); return &b }}
 }
 
-// output buffers messages that are to be sent. It borrows a buffer only while there are any: a
-// small one at first, and a large one for a large answer.
+// output buffers outgoing messages. It holds a pooled buffer only while messages are pending, starting with a small
+// one and switching to a large one if the response grows.
 type output struct {
 	dst  net.Conn
-	loop *eventloop.Conn // dst if that can write without waiting; nil: it can't, such as TLS
-	buf  []byte          // the messages; nil: there are none
-	from *sync.Pool      // the pool of lent
-	lent *[]byte         // the borrowed buffer
-	err  error           // the first error; nothing is sent after it
+	loop *eventloop.Conn // dst, if it supports nonblocking writes; otherwise (as with TLS) nil
+	buf  []byte          // pending messages; nil if there are none
+	from *sync.Pool      // the pool that lent came from
+	lent *[]byte         // the pooled buffer behind buf
+	err  error           // the first write or encoding error; nothing is sent after it
 
-	due      bool // see FlushSoon
+	due      bool // FlushSoon has deferred a flush to Next
 	farewell bool // a FATAL error was sent
 
-	onWait   func()        // see OnWait; may be nil
-	timeout  time.Duration // bounds the wait for a client that does not read
-	deadline time.Time     // the write deadline that extendDeadline has set
+	onWait   func()        // callback set by OnWait; may be nil
+	timeout  time.Duration // maximum time that a write may block
+	deadline time.Time     // the write deadline last set by extendDeadline
 }
 
-// room returns buf, to which a message can be appended.
+// room returns the buffer to append a message to, taking one from the pool if necessary.
 func (o *output) room() []byte {
 	if o.buf == nil {
 		o.use(smallOutputs)
@@ -48,7 +48,7 @@ func (o *output) room() []byte {
 	return o.buf
 }
 
-// use replaces the buffer by one of the pool, with the same messages in it.
+// use moves the pending messages to a buffer from the given pool.
 func (o *output) use(pool *sync.Pool) {
 	lent := pool.Get().(*[]byte)
 	buf := append((*lent)[:0], o.buf...)
@@ -56,7 +56,7 @@ func (o *output) use(pool *sync.Pool) {
 	o.buf, o.lent, o.from = buf, lent, pool
 }
 
-// giveBack returns the buffer to its pool.
+// returnToPool returns the buffer to its pool.
 func (o *output) giveBack() {
 	if o.lent != nil {
 		o.from.Put(o.lent)
@@ -74,7 +74,7 @@ func (o *output) flush() error {
 			o.wait(rest)
 		}
 	} else {
-		o.aboutToWait() // Write may wait: here nobody can know
+		o.aboutToWait() // there is no way to know whether this Write will block
 		o.extendDeadline()
 		_, o.err = o.dst.Write(o.buf)
 	}
@@ -88,8 +88,7 @@ func (o *output) aboutToWait() {
 	}
 }
 
-// wait writes the rest that the socket did not take at once, and waits for the client as long as
-// timeout allows.
+// wait writes the bytes that a nonblocking send left over, blocking for up to o.timeout.
 func (o *output) wait(rest []byte) {
 	o.aboutToWait()
 	if o.timeout > 0 {
@@ -98,13 +97,13 @@ func (o *output) wait(rest []byte) {
 	if o.err == nil {
 		_, o.err = o.dst.Write(rest)
 	}
-	if o.timeout > 0 && o.err == nil { // the deadline must not end a later write
+	if o.timeout > 0 && o.err == nil { // clear the deadline so that it cannot fail a later write
 		o.err = o.dst.SetWriteDeadline(time.Time{})
 	}
 }
 
-// extendDeadline makes sure that there is time for a write. It sets a new deadline only when half
-// of the old one's time is over, because setting one costs more than reading the clock.
+// extendDeadline ensures that the next write has at least half of o.timeout to complete. It moves the deadline only
+// when necessary, because setting a deadline costs more than reading the clock.
 func (o *output) extendDeadline() {
 	if o.timeout <= 0 {
 		return
@@ -119,11 +118,11 @@ func (o *output) extendDeadline() {
 	}
 }
 
-// grown must be called after a message was added to buf. It writes the buffer when that is full,
-// and borrows a larger one when a small one is half full.
+// afterAppend must be called after a message is appended to buf. It flushes the output at flushThreshold, and
+// switches to a large buffer when a small one is half full.
 func (o *output) grown() {
 	if len(o.buf) >= flushThreshold {
-		_ = o.flush() // the error stays in o.err, and the next Flush returns it
+		_ = o.flush() // the error is kept in o.err for the next Flush
 		return
 	}
 	if o.from == smallOutputs && len(o.buf) > smallOutput/2 {
@@ -131,8 +130,8 @@ func (o *output) grown() {
 	}
 }
 
-// Send adds a message to the output. Flush writes it. The output is also written when it reaches 64
-// KiB. If a message can't be encoded or written, every later Flush fails.
+// Send appends a message to the output buffer, which is written by Flush or when it reaches 64 KiB. If a message
+// cannot be encoded or written, every later Flush fails.
 func (c *Conn) Send(msg pgproto3.BackendMessage) {
 	buf, err := msg.Encode(c.out.room())
 	if err != nil {
@@ -143,9 +142,11 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 	c.out.grown()
 }
 
-// SendError adds an ErrorResponse, or a NoticeResponse for a severity below ERROR. If the client's
-// encoding lacks a character of an error, the client is told that instead, as by PostgreSQL. A
-// notice is then not sent, and that error is returned: PostgreSQL fails the statement.
+// SendError appends an ErrorResponse to the output, or a NoticeResponse if the severity is below ERROR.
+//
+// If e cannot be converted to the client encoding, SendError follows PostgreSQL. For an error, it sends the
+// conversion error instead. For a notice, it sends nothing and returns the conversion error, which should fail the
+// statement.
 func (c *Conn) SendError(e *sqlstate.Error) error {
 	if isFatal(e) {
 		c.out.farewell = true
@@ -167,8 +168,8 @@ func (c *Conn) SendError(e *sqlstate.Error) error {
 	return nil
 }
 
-// Flush writes the output, normally with one system call. After an error every later Flush returns
-// the same, because it is not known how much the client has received.
+// Flush writes the buffered output, normally with one system call. After a failure, every later Flush returns the
+// same error, because it is unknown how much the client received.
 func (c *Conn) Flush() error {
 	err := c.out.flush()
 	c.out.giveBack()
@@ -176,8 +177,9 @@ func (c *Conn) Flush() error {
 	return err
 }
 
-// FlushSoon is Flush for the end of an answer. If no more input is there, the caller must call Next before it
-// waits for anything, and the write may be left to that: see eventloop.Conn.SendBack.
+// FlushSoon is like Flush, but is meant for the end of a response. If no more input is buffered, it may defer the
+// write to Next, so that the event loop can batch it (see eventloop.Conn.SendAndPark). The caller must then call
+// Next before it blocks on anything.
 func (c *Conn) FlushSoon() error {
 	if c.loop == nil || c.out.err != nil || c.Ready() {
 		return c.Flush()
@@ -186,16 +188,16 @@ func (c *Conn) FlushSoon() error {
 	return nil
 }
 
-// OnWait sets a func that is called before a write may have to wait for the client.
+// OnWait sets a function to be called before any write that may block.
 func (c *Conn) OnWait(f func()) { c.out.onWait = f }
 
-// Buffered returns how many bytes of output wait for Flush.
+// Buffered returns the number of unflushed output bytes.
 func (c *Conn) Buffered() int { return len(c.out.buf) }
 
-// Err returns the first error of sending, or nil. Who computes a long result can stop when there is
-// one.
+// Err returns the first output error, or nil. A caller that produces a large result can check it in order to stop
+// early.
 func (c *Conn) Err() error { return c.out.err }
 
-// SaidFarewell tells whether a FATAL error was sent, so that the client knows why the connection
-// ends.
+// SentFatal reports whether a FATAL error was sent, in which case the client already knows why the connection is
+// closing.
 func (c *Conn) SaidFarewell() bool { return c.out.farewell }

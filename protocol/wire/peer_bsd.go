@@ -2,5 +2,5 @@
 
 package wire
 
-// hungUp always returns false, because these systems have no way to ask.
+// hungUp always returns false, because these platforms have no POLLRDHUP.
 func hungUp(uintptr) bool { return false }

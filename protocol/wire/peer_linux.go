@@ -2,7 +2,7 @@ package wire
 
 import "golang.org/x/sys/unix"
 
-// hungUp tells whether the client has closed its side, even if there is still unread input.
+// hungUp reports whether the client has closed its side of the connection, even if unread input remains.
 func hungUp(fd uintptr) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
 	n, err := unix.Poll(fds, 0)

@@ -2,9 +2,9 @@
 
 package wire
 
-// PeerGone always returns false, because this system can't tell without reading. The next Receive
-// notices the end of the connection.
+// PeerGone always returns false, because this platform cannot detect a disconnect without reading. The next Receive
+// detects it.
 func (c *Conn) PeerGone() bool { return false }
 
-// PeerWaits always returns false, for the same reason.
+// PeerHasInput always returns false, because this platform cannot detect input without reading it.
 func (c *Conn) PeerWaits() bool { return false }

@@ -4,10 +4,9 @@ package wire
 
 import "syscall"
 
-// PeerGone tells whether the client has closed the connection. A statement that waits long can ask,
-// and end if nobody will read its result. PeerGone consumes no input. If there is unread input,
-// such as the client's Terminate, only Linux notices that the connection was closed. It takes one
-// system call or two.
+// PeerGone reports whether the client has closed the connection. A long-running statement can use it to stop when
+// its result would never be read. PeerGone consumes no input and makes one or two system calls. If there is unread
+// input, such as a Terminate message, the disconnect is detected only on Linux.
 func (c *Conn) PeerGone() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {
@@ -35,8 +34,8 @@ func (c *Conn) PeerGone() bool {
 	return gone || err != nil
 }
 
-// PeerWaits tells whether the client has sent something that was not read yet. It takes one system
-// call. Any goroutine may call it.
+// PeerHasInput reports whether the socket has unread input. It makes one system call and may be called from any
+// goroutine.
 func (c *Conn) PeerWaits() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {
@@ -47,7 +46,7 @@ func (c *Conn) PeerWaits() bool {
 		return false
 	}
 	n := 0
-	_ = raw.Control(func(fd uintptr) { // fails on a closed connection only
+	_ = raw.Control(func(fd uintptr) { // fails only if the connection is closed
 		var one [1]byte
 		n, _, _ = syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 	})

@@ -1,22 +1,20 @@
 package wire
 
-// With the methods in this file a session reads and answers frequent messages as bytes, without
-// making structs of them. All others go through Receive and Send.
+// The methods in this file let the session's fast path read and write frequent messages as raw bytes, without
+// decoding them into structs. All other messages go through Receive and Send.
 
-// Ahead returns the input that has arrived and that Receive has not returned yet: whole messages,
-// and maybe the beginning of one. It is valid until the next Receive or Next.
+// Ahead returns the buffered input that Receive has not yet consumed. It consists of complete messages, possibly
+// followed by a partial one. The result is valid until the next call to Receive or Next.
 func (c *Conn) Ahead() []byte { return c.in.bytes() }
 
-// Skip removes the first n bytes of Ahead. They must be whole messages.
+// Skip consumes the first n bytes of the input returned by Ahead. n must be at a message boundary.
 func (c *Conn) Skip(n int) { c.in.discard(n) }
 
-// Message returns the bytes of the last message that Receive has returned. They are valid as long
-// as that message.
+// Message returns the raw bytes of the last message returned by Receive. They are valid as long as that message is.
 func (c *Conn) Message() []byte { return c.message }
 
-// Output returns the output that waits for Flush. The caller may append whole messages, and must
-// then call SetOutput with the result. The slice has room for so many more bytes, unless it is in
-// the largest buffer.
+// Output returns the unflushed output. The caller may append complete messages to it, and must then pass the result
+// to SetOutput. If fewer than room bytes are free, Output first switches to the largest buffer size.
 func (c *Conn) Output(room int) []byte {
 	b := c.out.room()
 	if cap(b)-len(b) >= room || c.out.from == largeOutputs {
@@ -26,7 +24,7 @@ func (c *Conn) Output(room int) []byte {
 	return c.out.buf
 }
 
-// SetOutput sets the output that waits for Flush, see Output.
+// SetOutput replaces the unflushed output with b. See Output.
 func (c *Conn) SetOutput(b []byte) {
 	c.out.buf = b
 	c.out.grown()

@@ -10,10 +10,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Malformed is the error for a message with a right header and a broken body. The next Receive
-// returns the next message.
+// Malformed is the error for a message with a valid header and an invalid body. The connection remains usable: the
+// next Receive returns the next message.
 type Malformed struct {
-	Type byte // the message's type
+	Type byte // the message type byte
 	Err  *sqlstate.Error
 }
 
@@ -23,9 +23,9 @@ func (m *Malformed) Error() string { return m.Err.Error() }
 // Unwrap returns Err.
 func (m *Malformed) Unwrap() error { return m.Err }
 
-// Extended tells whether the message belongs to the extended query protocol. After an error in such
-// a message the session ignores everything up to the next Sync. After an error in any other one
-// (Query, FunctionCall, Sync itself) it sends ReadyForQuery at once.
+// Extended reports whether the message belongs to the extended query protocol. After an error in such a message,
+// the session discards messages until the next Sync. After an error in any other message (Query, FunctionCall or
+// Sync itself), it sends ReadyForQuery immediately.
 func (m *Malformed) Extended() bool {
 	switch m.Type {
 	case 'P', 'B', 'D', 'E', 'C', 'H':
@@ -34,12 +34,12 @@ func (m *Malformed) Extended() bool {
 	return false
 }
 
-// Receive returns the next message. The message is valid until the next Receive, and so is
-// everything that it refers to, such as the parameters of a Bind. Only strings stay valid. They are
-// always UTF-8; parameter values need not be.
+// Receive returns the next message. The message and the slices that it contains, such as the parameters of a Bind,
+// are valid only until the next Receive. Strings may be retained. They are always valid UTF-8, but parameter values
+// may not be.
 //
-// io.EOF means that the client has closed the connection between two messages, io.ErrUnexpectedEOF
-// that it was in the middle of one. The package comment describes the other errors.
+// Receive returns io.EOF if the client disconnected between messages, and io.ErrUnexpectedEOF if it disconnected in
+// the middle of one. The package comment describes the other errors.
 func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 	if c.oversize {
 		c.forget()
@@ -55,8 +55,8 @@ func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 	return msg, nil
 }
 
-// frame reads one message. As PostgreSQL's SocketBackend it checks the type as soon as that has
-// arrived, and then the length.
+// frame reads one message without decoding it. Like PostgreSQL's SocketBackend, it validates the type byte as soon
+// as it arrives, and then the length.
 func (c *Conn) frame() (typ byte, body []byte, err error) {
 	if err := c.in.fill(1); err != nil {
 		return 0, nil, err
@@ -90,8 +90,7 @@ func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 	return typ, body, nil
 }
 
-// cutShort turns io.EOF into io.ErrUnexpectedEOF, because the input has ended in the middle of a
-// message.
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF. It is for reads in the middle of a message.
 func cutShort(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -99,8 +98,8 @@ func cutShort(err error) error {
 	return err
 }
 
-// forget drops the references to a large message, so that its memory can be freed. It must not be
-// inlined, because it is rarely needed and would make the stack of a waiting session larger.
+// dropLargeMessage clears the references to an oversized message so that it can be garbage collected. It is rarely
+// called, and inlining it would enlarge the stack of every waiting session.
 //
 //go:noinline
 func (c *Conn) forget() {
@@ -108,8 +107,8 @@ func (c *Conn) forget() {
 	c.oversize = false
 }
 
-// InputWaiting tells whether Receive would return without waiting for the client, because a whole
-// message has arrived. If not, it is time to flush the answers.
+// InputWaiting reports whether a complete message is buffered, so that Receive would not block. If not, the caller
+// should flush its responses.
 func (c *Conn) InputWaiting() bool {
 	b := c.in.bytes()
 	if len(b) < 5 {

@@ -9,8 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Render turns an error into a message: an ErrorResponse, or a NoticeResponse if the severity is
-// below ERROR. The message does not contain the Cause.
+// Render converts e to an ErrorResponse, or to a NoticeResponse if its severity is below ERROR. The message does
+// not include e.Cause.
 func Render(e *sqlstate.Error) pgproto3.BackendMessage {
 	severity := severityName(e.Severity)
 	fields := pgproto3.ErrorResponse{
@@ -43,8 +43,8 @@ func isError(e *sqlstate.Error) bool {
 	return e.Severity == "" || e.Severity == sqlstate.SeverityError || isFatal(e)
 }
 
-// severityName returns the severity as PostgreSQL's error_severity does. All five DEBUG levels
-// become DEBUG.
+// severityName returns the name of a severity, like PostgreSQL's error_severity. All five DEBUG levels map to
+// "DEBUG".
 func severityName(s sqlstate.Severity) string {
 	switch {
 	case s == "":
@@ -55,7 +55,7 @@ func severityName(s sqlstate.Severity) string {
 	return string(s)
 }
 
-// text cuts a field at the first NUL. The client would take everything after it for other fields.
+// text truncates a field at the first NUL, because the client would parse the remainder as further fields.
 func text(s string) string {
 	if i := strings.IndexByte(s, 0); i >= 0 {
 		return s[:i]

@@ -10,41 +10,40 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Request codes, which a start-up packet may have in place of the protocol version.
+// Request codes that a startup packet may contain in place of a protocol version.
 const (
 	sslRequestCode    = 80877103
 	gssEncRequestCode = 80877104
 	cancelRequestCode = 80877102
 )
 
-// ErrHangup is in the chain of a start-up error that must not be sent to the client. PostgreSQL
-// closes the connection without an answer in these cases, since the client may not even speak its
-// protocol.
+// ErrHangup is wrapped by startup errors that must not be sent to the client. In these cases PostgreSQL closes the
+// connection without a response, because the client may be using a different protocol.
 var ErrHangup = errors.New("connection closed without an answer")
 
-// Startup has the contents of a client's start-up packet. As in PostgreSQL its texts may contain
-// any byte but NUL, so they need not be UTF-8.
+// Startup holds the contents of a client's startup packet. As in PostgreSQL, its strings may contain any byte
+// except NUL, so they are not necessarily valid UTF-8.
 type Startup struct {
-	// ProtocolVersion is the version that will be used: 3.0 or 3.2.
+	// ProtocolVersion is the negotiated protocol version: 3.0 or 3.2.
 	ProtocolVersion uint32
 	User            string
-	Database        string // the same as User if the client names none
-	// Options is the parameter "options". It has command-line switches, which must be applied
+	Database        string // defaults to User
+	// Options is the value of the "options" parameter. It contains command-line switches, which must be applied
 	// before Parameters.
 	Options string
-	// Parameters has all other parameters in the order in which they were sent. If one comes twice,
-	// the later value counts.
+	// Parameters lists all other parameters in the order they were sent. If a name is repeated, the last value
+	// wins.
 	Parameters []Parameter
 
-	unrecognized []string // protocol options (_pq_.…) that seqd does not know
-	requested    uint32   // the version that the client asked for
+	unrecognized []string // protocol options (prefix "_pq_.") that seqd does not recognize
+	requested    uint32   // the protocol version that the client requested
 }
 
-// Parameter is a run-time parameter's initial value.
+// Parameter is the initial value of a run-time parameter.
 type Parameter struct{ Name, Value string }
 
-// SecretLen returns the length of the cancel key. PostgreSQL sends 4 bytes up to protocol 3.1, and
-// 32 from 3.2 on.
+// SecretLen returns the length of the cancel key in bytes. As in PostgreSQL, it is 32 for protocol 3.2 and 4 for
+// earlier versions.
 func (s *Startup) SecretLen() int {
 	if s.ProtocolVersion >= pgproto3.ProtocolVersion32 {
 		return 32
@@ -52,23 +51,25 @@ func (s *Startup) SecretLen() int {
 	return 4
 }
 
-// CancelRequest asks the server to stop the statement of another connection.
+// CancelRequest asks the server to cancel the statement running on another connection.
 type CancelRequest struct {
 	ProcessID uint32
 	SecretKey []byte
 }
 
-// Startup reads start-up packets until one tells what the connection is for. Exactly one of the
-// results is not nil. Startup begins TLS if the client asks for it and Config has it, and declines
-// GSSAPI encryption. The caller must bound the time by SetReadDeadline. It must send an error to
-// the client, unless ErrHangup is in its chain.
+// Startup reads startup packets until it gets a StartupMessage or a CancelRequest. Exactly one of the three results
+// is non-nil. Startup negotiates TLS if the client requests it and Config enables it, and it declines GSSAPI
+// encryption.
+//
+// The caller must set a timeout with SetReadDeadline. It must send any error to the client, unless the error wraps
+// ErrHangup.
 func (c *Conn) Startup() (*Startup, *CancelRequest, error) {
 	config := c.tlsConfig()
 	sslDone, err := c.beginsWithTLS(config)
 	if err != nil {
 		return nil, nil, err
 	}
-	gssDone := sslDone // with TLS, GSSAPI encryption can't be asked for
+	gssDone := sslDone // GSSAPI encryption cannot be requested over TLS
 	for {
 		packet, err := c.startupPacket()
 		if err != nil {
@@ -99,8 +100,8 @@ func (c *Conn) Startup() (*Startup, *CancelRequest, error) {
 	}
 }
 
-// beginsWithTLS waits for the first byte, and tells whether the client has begun with a TLS
-// handshake. If so, it completes that.
+// beginsWithTLS waits for the first byte and reports whether the client started with a TLS handshake. If so, it
+// completes the handshake.
 func (c *Conn) beginsWithTLS(config *tls.Config) (bool, error) {
 	if config == nil {
 		return false, nil
@@ -114,7 +115,7 @@ func (c *Conn) beginsWithTLS(config *tls.Config) (bool, error) {
 	return true, c.directTLS(config)
 }
 
-// startupPacket reads a packet, and returns it without its length word.
+// startupPacket reads a startup packet and returns it without its length field.
 func (c *Conn) startupPacket() ([]byte, error) {
 	if err := c.in.fill(4); err != nil {
 		return nil, hangup("incomplete startup packet", err)
@@ -131,14 +132,14 @@ func (c *Conn) startupPacket() ([]byte, error) {
 	return packet, nil
 }
 
-// hangup returns an error that is only for the log, see ErrHangup.
+// hangup returns an error that is logged but not sent to the client. See ErrHangup.
 func hangup(message string, cause error) error {
 	return errors.Join(ErrHangup, sqlstate.Fatalf(sqlstate.ProtocolViolation, "%s", message), cause)
 }
 
-// answerEncryption answers a request for TLS or GSSAPI encryption. A client must wait for the
-// answer before it sends more. If there is input already, it may come from somebody in the middle,
-// so it is refused (CVE-2021-23214).
+// answerEncryption responds to a request for TLS or GSSAPI encryption. A client must wait for this response before
+// it sends more data. Input that is already buffered may have been injected by a man in the middle, so it is
+// rejected (CVE-2021-23214).
 func (c *Conn) answerEncryption(answer byte, request string) error {
 	c.out.buf = append(c.out.room(), answer)
 	if err := c.Flush(); err != nil {
@@ -162,7 +163,7 @@ func parseCancelRequest(packet []byte) (*CancelRequest, error) {
 	}, nil
 }
 
-// parseStartup reads the parameters of a start-up packet, and chooses the protocol version.
+// parseStartup parses the parameters of a startup packet and negotiates the protocol version.
 func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 	if major := version >> 16; major != 3 {
 		err := sqlstate.Fatalf(sqlstate.FeatureNotSupported,
@@ -174,7 +175,7 @@ func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 	}
 	s := &Startup{requested: version, ProtocolVersion: pgproto3.ProtocolVersion30}
 	if version >= pgproto3.ProtocolVersion32 {
-		s.ProtocolVersion = pgproto3.ProtocolVersion32 // 3.1 was never released, and counts as 3.0
+		s.ProtocolVersion = pgproto3.ProtocolVersion32 // 3.1 was never released and is treated as 3.0
 	}
 	if err := s.parseParameters(params); err != nil {
 		return nil, err
@@ -191,20 +192,20 @@ func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 	return s, nil
 }
 
-// negotiate tells the client the newest supported version, if it has asked for a newer one or for
-// unknown options.
+// negotiate sends NegotiateProtocolVersion if the client requested a version newer than 3.2 or an unrecognized
+// protocol option.
 func (c *Conn) negotiate(s *Startup) {
 	if s.requested <= pgproto3.ProtocolVersion32 && len(s.unrecognized) == 0 {
 		return
 	}
 	c.Send(&pgproto3.NegotiateProtocolVersion{
-		NewestMinorProtocol: s.ProtocolVersion, // the whole version, although the field's name says minor
+		NewestMinorProtocol: s.ProtocolVersion, // the full version number, despite the field's name
 		UnrecognizedOptions: s.unrecognized,
 	})
 }
 
-// refuseOldProtocol sends an error in the form of protocols 1 and 2, which is a text that ends with
-// a newline and a NUL.
+// refuseOldProtocol sends an error in the format of protocol versions 1 and 2: plain text followed by a newline and
+// a NUL.
 func (c *Conn) refuseOldProtocol(e *sqlstate.Error) error {
 	c.out.buf = append(c.out.room(), 'E')
 	c.out.buf = append(c.out.buf, string(e.Severity)+":  "+e.Message+"\n\x00"...)

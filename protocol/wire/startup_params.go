@@ -8,8 +8,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// parseParameters reads names and values, which all end with a NUL. An empty name ends the list,
-// and must be the packet's last byte.
+// parseParameters parses a list of NUL-terminated names and values. An empty name terminates the list and must be
+// the last byte of the packet.
 func (s *Startup) parseParameters(rest []byte) error {
 	for {
 		name, value, ok := bytes.Cut(rest, []byte{0})
@@ -55,7 +55,7 @@ func (s *Startup) set(name, value string) error {
 	return nil
 }
 
-// checkReplication refuses a client that asks for PostgreSQL's streaming replication.
+// checkReplication rejects a request for PostgreSQL's streaming replication.
 func checkReplication(value string) error {
 	on := value == "database"
 	if !on {
@@ -73,8 +73,7 @@ func checkReplication(value string) error {
 	return nil
 }
 
-// parseBool reads a boolean as PostgreSQL's parse_bool does. It accepts any unambiguous
-// abbreviation.
+// parseBool parses a boolean like PostgreSQL's parse_bool, which accepts any unambiguous prefix.
 func parseBool(s string) (value, ok bool) {
 	s = strings.ToLower(s)
 	abbreviates := func(word string, least int) bool {
@@ -89,9 +88,8 @@ func parseBool(s string) (value, ok bool) {
 	return false, false
 }
 
-// truncateName cuts a name to the longest that a name in the catalog can be. It does not cut
-// through a character. CREATE ROLE and CREATE DATABASE cut names in the same way, so that a long
-// name is still found.
+// truncateName truncates s at a character boundary to the maximum identifier length. CREATE ROLE and CREATE
+// DATABASE truncate in the same way, so an overlong name still matches.
 func truncateName(s string) string {
 	if len(s) < nameDataLen {
 		return s

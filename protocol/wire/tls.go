@@ -6,28 +6,28 @@ import (
 	"net"
 )
 
-// ALPN is the protocol's name in TLS. A client that begins with TLS at once must offer it. For one
-// that sends an SSLRequest first, that is optional.
+// ALPN is the protocol's identifier in TLS application-layer protocol negotiation. It is required for direct TLS
+// connections, and optional after an SSLRequest.
 const ALPN = "postgresql"
 
-// tlsRecord is the first byte of a TLS handshake. No start-up packet begins with it, because the
-// first byte is the highest one of its length.
+// tlsRecord is the first byte of a TLS handshake. A valid startup packet never begins with it, because its first
+// byte is the most significant byte of a small length.
 const tlsRecord = 0x16
 
 // TLS describes an encrypted connection.
 type TLS struct {
 	tls.ConnectionState
-	// Certificate is the server's certificate, which channel binding needs.
+	// Certificate is the server's certificate, which is needed for channel binding.
 	Certificate *x509.Certificate
 
 	transport *transport
 }
 
-// TLS returns how the connection is encrypted, nil if it is not.
+// TLS returns the connection's TLS state, or nil if the connection is not encrypted.
 func (c *Conn) TLS() *TLS { return c.tls }
 
-// tlsConfig returns the configuration for TLS, nil if there is none. As in PostgreSQL a Unix socket
-// is never encrypted.
+// tlsConfig returns the TLS configuration, or nil if TLS is disabled. As in PostgreSQL, Unix socket connections are
+// never encrypted.
 func (c *Conn) tlsConfig() *tls.Config {
 	if c.cfg.TLS == nil {
 		return nil
@@ -38,14 +38,14 @@ func (c *Conn) tlsConfig() *tls.Config {
 	return c.cfg.TLS()
 }
 
-// BeforeTLS sets two funcs, which may be nil. asked is called when the client has sent an
-// SSLRequest. turn is called when it has begun the handshake, before the expensive part. turn may
-// wait, and the done that it returns is called when the handshake is over.
+// BeforeTLS sets two optional callbacks that let the server limit concurrent handshakes. requested is called when
+// an SSLRequest arrives. acquire is called after the client has started the handshake but before the expensive
+// cryptography. It may block, and the done function that it returns is called when the handshake ends.
 func (c *Conn) BeforeTLS(asked func(), turn func() (done func(), err error)) {
 	c.beforeTLS.asked, c.beforeTLS.turn = asked, turn
 }
 
-// acceptTLS answers an SSLRequest with yes, and encrypts.
+// acceptTLS accepts an SSLRequest and performs the TLS handshake.
 func (c *Conn) acceptTLS(config *tls.Config) error {
 	if c.beforeTLS.asked != nil {
 		c.beforeTLS.asked()
@@ -54,15 +54,14 @@ func (c *Conn) acceptTLS(config *tls.Config) error {
 		return err
 	}
 	if err := c.in.fill(1); err != nil {
-		c.out.err = err // sends nothing more: the client expects TLS
+		c.out.err = err // block further plaintext output; the client expects TLS
 		return hangup("could not accept SSL connection", err)
 	}
 	return c.handshake(config)
 }
 
-// directTLS encrypts a connection that begins with a TLS handshake (libpq 17's
-// sslnegotiation=direct). The client must name the protocol in the handshake. Otherwise an attacker
-// could redirect a client of another protocol to this server.
+// directTLS handles a connection that starts with a TLS handshake (sslnegotiation=direct in libpq 17). ALPN is
+// mandatory here, because otherwise an attacker could redirect a client of another protocol to this server.
 func (c *Conn) directTLS(config *tls.Config) error {
 	if err := c.handshake(config); err != nil {
 		return err
@@ -73,8 +72,8 @@ func (c *Conn) directTLS(config *tls.Config) error {
 	return nil
 }
 
-// handshake encrypts the connection. It first waits for its turn, see BeforeTLS. Some bytes of the
-// handshake have arrived already.
+// handshake waits for a handshake slot (see BeforeTLS) and then performs the TLS handshake, whose first bytes are
+// already in the input buffer.
 func (c *Conn) handshake(config *tls.Config) error {
 	if c.beforeTLS.turn != nil {
 		done, err := c.beforeTLS.turn()
@@ -88,13 +87,13 @@ func (c *Conn) handshake(config *tls.Config) error {
 	return c.startTLS(config, &transport{Conn: c.net, first: received})
 }
 
-// startTLS does the handshake over conn, which reads from and writes to c.net. Deadlines are still
-// set on c.net, and it is c.net that is closed.
+// startTLS performs the handshake over conn, which wraps c.net. Deadlines and Close continue to operate on c.net
+// directly.
 func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 	c.out.extendDeadline()
 	encrypted := tls.Server(conn, config)
 	if err := encrypted.Handshake(); err != nil {
-		c.out.err = err // sends nothing more: the client expects TLS
+		c.out.err = err // block further plaintext output; the client expects TLS
 		return hangup("could not accept SSL connection", err)
 	}
 	c.in.release()
@@ -106,16 +105,17 @@ func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 	return nil
 }
 
-// sayGoodbyeTLS sends close_notify, by which the client knows that the connection was not cut by
-// somebody else.
+// sendCloseNotify sends the TLS close_notify alert, which lets the client distinguish an orderly close from a
+// truncation attack.
 func (c *Conn) sayGoodbyeTLS() {
 	if encrypted, ok := c.out.dst.(*tls.Conn); ok {
-		_ = encrypted.CloseWrite() // the client may be gone
+		_ = encrypted.CloseWrite() // the client may have disconnected
 	}
 }
 
-// seal replaces the messages in the output by their TLS records. These must be sent before TLS reads or writes
-// again. It also looks whether more has arrived, so that what TLS says to that, an alert perhaps, follows them.
+// seal encrypts the pending output, replacing the messages with TLS records. The records must be sent before the
+// next TLS read or write. seal also polls for input, so that any reply generated by the TLS layer, such as an
+// alert, is queued after the records.
 func (c *Conn) seal() {
 	o, t := &c.out, c.tls.transport
 	lent := o.from.Get().(*[]byte)
@@ -126,11 +126,11 @@ func (c *Conn) seal() {
 	o.buf, o.lent, t.kept = t.kept, lent, nil
 }
 
-// transport is the connection below TLS.
+// transport is the connection beneath the TLS layer.
 type transport struct {
 	net.Conn
-	first []byte // has been read already, and Read returns it again
-	kept  []byte // if it is not nil, Write appends to it and sends nothing
+	first []byte // bytes read before the handshake, which Read returns first
+	kept  []byte // if non-nil, Write appends to this buffer instead of sending
 }
 
 func (t *transport) Read(b []byte) (int, error) {

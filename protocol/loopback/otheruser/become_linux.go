@@ -10,7 +10,7 @@ import (
 
 const supported = true
 
-// become makes this thread open files and sockets as another user.
+// become sets this thread's file system UID, so that the files and sockets that it opens belong to u.
 func become(tb testing.TB, u loopback.User) {
 	tb.Helper()
 	if _, err := unix.SetfsuidRetUid(int(u)); err != nil {

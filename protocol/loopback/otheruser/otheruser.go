@@ -1,4 +1,4 @@
-// Package otheruser lets tests open sockets as another user of the machine.
+// Package otheruser lets tests open sockets as a different OS user.
 package otheruser
 
 import (
@@ -10,11 +10,11 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// Nobody is the user that Do acts as.
+// Nobody is the UID of the user "nobody", which Do impersonates.
 const Nobody loopback.User = 65534
 
-// Do runs f as Nobody: the files and sockets that f opens in its own goroutine belong to that user.
-// It skips the test if this process may not do that.
+// Do runs f as the user Nobody, who then owns the files and sockets that f opens on the calling goroutine. Do skips
+// the test if the process cannot switch users.
 func Do(tb testing.TB, f func()) {
 	tb.Helper()
 	if os.Getuid() != 0 || !supported {
