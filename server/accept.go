@@ -12,14 +12,14 @@ import (
 	"seqd/protocol/wire"
 )
 
-// Serve waits between these bounds after a transient error of Accept.
+// Bounds of the exponential backoff that Serve applies after a transient Accept error.
 const (
 	minAcceptDelay = 5 * time.Millisecond
 	maxAcceptDelay = time.Second
 )
 
-// Serve accepts connections from ln until Shutdown or Close, and then returns ErrServerClosed. It
-// returns earlier only with an error that does not go away by waiting. In the end it closes ln.
+// Serve accepts connections from ln until Shutdown or Close is called, and then returns ErrServerClosed. It retries
+// transient errors and returns any other error immediately. Serve always closes ln.
 func (s *Server) Serve(ln net.Listener) error {
 	defer ln.Close()
 	if !s.addListener(ln) {
@@ -57,7 +57,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 }
 
-// roomForMore returns what Accept would if the process had no descriptors but MaxSockets.
+// checkSocketLimit returns an error that wraps EMFILE if MaxSockets connections are open. Serve handles it as if
+// the process had run out of file descriptors.
 func (s *Server) roomForMore() error {
 	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
 		return fmt.Errorf("%w: clients may have %d", syscall.EMFILE, most)
@@ -65,16 +66,15 @@ func (s *Server) roomForMore() error {
 	return nil
 }
 
-// ServeConn serves one connection, and returns when that is over. Tests use it for connections
-// without a socket.
+// ServeConn serves one connection and returns when it has closed. Tests use it for in-memory connections.
 func (s *Server) ServeConn(conn net.Conn) {
 	if ended := make(chan struct{}); s.start(conn, ended) {
 		<-ended
 	}
 }
 
-// start has a connection served when its client speaks, and does not wait. If it returns true, ended
-// is closed in the end, unless it is nil.
+// start arranges for conn to be served when the client sends its first bytes. It does not block. It returns false
+// if the server is closing. Otherwise ended, if non-nil, is closed when the connection ends.
 func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
 	if !s.enter() {
@@ -95,7 +95,7 @@ func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	return true
 }
 
-// enter counts a connection, or refuses it because the server is closing.
+// trackConn counts a new connection. It returns false if the server is closing.
 func (s *Server) enter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,53 +11,56 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// errLineFull refuses a client because too many are waiting already.
+// errQueueFull means that a client was refused because too many clients are already waiting.
 var errLineFull = errors.New("too many clients wait in line")
 
-// perProcessor is how many clients may have their turn at the same time, for each processor.
-// Proving a password costs a client some milliseconds, maybe on this machine. If all clients did it
-// at once, none would finish before the last one does. But there must be many turns, because a
-// client that is far away spends most of its turn on the network.
+// slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently. Computing a
+// SCRAM proof takes a client several milliseconds of CPU time, possibly on this machine. Without a limit, a burst
+// of clients would compete for the CPU and all finish late. The limit must still be high, because a distant client
+// holds its slot mostly while it waits for the network.
 const perProcessor = 32
 
-// answerTime is how long a client nearby takes to answer while others do the same, without the
-// processor time that the answer costs.
+// answerTime is the expected response time of a nearby client during a burst of logins, excluding the CPU time that
+// it needs to compute the response.
 const answerTime = 100 * time.Millisecond
 
-// line makes clients wait for the part of a login that is work for both sides. They get their turns
-// in order of arrival, but networks take turns, so that a crowd from one network delays only
-// itself. A client that is late with its answer keeps its turn, but no longer its place: the next
-// client gets that. The more clients are late, the longer it takes until one counts as late, since
-// then it is probably the machine that is slow.
+// authQueue is a fair semaphore for the login steps that are expensive for both client and server: the TLS
+// handshake and the SCRAM proof. Slots are granted round-robin across client networks and in arrival order within a
+// network, so a flood from one network delays only that network.
+//
+// A client that holds its slot for too long is marked late. It may continue, but it no longer counts against the
+// capacity, so the next client is admitted. The allowed time grows with the number of late clients, because many
+// late clients suggest that the machine itself is slow.
 type line struct {
-	places  int // how many turns there may be at a time, without late ones
-	waitMax int // how many clients may wait
+	places  int // maximum number of active slots, excluding late ones
+	waitMax int // maximum number of waiting clients
 
 	mu      sync.Mutex
-	busy    int // turns that are not late
-	late    int // turns that are late
-	waiting int // clients that wait for a turn
+	busy    int // number of active slots that are not late
+	late    int // number of active slots that are late
+	waiting int // number of clients waiting for a slot
 	lanes   map[netip.Prefix]*lane
-	next    *list.List // of *lane: the first one gets the next turn
+	next    *list.List // round-robin list of *lane; the front lane gets the next slot
 }
 
-// lane has the clients of one network that wait.
+// lane is the FIFO queue of the waiting clients from one network.
 type lane struct {
 	from  netip.Prefix
 	turns []*turn
-	place *list.Element // in line.next
+	place *list.Element // this lane's element in authQueue.next
 }
 
-// turn is the turn of one client, or its wait for one.
+// slot is one client's request to an authQueue. It is waiting until it is granted, and then active until it is
+// released.
 type turn struct {
 	line     *line
 	patience time.Duration
 
-	given chan struct{} // closed when the turn begins, or is refused
-	// Guarded by line.mu.
+	given chan struct{} // closed when the slot is granted or refused
+	// These fields are guarded by queue.mu.
 	refused bool
 	over    bool
-	timer   *time.Timer // makes the turn late; nil: it has not begun
+	timer   *time.Timer // marks the slot as late when it fires; nil until the slot is granted
 	late    bool
 }
 
@@ -68,8 +71,8 @@ func newLine(waitMax int) *line {
 	}
 }
 
-// enter waits for a turn. The caller must end it by leave. If that takes longer than patience, the
-// turn is late, and the next client gets its place.
+// acquire waits for a slot, which the caller must release. If the caller holds the slot for longer than about
+// lateAfter, the slot is marked late and the next client is admitted.
 func (l *line) enter(ctx context.Context, from netip.Prefix, patience time.Duration) (*turn, error) {
 	t := &turn{line: l, patience: patience, given: make(chan struct{})}
 	l.mu.Lock()
@@ -88,8 +91,8 @@ func (l *line) enter(ctx context.Context, from netip.Prefix, patience time.Durat
 	return t, nil
 }
 
-// queue adds a turn to the lane of its network. If too many clients wait then, it refuses the last
-// one of the longest lane.
+// enqueue appends a request to the lane of its network. If that exceeds waitMax, it refuses the newest request in
+// the longest lane. The caller must hold q.mu.
 func (l *line) queue(t *turn, from netip.Prefix) {
 	own := l.lanes[from]
 	if own == nil {
@@ -113,7 +116,8 @@ func (l *line) queue(t *turn, from netip.Prefix) {
 	close(last.given)
 }
 
-// shorten takes one turn out of a lane. rest has the remaining ones.
+// shorten records that one request has left lane n, and deletes the lane if it is now empty. rest holds the
+// remaining requests.
 func (l *line) shorten(n *lane, rest []*turn) {
 	l.waiting--
 	if n.turns = rest; len(rest) == 0 {
@@ -122,7 +126,7 @@ func (l *line) shorten(n *lane, rest []*turn) {
 	}
 }
 
-// serve begins the next turns as long as there are places. The caller must hold l.mu.
+// dispatch grants slots to waiting clients while there is free capacity. The caller must hold q.mu.
 func (l *line) serve() {
 	for l.busy < l.places && l.next.Len() > 0 {
 		n := l.next.Front().Value.(*lane)
@@ -139,7 +143,7 @@ func (l *line) serve() {
 	}
 }
 
-// isLate gives the turn's place to the next client.
+// markLate stops counting the slot against the capacity, and admits the next client.
 func (t *turn) isLate() {
 	l := t.line
 	l.mu.Lock()
@@ -153,7 +157,7 @@ func (t *turn) isLate() {
 	l.serve()
 }
 
-// leave ends a turn, or the wait for it. Only the first call has an effect.
+// release frees the slot, or cancels the request if it is still waiting. It is idempotent.
 func (t *turn) leave() {
 	l := t.line
 	l.mu.Lock()

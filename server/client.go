@@ -9,24 +9,23 @@ import (
 	"seqd/protocol/wire"
 )
 
-// Client is one connection whose start-up packet has been read.
+// Client is a connection whose startup packet has been read.
 type Client struct {
 	Conn    *wire.Conn
-	Startup *wire.Startup // nil after Handler.Begin
+	Startup *wire.Startup // nil after Handler.Begin has succeeded
 	user    string
-	// PID and Secret are for BackendKeyData. PID is 0 during authentication.
+	// PID and Secret are sent in BackendKeyData. PID is 0 during authentication.
 	PID    uint32
 	Secret []byte
 
-	// turn and displaced do the work of Turn and Displaced. They are set during authentication
-	// only.
+	// acquireSlot and displaced implement AcquireSlot and Displaced. They are non-nil only during authentication.
 	turn      func(cost time.Duration) (func(), error)
 	displaced func() bool
 
 	mu          sync.Mutex
 	onCancel    func()
 	onTerminate func(cause *sqlstate.Error)
-	cause       *sqlstate.Error // why the client was terminated; nil: it was not
+	cause       *sqlstate.Error // reason for termination; nil if the client has not been terminated
 }
 
 func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
@@ -35,26 +34,26 @@ func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 	return &Client{Conn: conn, Startup: startup, user: startup.User, Secret: secret}
 }
 
-// Turn waits until it is the client's turn to prove who it is. Only some clients do so at a time,
-// see perProcessor. cost is roughly the processor time that the proof takes the client. The caller
-// must call done when the proof has arrived.
+// AcquireSlot waits until the client may compute its authentication proof, which only a limited number of clients
+// may do concurrently (see slotsPerCPU). cost is an estimate of the CPU time that the client needs for the proof.
+// The caller must call done once the proof has arrived.
 func (c *Client) Turn(cost time.Duration) (done func(), err error) { return c.turn(cost) }
 
-// Displaced tells, during authentication, whether the server has closed the connection to make room
-// for others. The server has then logged that, so the Authenticator need not.
+// Displaced reports whether the server closed this connection during authentication to make room for others. The
+// server has already logged this, so the Authenticator does not need to.
 func (c *Client) Displaced() bool { return c.displaced != nil && c.displaced() }
 
-// OnCancel sets the func that is called for a CancelRequest. It is called from another goroutine,
-// possibly when no statement is running, and must not wait.
+// OnCancel sets the function to call when a CancelRequest arrives for this client. f runs on another goroutine,
+// possibly while no statement is running, and must not block.
 func (c *Client) OnCancel(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.onCancel = f
 }
 
-// OnTerminate sets a func that is called when the session has to end. If
-// the client is terminated already, f is called at once. It must not wait. Afterwards Receive fails
-// with a timeout instead of waiting (wire.Conn.Interrupt).
+// OnTerminate sets the function to call when the session must end. If the client has already been terminated, f is
+// called immediately. f must not block. After termination, Receive returns a timeout error instead of blocking (see
+// wire.Conn.Interrupt).
 func (c *Client) OnTerminate(f func(cause *sqlstate.Error)) {
 	c.mu.Lock()
 	c.onTerminate = f
@@ -74,7 +73,7 @@ func (c *Client) cancel() {
 	}
 }
 
-// terminate makes the session end. Only the first call has an effect.
+// terminate asks the session to end with the given error. Only the first call has an effect.
 func (c *Client) terminate(cause *sqlstate.Error) {
 	c.mu.Lock()
 	if c.cause != nil {

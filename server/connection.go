@@ -13,18 +13,18 @@ import (
 	"seqd/protocol/wire"
 )
 
-// connection serves one client, from start-up to the end. While the session waits for its client,
-// no goroutine belongs to it; see eventloop.
+// connection serves one client from startup until it disconnects. It has no goroutine while the session is waiting
+// for input; see package eventloop.
 type connection struct {
 	*Server
 	conn    *wire.Conn
 	client  *Client       // nil until the client is authenticated
-	session Session       // nil until the session has begun
-	ended   chan struct{} // closed when the connection is over; nil: nobody waits for that
-	again   func()        // serve, made only once because a func costs an allocation
+	session Session       // nil until the session has started
+	ended   chan struct{} // closed when the connection ends; may be nil
+	again   func()        // cached method value c.serve, which would otherwise be allocated for each request
 }
 
-// open serves the client from the beginning.
+// open authenticates the client, starts its session and serves its first requests.
 func (c *connection) open(l *login) {
 	if err := c.begin(l); c.session == nil {
 		c.over(err)
@@ -36,11 +36,11 @@ func (c *connection) open(l *login) {
 	}
 }
 
-// turnReads is how often the input of one client is read in a row. Then a goroutine of its own goes on,
-// so that nobody waits for a client that always has more.
+// readBurst is the number of consecutive reads from one client after which its connection leaves the poller and
+// continues on its own goroutine. This prevents a client that never stops sending from starving others.
 const turnReads = 8
 
-// serve goes on with the session when there is something to do, until it waits again, or is over.
+// serve runs the session until it has no more input or has ended.
 func (c *connection) serve() {
 	for n := 0; c.conn.Next(c.again); n++ {
 		if n == turnReads {
@@ -66,12 +66,13 @@ func (c *connection) begin(l *login) (err error) {
 	session, err := c.cfg.Handler.Begin(c.client)
 	if err == nil {
 		c.session = session
-		c.client.Startup = nil // the session has what it needs of it
+		c.client.Startup = nil // free the packet; the session has copied the values that it needs
 	}
 	return err
 }
 
-// run lets the session work, and tells whether it goes on.
+// run lets the session process its input and reports whether the session is still open. If it is not, run closes
+// the connection.
 func (c *connection) run() bool {
 	waits, err := c.runSession()
 	if !waits {
@@ -98,7 +99,8 @@ func (c *connection) over(err error) {
 	c.conns.Done()
 }
 
-// rescue turns a panic into an error, so that a bug ends one session and not the server.
+// recoverPanic converts a panic to an error, so that a bug terminates one session rather than the whole server. It
+// must be deferred.
 func (s *Server) rescue(conn *wire.Conn, err *error) {
 	if p := recover(); p != nil {
 		s.log.Error("panic in a session", "client", origin(conn), "panic", p, "stack", string(debug.Stack()))
@@ -119,8 +121,8 @@ func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
 	s.log.Info("cancel request with a wrong process ID or key", "client", origin(conn), "pid", request.ProcessID)
 }
 
-// farewell closes the connection. Before, it sends the client the reason, unless the session has
-// done so, or the client must not know.
+// closeConn logs err and closes the connection. It first sends a *sqlstate.Error to the client as FATAL, unless the
+// session has already sent a FATAL error or err wraps wire.ErrHangup.
 func (s *Server) farewell(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {
@@ -145,7 +147,7 @@ func (s *Server) farewell(conn *wire.Conn, err error) {
 		if !hangup && !conn.SaidFarewell() {
 			fatal := *e
 			fatal.Severity = sqlstate.SeverityFatal
-			_ = conn.SendError(&fatal) // no error, since it is no notice
+			_ = conn.SendError(&fatal) // SendError can fail only for a notice
 		}
 	default:
 		s.log.Debug("connection failed", "client", origin(conn), "error", err)

@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// welcome reads the start-up packets and authenticates the client. It returns neither a client nor
-// an error if the connection was only for a CancelRequest, which is done then.
+// handshake reads the startup packets, authenticates the client and registers it. If the connection carried a
+// CancelRequest, handshake processes it and returns nil, nil.
 func (s *Server) welcome(l *login) (*Client, error) {
 	client, err := s.identify(l)
 	if cause := s.pending.remove(l); cause != nil {
@@ -30,7 +30,7 @@ func (s *Server) welcome(l *login) (*Client, error) {
 	return client, nil
 }
 
-// identify reads the start-up packets, and lets the Authenticator check who the client is.
+// identify reads the startup packets and runs the Authenticator.
 func (s *Server) identify(l *login) (*Client, error) {
 	if err := l.conn.SetReadDeadline(l.deadline); err != nil {
 		return nil, err
@@ -71,11 +71,12 @@ func (s *Server) authenticate(l *login, client *Client) error {
 	return nil
 }
 
-// passing is the context of an authentication. Who asks for Done is about to wait, so it passes the event loop on.
+// handoffContext is the context passed to Authenticate. A call to Done implies that the caller is about to block,
+// so the first call hands off the event loop (see wire.Conn.HandOff).
 type passing struct {
 	context.Context
 	client *Client
-	once   sync.Once // derived contexts ask again later, from other goroutines
+	once   sync.Once // derived contexts call Done again later, from other goroutines
 }
 
 // Done implements context.Context.
@@ -85,15 +86,16 @@ func (p *passing) Done() <-chan struct{} {
 }
 
 const (
-	// maxPatience bounds how much time a proof's cost adds until a client's turn is late.
+	// maxProofTime caps the extra time that a client is allowed for computing its proof before its slot is marked
+	// late.
 	maxPatience = 10 * time.Second
-	// crowdedDelay is how long the server waits before it refuses a client because the line is
-	// full. Otherwise the client would try again at once.
+	// crowdedDelay is how long the server waits before it refuses a client because the queue is full. The delay
+	// stops clients from retrying in a tight loop.
 	crowdedDelay = time.Second
 )
 
-// turn makes a client wait in a line. While the client waits and while it has its turn, its
-// connection is not closed to make room for others. Afterwards the whole AuthTimeout is left.
+// acquireSlot waits for a slot in a queue, and then resets the read deadline to a full AuthTimeout. A connection
+// that is waiting for a slot or holding one is never closed to make room for others.
 func (s *Server) turn(l *login, in *line, patience time.Duration) (done func(), err error) {
 	l.conn.PassOn()
 	s.pending.works(l)

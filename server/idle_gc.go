@@ -6,35 +6,34 @@ import (
 	"time"
 )
 
-// After many clients have connected, much memory is no longer needed: garbage of start-ups and
-// first statements, and stacks that were deep for a moment. When sessions of silent clients shed what
-// they can make again, there is even more. Only a garbage collection frees it. But sessions that wait for their clients make no
-// garbage, so the next collection may be minutes away.
+// A burst of new connections leaves much unused memory: garbage from startup and the first statements, and
+// goroutine stacks that grew briefly. Idle sessions free more when they trim their caches. Only a garbage
+// collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may be
+// minutes away.
 const (
-	settleCrowd = 100                    // fewer sessions, begun or silent, are not worth a collection
-	settleQuiet = 500 * time.Millisecond // how long none must begin or fall silent before the collection
+	settleCrowd = 100                    // minimum number of started or trimmed sessions that justifies a collection
+	settleQuiet = 500 * time.Millisecond // time that must pass with no further such session before collecting
 )
 
-// settling collects garbage and returns memory to the system when many sessions have begun or given
-// memory up. It waits until no more follow: as long as they do, they make so much garbage that Go
-// collects it anyway.
+// idleGC runs a garbage collection and returns memory to the OS after many sessions have started or trimmed their
+// caches. It waits until the burst is over, because allocations during the burst trigger collections anyway.
 type settling struct {
 	quiet   time.Duration
 	collect func()
 
 	mu      sync.Mutex
-	counted int // sessions begun or silent since the last collection
+	counted int // number of sessions started or trimmed since the last collection
 	timer   *time.Timer
 }
 
 func newSettling() *settling {
 	return &settling{quiet: settleQuiet, collect: func() {
 		debug.FreeOSMemory()
-		debug.FreeOSMemory() // stacks and pools are given up by one collection and free after the next
+		debug.FreeOSMemory() // stacks and sync.Pool entries take two collections to be freed
 	}}
 }
 
-// count is called when so many sessions have begun, or given memory up.
+// count records that the given number of sessions have started or trimmed their caches.
 func (s *settling) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +54,7 @@ func (s *settling) settle() {
 	s.collect()
 }
 
-// stop makes sure that no collection follows. The server calls it when it closes.
+// stop cancels any scheduled collection. It is called when the server closes.
 func (s *settling) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

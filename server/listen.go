@@ -10,11 +10,11 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// Listeners are all that one server listens on.
+// Listeners is the set of listeners of one server.
 type Listeners []net.Listener
 
-// Listen opens TCP addresses: all of them, or none. The host localhost means 127.0.0.1 and
-// ::1, since clients may try either.
+// Listen listens on all of the given TCP addresses. If one fails, it closes the others. The host "localhost" means
+// both 127.0.0.1 and ::1, because clients may try either.
 func Listen(addresses []string) (Listeners, error) {
 	var all Listeners
 	for _, address := range addresses {
@@ -42,7 +42,7 @@ func (ls Listeners) open(address string) (Listeners, error) {
 	}
 	network := TCPNetwork(host)
 	if network == "tcp" && ls.haveIPv4(port) {
-		network = "tcp6" // [::] beside them, as PostgreSQL has it
+		network = "tcp6" // IPv4 has its own listener, so make this one IPv6-only, as PostgreSQL does
 	}
 	l, err := net.Listen(network, address)
 	if err != nil {
@@ -51,8 +51,8 @@ func (ls Listeners) open(address string) (Listeners, error) {
 	return Listeners{l}, nil
 }
 
-// TCPNetwork returns the network for package net on which to listen at a host. Go would open 0.0.0.0
-// for IPv6, too, where a firewall may have no rules.
+// TCPNetwork returns the network name to pass to net.Listen for host. It is "tcp4" for an IPv4 address, because
+// with "tcp" Go would make 0.0.0.0 accept IPv6 too, which the firewall may not cover.
 func TCPNetwork(host string) string {
 	if net.ParseIP(host).To4() != nil {
 		return "tcp4"
@@ -60,7 +60,7 @@ func TCPNetwork(host string) string {
 	return "tcp"
 }
 
-// haveIPv4 tells whether a port is open at an address of IPv4.
+// haveIPv4 reports whether ls is listening on port at any IPv4 address.
 func (ls Listeners) haveIPv4(port string) bool {
 	for _, l := range ls {
 		if at, ok := l.Addr().(*net.TCPAddr); ok && at.IP.To4() != nil && strconv.Itoa(at.Port) == port {
@@ -70,7 +70,7 @@ func (ls Listeners) haveIPv4(port string) bool {
 	return false
 }
 
-// freePortTries is how many free ports of IPv4 are tried for one that is free for IPv6, too.
+// freePortTries is the number of attempts to find an ephemeral port that is free for both IPv4 and IPv6.
 const freePortTries = 20
 
 func (ls Listeners) openLocalhost(port string) (Listeners, error) {
@@ -82,7 +82,7 @@ func (ls Listeners) openLocalhost(port string) (Listeners, error) {
 	}
 }
 
-// openFamilies opens a port for IPv4 and IPv6; a machine may lack one of them.
+// openFamilies listens on port at both 127.0.0.1 and ::1. It succeeds if the machine supports at least one of them.
 func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	var all Listeners
 	var missing error
@@ -96,7 +96,7 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 		switch {
 		case err == nil:
 			all = append(all, l)
-			port = strconv.Itoa(l.Addr().(*net.TCPAddr).Port) // 0 becomes the same for both
+			port = strconv.Itoa(l.Addr().(*net.TCPAddr).Port) // if port was 0, use the assigned port for both families
 		case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EAFNOSUPPORT):
 			missing = err
 		default:
@@ -109,8 +109,8 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	return nil, missing
 }
 
-// have tells whether clients of an address are served already: it was named twice, or is one
-// of all addresses. 0.0.0.0 is all of IPv4, [::] and an empty host are all that there are.
+// have reports whether ls already covers an address, either because it was listed twice or through a wildcard.
+// 0.0.0.0 covers all IPv4 addresses, and [::] or an empty host covers all addresses.
 func (ls Listeners) have(host, port string) bool {
 	ip := net.ParseIP(host)
 	if host == "" {
@@ -128,7 +128,7 @@ func (ls Listeners) have(host, port string) bool {
 	return false
 }
 
-// Close closes all.
+// Close closes all listeners.
 func (ls Listeners) Close() error {
 	errs := make([]error, len(ls))
 	for i, l := range ls {
@@ -137,7 +137,7 @@ func (ls Listeners) Close() error {
 	return errors.Join(errs...)
 }
 
-// Addresses returns where the server listens, as Listen takes it.
+// Addresses returns the listening addresses in the format that Listen accepts.
 func (ls Listeners) Addresses() []string {
 	all := make([]string, len(ls))
 	for i, l := range ls {
@@ -146,5 +146,5 @@ func (ls Listeners) Addresses() []string {
 	return all
 }
 
-// String names the addresses for people.
+// String returns the addresses as a comma-separated list.
 func (ls Listeners) String() string { return strings.Join(ls.Addresses(), ", ") }

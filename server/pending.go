@@ -10,32 +10,32 @@ import (
 	"seqd/protocol/wire"
 )
 
-// pending holds the connections that are not authenticated yet. It bounds how many of them wait for
-// their clients to send something. If there is one more, the oldest is closed to make room.
-// Connections whose clients have sent nothing yet are counted apart, so that a crowd of them can't
-// push out clients that are logging in. A connection is not closed while its client waits for the
-// server or has its turn.
+// pending tracks unauthenticated connections. It limits how many of them may be waiting for input from their
+// clients, and closes the oldest when the limit is exceeded.
+//
+// Clients that have sent nothing yet are counted separately, so that a flood of them cannot evict clients that are
+// in the middle of logging in. A connection that is waiting for an authQueue slot or holding one is never evicted.
 type pending struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
-	max    int // how many may be in each list of silent
+	max    int // maximum length of each list in silent
 	closed bool
 	all    map[*login]struct{}
-	// silent has the connections that wait for their clients, the longest wait first. The first
-	// list is for clients that have sent nothing yet, the second for all others.
-	silent [2]*list.List  // of *login
-	closes map[string]int // how many were closed and not logged yet, by reason
+	// silent lists the connections that are waiting for client input, oldest first. silent[0] holds the clients
+	// that have sent nothing yet, and silent[1] holds the others.
+	silent [2]*list.List  // elements are *login
+	closes map[string]int // number of connections closed in the current log interval, by reason
 }
 
-// login is a connection that is not authenticated yet.
+// login is a connection that has not been authenticated yet.
 type login struct {
 	conn     *wire.Conn
-	deadline time.Time // for the start-up packet
-	// Guarded by pending.mu.
-	spoke  int             // index in pending.silent: 0 until the client has sent something, then 1
-	silent *list.Element   // in pending.silent; nil: the connection does not wait for its client
-	cause  *sqlstate.Error // why the connection is being closed; nil: it is not
+	deadline time.Time // deadline for receiving the startup packet
+	// These fields are guarded by pending.mu.
+	spoke  int             // index into pending.silent: 0 until the client has sent something, then 1
+	silent *list.Element   // element in pending.silent; nil if the connection is not waiting for client input
+	cause  *sqlstate.Error // reason for closing the connection; nil if it is not being closed
 }
 
 func newPending(limit int, log *slog.Logger) *pending {
@@ -48,7 +48,7 @@ func (p *pending) len() int {
 	return len(p.all)
 }
 
-// add adds a new connection, which waits for its client. It returns nil if the server is closing.
+// add registers a new connection that is waiting for client input. It returns nil if the server is closing.
 func (p *pending) add(c *wire.Conn) *login {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +61,7 @@ func (p *pending) add(c *wire.Conn) *login {
 	return l
 }
 
-// spoke records that the client has sent something, and that the connection waits for it again.
+// markWaiting records that the client has sent something and that the connection is waiting for its next message.
 func (p *pending) spoke(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,14 +70,14 @@ func (p *pending) spoke(l *login) {
 	p.enlist(l)
 }
 
-// works records that the connection does not wait for its client now, so it must not be closed.
+// markBusy records that the connection is not waiting for client input, which exempts it from eviction.
 func (p *pending) works(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unlist(l)
 }
 
-// unlist takes a connection off the list of those that wait for their clients.
+// unlist removes a connection from p.silent. The caller must hold p.mu.
 func (p *pending) unlist(l *login) {
 	if l.silent != nil {
 		p.silent[l.spoke].Remove(l.silent)
@@ -85,13 +85,13 @@ func (p *pending) unlist(l *login) {
 	}
 }
 
-// candidates is how many of the oldest connections enlist looks at to find one to close. It passes
-// over clients that have sent something. If all of them have, the server is behind with reading and
-// will soon have fewer that wait, so none is closed.
+// candidates is the number of old connections that enlist examines to find one to evict. It skips connections that
+// have unread input. If all candidates do, the server is merely slow to read and the list will soon shrink, so none
+// is evicted.
 const candidates = 8
 
-// enlist adds a connection to the list of those that wait for their clients. If there are too many
-// then, it closes an old one.
+// enlist appends a connection to p.silent, and evicts an old one if the list is then too long. The caller must hold
+// p.mu.
 func (p *pending) enlist(l *login) {
 	if l.cause != nil {
 		return
@@ -108,8 +108,8 @@ func (p *pending) enlist(l *login) {
 	}
 }
 
-// endOldest closes the first connection of a list, and tells whether it has. If its client has sent something, it
-// is the server that is behind, and the connection goes to the end of the list instead.
+// evictOldest closes the first connection in a list and reports whether it did. If that connection has unread
+// input, the delay is the server's fault, so it is moved to the end of the list instead.
 func (p *pending) endOldest(silent *list.List, why string) bool {
 	oldest := silent.Front().Value.(*login)
 	if oldest.conn.PeerWaits() {
@@ -120,7 +120,7 @@ func (p *pending) endOldest(silent *list.List, why string) bool {
 	return true
 }
 
-// remove removes a connection. It returns an error if the connection was closed to make room.
+// remove stops tracking a connection. It returns an error if the connection was evicted.
 func (p *pending) remove(l *login) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,8 +132,8 @@ func (p *pending) remove(l *login) error {
 	return nil
 }
 
-// makeRoom closes up to an eighth of the connections that wait for their clients, the oldest first. It is
-// called when the server has run out of file descriptors or memory.
+// makeRoom evicts up to an eighth of the connections that are waiting for client input, oldest first. It is called
+// when the server has run out of file descriptors or memory.
 func (p *pending) makeRoom() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -146,26 +146,27 @@ func (p *pending) makeRoom() {
 	}
 }
 
-// ended tells whether a connection was closed to make room.
+// evicted reports whether the connection was closed to make room for others.
 func (p *pending) ended(l *login) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return l.cause != nil
 }
 
-// refuse closes a connection whose client found the line full.
+// refuse closes a connection because the authQueue is full.
 func (p *pending) refuse(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.end(l, "too many others were waiting to log in")
 }
 
-// errCrowded is the error for a client that is refused because too many others log in.
+// errCrowded returns the error for a client that is refused because too many others are logging in.
 func errCrowded() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many clients are logging in").WithHint("Try again in a moment.")
 }
 
-// end makes the connection's own goroutine send the reason to the client, and close.
+// evict interrupts the connection's goroutine, which then sends the reason to the client and closes the connection.
+// The caller must hold p.mu.
 func (p *pending) end(l *login, why string) {
 	p.unlist(l)
 	if l.cause == nil {
@@ -175,10 +176,11 @@ func (p *pending) end(l *login, why string) {
 	}
 }
 
-// noteEvery is how often the log mentions closed connections, however many there are.
+// logInterval is the minimum time between repeated log messages about evictions or Accept errors.
 const noteEvery = 5 * time.Second
 
-// note counts a closed connection. It logs the first one at once, and others later in one line.
+// countEviction counts an evicted connection. The first eviction is logged immediately, and later ones are
+// summarized after logInterval.
 func (p *pending) note(why string) {
 	if len(p.closes) == 0 {
 		time.AfterFunc(noteEvery, p.tell)
@@ -198,12 +200,12 @@ func (p *pending) tell() {
 	clear(p.closes)
 }
 
-// closeAll closes all connections without a message, and makes add refuse new ones.
+// closeAll closes all pending connections without sending an error, and makes add refuse new ones.
 func (p *pending) closeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
 	for l := range p.all {
-		_ = l.conn.Close() // ends the next read or write of the connection's goroutine
+		_ = l.conn.Close() // makes the connection's next read or write fail
 	}
 }

@@ -10,19 +10,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// registry gives each session its process ID, bounds how many there are, and finds the one that a
-// CancelRequest is for. What SQL sees of the sessions is in session.Directory.
+// registry assigns a process ID to each session, limits the number of sessions, and finds the target of a
+// CancelRequest. The session list that is visible to SQL is kept separately, in session.Directory.
 type registry struct {
 	mu      sync.Mutex
 	max     int
 	closed  bool
 	clients map[uint32]*Client
-	users   map[string]int // number of sessions by user
+	users   map[string]int // number of sessions for each user
 	lastPID uint32
 }
 
-// newRegistry starts counting process IDs at a random number below 2^20. So a process ID of an
-// earlier run is unlikely to be one of this run.
+// newRegistry returns a registry whose process IDs start at a random number below 2^20, so that they are unlikely
+// to collide with IDs from before a restart.
 func newRegistry(limit int) *registry {
 	var seed [4]byte
 	rand.Read(seed[:]) // never fails
@@ -38,8 +38,8 @@ func (r *registry) len() int {
 	return len(r.clients)
 }
 
-// add gives c a process ID, and returns how many sessions c's user has now. It refuses c if there
-// are too many sessions or the server is closing.
+// add assigns a process ID to c and returns the number of sessions that c's user has, including this one. It
+// returns an error if the session limit is reached or the server is closing.
 func (r *registry) add(c *Client) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +55,7 @@ func (r *registry) add(c *Client) (int, error) {
 	return r.users[c.user], nil
 }
 
-// nextPID returns a free process ID. It is positive as an int4, because clients read it as one.
+// nextPID returns an unused process ID. It fits in a positive int4, because clients read it as that type.
 func (r *registry) nextPID() uint32 {
 	for {
 		r.lastPID = r.lastPID%math.MaxInt32 + 1
@@ -76,8 +76,7 @@ func (r *registry) remove(c *Client) {
 	}
 }
 
-// authorize returns the client that a CancelRequest is for. It returns nil if there is none with
-// this process ID, or the key is wrong.
+// authorize returns the target of a CancelRequest, or nil if the process ID is unknown or the key is wrong.
 func (r *registry) authorize(pid uint32, key []byte) *Client {
 	r.mu.Lock()
 	c := r.clients[pid]
@@ -88,7 +87,7 @@ func (r *registry) authorize(pid uint32, key []byte) *Client {
 	return c
 }
 
-// close makes add refuse everybody from now on, and returns the clients that have sessions.
+// close makes add refuse all further clients, and returns the registered clients.
 func (r *registry) close() []*Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package server accepts connections, leads them through start-up and authentication, and hands
-// each to a session. It bounds how many there are, finds the one that a CancelRequest is for, and
-// ends all of them on shutdown. It knows nothing about what a session does.
+// Package server accepts client connections, runs the startup and authentication phases, and passes each connection
+// to a session. It enforces connection limits, routes cancel requests, and terminates all sessions on shutdown.
+// Sessions are implemented elsewhere, behind the Handler interface.
 package server
 
 import (
@@ -17,44 +17,45 @@ import (
 	"seqd/protocol/wire"
 )
 
-// ErrServerClosed is what Serve returns after Shutdown or Close.
+// ErrServerClosed is returned by Serve after a call to Shutdown or Close.
 var ErrServerClosed = errors.New("server closed")
 
-// Handler makes sessions.
+// Handler creates sessions.
 type Handler interface {
-	// Begin makes the session of a client that has logged in. The session learns by Client.OnTerminate when it
-	// has to end. Errors of Begin are treated as those of Session.Run.
+	// Begin creates the session for an authenticated client. The session should use Client.OnTerminate to learn
+	// when it must end. An error from Begin is handled like an error from Session.Run.
 	Begin(c *Client) (Session, error)
 }
 
 // Session serves one client.
 type Session interface {
-	// Run serves the client until the session is over, or until nothing is left of what the client has
-	// sent. In the second case waits is true, and the server calls Run again when there is more (see
-	// wire.Conn.Next). When Run is called first, AuthenticationOk has been added to the output.
-	// The session itself sends everything that comes after it, beginning with ParameterStatus,
-	// BackendKeyData and ReadyForQuery.
+	// Run serves the client until the session ends or all received input has been processed. In the second case,
+	// waits is true, and the server calls Run again when more input arrives (see wire.Conn.Next).
 	//
-	// If the error is a *sqlstate.Error, the server sends it to the client as FATAL, unless the
-	// session has sent a FATAL error itself. io.EOF and nil mean that the client has left in good
-	// order. The server closes the connection.
+	// Before the first call, the server has added AuthenticationOk to the output. The session sends everything
+	// after that, starting with ParameterStatus, BackendKeyData and ReadyForQuery.
+	//
+	// When the session ends, the server closes the connection. If err is a *sqlstate.Error, the server first sends
+	// it as FATAL, unless the session has already sent a FATAL error. A nil error or io.EOF means that the client
+	// disconnected normally.
 	Run() (waits bool, err error)
 }
 
-// Authenticator decides whether a client is who it says.
+// Authenticator verifies the identity of clients.
 type Authenticator interface {
-	// Authenticate returns nil if the client is who it says. The server then sends
-	// AuthenticationOk. ctx, and reading from c.Conn, end after AuthTimeout; a call of Client.Turn
-	// starts that time again. Authenticate has to log refusals itself, and to call
-	// c.Conn.PassOn before it waits for anything but the client or ctx.
+	// Authenticate returns nil if the client proves its identity, and the server then sends AuthenticationOk. After
+	// AuthTimeout, ctx is canceled and reads from c.Conn fail; Client.AcquireSlot restarts that timeout.
+	//
+	// The implementation must log its own refusals. It must call c.Conn.HandOff before it blocks on anything other
+	// than the client or ctx.
 	Authenticate(ctx context.Context, c *Client) error
-	// Admit may refuse a client that Authenticate has accepted, for example because its user has
-	// too many sessions. sessions counts those of the user, this one included. AuthenticationOk is
-	// already in the output.
+	// Admit may refuse a client that Authenticate has accepted, for example because of a per-user connection limit.
+	// sessions is the number of sessions that the user has, including this one. AuthenticationOk has already been
+	// added to the output.
 	Admit(c *Client, sessions int) error
 }
 
-// Trust is an Authenticator that accepts everybody.
+// Trust is an Authenticator that accepts every client.
 type Trust struct{}
 
 // Authenticate implements Authenticator.
@@ -63,31 +64,34 @@ func (Trust) Authenticate(context.Context, *Client) error { return nil }
 // Admit implements Authenticator.
 func (Trust) Admit(*Client, int) error { return nil }
 
-// Defaults of Config.
+// Default values for Config.
 const (
 	DefaultMaxConnections = 10000
 	DefaultMaxPending     = 10000
 	DefaultAuthTimeout    = time.Minute // PostgreSQL's authentication_timeout
 )
 
-// Config has the parts and limits of a Server. Handler is required, the rest has defaults.
+// Config configures a Server. Handler is required; all other fields have defaults.
 type Config struct {
 	Handler       Handler
 	Authenticator Authenticator // default: Trust
-	// MaxConnections is how many sessions there may be. One more client is refused with 53300.
+	// MaxConnections is the maximum number of sessions. Further clients are refused with SQLSTATE 53300
+	// (too_many_connections).
 	MaxConnections int
-	// MaxPending bounds the connections that have not logged in. There may be this many whose
-	// clients have sent nothing yet, this many whose clients have sent something and owe the next
-	// answer, and this many clients that wait for their turn (see line). When there is one more,
-	// the server closes the oldest of its kind. So a crowd that connects and sends nothing keeps
-	// nobody out. These connections do not count as sessions.
+	// MaxPending limits unauthenticated connections, which do not count toward MaxConnections. The limit applies
+	// separately to clients that have sent nothing, clients that have started to log in and must send their next
+	// message, and clients waiting in each authQueue.
+	//
+	// When one of the first two groups is full, the server closes its oldest connection, so a flood of silent
+	// connections cannot lock out other clients. A full authQueue refuses the newest client of the network with the
+	// most waiting clients.
 	MaxPending int
-	// MaxSockets bounds all connections together, so that the process has descriptors left for its files. Further
-	// clients wait to be accepted. Zero is no bound.
+	// MaxSockets limits the total number of connections, so that the process keeps enough file descriptors for its
+	// own files. Further clients wait in the listen backlog. Zero means no limit.
 	MaxSockets int
-	// AuthTimeout is how long start-up and authentication may take together.
+	// AuthTimeout is the time allowed for startup and authentication together.
 	AuthTimeout time.Duration
-	// Wire bounds the size of messages and the time of writes.
+	// Wire holds the protocol settings: message size limit, write timeout and TLS.
 	Wire   wire.Config
 	Logger *slog.Logger // default: slog.Default()
 }
@@ -111,32 +115,32 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Server serves the clients of any number of listeners.
+// Server serves clients from any number of listeners.
 type Server struct {
 	cfg     Config
 	log     *slog.Logger
 	pending *pending
-	// In these lines clients wait for their turn to do a TLS handshake, and to prove who they are.
+	// These queues limit the number of concurrent TLS handshakes and SCRAM proofs.
 	handshakes, proofs *line
 	registry           *registry
 	settling           *settling
 	accepted           atomic.Uint64
-	sockets            atomic.Int64 // how many connections are open
-	// strange are connections of what speaks another protocol, by address and error: a node that was
-	// told to join at the port for clients comes again and again.
+	sockets            atomic.Int64 // number of open connections
+	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. For
+	// example, a node that tries to join the cluster through the client port retries indefinitely.
 	strange logthrottle.Repeats[[2]string]
-	ctx     context.Context // ends when the server begins to close
+	ctx     context.Context // canceled when the server starts to close
 	end     context.CancelFunc
 
 	mu        sync.Mutex
 	closing   bool
 	listeners map[net.Listener]struct{}
-	// conns counts connections. Shutdown waits for it. Add is only called under mu while closing is
-	// false, because it must not run at the same time as Wait.
+	// conns lets Shutdown wait for all connections. Invariant: Add is called only with mu held and closing false,
+	// so it never races with Wait.
 	conns sync.WaitGroup
 }
 
-// New returns a Server without listeners; see Serve.
+// New returns a Server that is not yet listening. Call Serve to accept connections.
 func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
 	ctx, end := context.WithCancel(context.Background())
@@ -151,30 +155,30 @@ func New(cfg Config) *Server {
 	}
 }
 
-// Shed tells the server that so many sessions have given memory up. If they are many, the memory goes
-// back to the system.
+// SessionsTrimmed notifies the server that the given number of idle sessions have trimmed their caches. Once enough
+// have done so, the server returns the freed memory to the OS.
 func (s *Server) Shed(sessions int) { s.settling.count(sessions) }
 
-// Stats has numbers of connections.
+// Stats holds connection counts.
 type Stats struct {
-	Accepted uint64 // since the start, those without a session included
-	Pending  int    // connections that are not authenticated yet
+	Accepted uint64 // total since startup, including connections that never got a session
+	Pending  int    // connections that have not been authenticated yet
 	Sessions int
 }
 
-// Stats returns the current numbers of connections.
+// Stats returns the current connection counts.
 func (s *Server) Stats() Stats {
 	return Stats{Accepted: s.accepted.Load(), Pending: s.pending.len(), Sessions: s.registry.len()}
 }
 
-// adminShutdown is the error that PostgreSQL ends its sessions with on shutdown.
+// adminShutdown returns the error with which PostgreSQL terminates sessions on shutdown.
 func adminShutdown() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.AdminShutdown, "terminating connection due to administrator command")
 }
 
-// Shutdown stops accepting, ends every session with 57P01, and waits until all are over. If ctx
-// ends first, it closes the remaining connections and returns the error of ctx. Their sessions may
-// then still run for a moment.
+// Shutdown stops accepting connections, terminates every session with SQLSTATE 57P01 (admin_shutdown), and waits
+// for them to end. If ctx is done first, it closes the remaining connections and returns ctx.Err(). Their sessions
+// may still run briefly after that.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopAccepting()
 	s.pending.closeAll()
@@ -191,13 +195,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		for _, c := range s.registry.close() {
-			_ = c.Conn.Close() // ends the session's next read or write
+			_ = c.Conn.Close() // makes the session's next read or write fail
 		}
 		return ctx.Err()
 	}
 }
 
-// Close closes all connections at once, without waiting for sessions to end.
+// Close closes all connections immediately, without waiting for their sessions to end.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -218,6 +222,6 @@ func (s *Server) stopAccepting() {
 	s.end()
 	s.settling.stop()
 	for ln := range s.listeners {
-		_ = ln.Close() // ends Serve
+		_ = ln.Close() // makes Serve return
 	}
 }

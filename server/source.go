@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/wire"
 )
 
-// origin is how the log names a client. One of a Unix socket has no address.
+// origin returns the client's address for log messages, or "[local]" for a Unix socket.
 func origin(conn *wire.Conn) any {
 	if _, ok := conn.RemoteAddr().(*net.UnixAddr); ok {
 		return "[local]"
@@ -15,7 +15,7 @@ func origin(conn *wire.Conn) any {
 	return conn.RemoteAddr()
 }
 
-// Address returns a client's IP address. It is invalid for a Unix socket.
+// Address returns the IP address in a, or the zero Addr for a Unix socket.
 func Address(a net.Addr) netip.Addr {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -24,13 +24,13 @@ func Address(a net.Addr) netip.Addr {
 	return tcp.AddrPort().Addr().Unmap()
 }
 
-// Network returns the network that counts as one client when logins are limited. For IPv4 it is the
-// address itself. For IPv6 it is a /64, because every customer of a provider has at least that.
+// Network returns the prefix that login rate limits treat as a single client. For IPv4, it is the address itself.
+// For IPv6, it is the /64, because an ISP assigns at least that much to each customer.
 func Network(addr netip.Addr) netip.Prefix {
 	bits := addr.BitLen()
 	if addr.Is6() {
 		bits = 64
 	}
-	p, _ := addr.WithZone("").Prefix(bits) // an invalid address gives an invalid prefix
+	p, _ := addr.WithZone("").Prefix(bits) // an invalid address yields an invalid prefix
 	return p
 }

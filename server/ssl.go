@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// SSL is a row of pg_stat_ssl without its process ID. Empty texts are NULL.
+// SSL is a row of pg_stat_ssl without the process ID. Empty strings represent NULL.
 type SSL struct {
-	Version, Cipher                  string // as in TLSv1.3, TLS_AES_128_GCM_SHA256
+	Version, Cipher                  string // for example, "TLSv1.3" and "TLS_AES_128_GCM_SHA256"
 	Bits                             int
 	ClientDN, ClientSerial, IssuerDN string
 }
 
-// SSL returns how the client's connection is encrypted, and false if it is not.
+// SSL returns the TLS details of the client's connection. The boolean is false if the connection is not encrypted.
 func (c *Client) SSL() (SSL, bool) {
 	t := c.Conn.TLS()
 	if t == nil {
@@ -35,8 +35,8 @@ func (c *Client) SSL() (SSL, bool) {
 	return s, true
 }
 
-// openSSLName returns OpenSSL's name of a cipher, which PostgreSQL shows. It differs from Go's name
-// for versions before TLS 1.3.
+// openSSLName returns OpenSSL's name for a cipher suite, which is the name that PostgreSQL shows. It differs from
+// Go's name for suites older than TLS 1.3.
 func openSSLName(suite uint16) string {
 	name := tls.CipherSuiteName(suite)
 	key, cipher, ok := strings.Cut(strings.TrimPrefix(name, "TLS_"), "_WITH_")
@@ -51,15 +51,15 @@ func openSSLName(suite uint16) string {
 	return strings.ReplaceAll(key+"-"+cipher, "_", "-")
 }
 
-// shortNames has OpenSSL's short names for the parts of a certificate's subject.
+// shortNames maps the OIDs of distinguished name attributes to OpenSSL's short names.
 var shortNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "serialNumber", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST",
 	"2.5.4.9": "street", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "title", "2.5.4.42": "GN",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "emailAddress",
 }
 
-// slashed returns a subject in OpenSSL's old form, /O=example/CN=joe (X509_NAME_to_cstring). It is
-// cut to what fits in a column of type name.
+// formatDN formats a distinguished name in OpenSSL's legacy style, "/O=example/CN=joe", like PostgreSQL's
+// X509_NAME_to_cstring. The result is truncated to 63 bytes, the limit of the SQL type name.
 func slashed(raw []byte) string {
 	var rdns pkix.RDNSequence
 	if _, err := asn1.Unmarshal(raw, &rdns); err != nil {

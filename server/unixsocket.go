@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// unixSocket is a listener with its lock file, which goes when it closes.
+// unixSocket is a Unix socket listener that removes its lock file when it is closed.
 type unixSocket struct {
 	*net.UnixListener
 	lock string
 }
 
-// Close implements net.Listener. The second call does nothing: the lock may be another
-// server's by then.
+// Close implements net.Listener. A second call does not remove the lock file, which may belong to another server by
+// then.
 func (u *unixSocket) Close() error {
 	if err := u.UnixListener.Close(); err != nil {
 		return err
@@ -28,15 +28,14 @@ func (u *unixSocket) Close() error {
 	return os.Remove(u.lock)
 }
 
-// ListenUnix makes the Unix socket on which PostgreSQL's clients look for the server of a
-// port, and beside it the lock file by which servers know that the name is taken. What a dead
-// server has left is replaced. alone says that no other server can use the folder, so that a lock
-// file there belongs to nobody.
+// ListenUnix listens on the Unix socket .s.PGSQL.<port> in dir, where PostgreSQL clients expect it. It also creates
+// the lock file that marks the socket as in use. Files left by a dead server are replaced. If alone is true, no
+// other server can use dir, so any existing lock file is treated as stale.
 func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	path := filepath.Join(dir, ".s.PGSQL."+strconv.Itoa(port))
 	lock := path + ".lock"
 	if alone {
-		_ = os.Remove(lock) // if it is still there, takeLock says why
+		_ = os.Remove(lock) // if this fails, takeLock reports the problem
 	}
 	if err := takeLock(lock, path); err != nil {
 		return nil, err
@@ -48,8 +47,8 @@ func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	return &unixSocket{l, lock}, nil
 }
 
-// listenForAll makes a socket that every user may connect to. The mode can't be set
-// afterwards by name: where others may write, the name could mean another file by then.
+// listenForAll creates a socket that any user may connect to. It sets the mode through the umask, because a later
+// chmod would be unsafe: in a world-writable directory, another user could replace the path in between.
 func listenForAll(path string) (*net.UnixListener, error) {
 	if err := answers(path); err != nil {
 		return nil, err
@@ -65,9 +64,10 @@ func listenForAll(path string) (*net.UnixListener, error) {
 	return l, err
 }
 
-// takeLock makes the lock file of a socket, unless a live server has one or listens there.
+// takeLock creates the lock file for a socket. It fails if a running server holds the lock or is listening on the
+// socket.
 func takeLock(lock, socket string) error {
-	for range 3 { // another server may be at it, too
+	for range 3 { // retry, because another server may be racing for the lock
 		f, err := os.OpenFile(lock, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err == nil {
 			_, err = fmt.Fprintln(f, os.Getpid())
@@ -92,14 +92,15 @@ func takeLock(lock, socket string) error {
 	return fmt.Errorf("lock file %q: another server is making it", lock)
 }
 
-// A server that is starting has its lock file before it listens. It takes less than startingFor.
+// A server creates its lock file shortly before it starts listening. startupGrace is the time allowed for that, and
+// probeInterval is how often the socket is probed in the meantime.
 const (
 	startingFor = 500 * time.Millisecond
 	lookAgain   = 50 * time.Millisecond
 )
 
-// abandoned tells whether a socket is there on which nobody listens, for longer than a server needs
-// to begin. After a reboot the process ID in its lock file may be that of any other program.
+// abandoned reports whether the socket exists but refuses connections for longer than startupGrace. The PID in the
+// lock file is not enough to decide this, because after a reboot it may belong to an unrelated process.
 func abandoned(socket string) bool {
 	for begun := time.Now(); ; time.Sleep(lookAgain) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
@@ -115,8 +116,8 @@ func abandoned(socket string) bool {
 	}
 }
 
-// answers returns an error if somebody listens on a socket: a server in another container has
-// a lock file whose process can't be seen from here.
+// checkUnused returns an error if a process is listening on the socket. This detects a server in another container,
+// whose PID is not visible here.
 func answers(socket string) error {
 	conn, err := net.DialTimeout("unix", socket, time.Second)
 	switch {
@@ -125,13 +126,13 @@ func answers(socket string) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return nil
 	case errors.Is(err, syscall.EINVAL):
-		return nil // too long a path: to listen there fails, too
+		return nil // the path is too long; Listen will report that
 	}
 	return fmt.Errorf("another server listens on socket %q", socket)
 }
 
-// stale returns an error unless the process that made a lock file is over. As its number may
-// have been given anew, this process and its parent are no other server.
+// checkStale returns an error unless the process that created the lock file has exited. PIDs are reused, so a lock
+// file that names this process or its parent also counts as stale.
 func stale(lock string) error {
 	text, err := os.ReadFile(lock)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -1,10 +1,9 @@
-// Package audit writes the audit log: refused logins, changes of privileges and of definitions, and
-// sequences that were moved backwards. An event is one structured log line. Its message is "audit",
-// and its attribute event has the Kind, so that lines can be found and counted.
+// Package audit writes the audit log, which records refused logins, privilege changes, schema changes, and
+// sequences that were moved backward. Each event is one structured log line with the message "audit" and an "event"
+// attribute that holds its Kind, so that events are easy to search for and count.
 //
-// Names come from clients and may contain anything. They are attributes and never part of a
-// message, because slog's handlers quote attributes. Otherwise a name could forge a line. No event
-// contains a password or a verifier.
+// Names come from clients and may contain any characters. To prevent log injection, they appear only in attributes,
+// which slog's handlers quote, and never in the message. Events never contain a password or a verifier.
 package audit
 
 import (
@@ -12,30 +11,29 @@ import (
 	"log/slog"
 )
 
-// Kind tells what kind of event happened.
+// Kind identifies the type of an event.
 type Kind string
 
-// The kinds of events.
+// Event kinds.
 const (
 	LoginRefused    Kind = "login refused"
-	AccessRefused   Kind = "access refused" // to a port that is not for SQL, but for nodes, commands or profiles
+	AccessRefused   Kind = "access refused" // access to a non-SQL port (for cluster traffic, admin commands or profiling)
 	PrivilegeChange Kind = "privilege change"
 	Definition      Kind = "definition"
 	MovedBack       Kind = "sequence moved back"
 )
 
-// Actor tells who did something, and from where.
+// Actor identifies the user and the connection that caused an event.
 type Actor struct {
-	// Role is the role whose privileges counted: SET ROLE changes it. SessionRole is session_user,
-	// which only a superuser can change, by SET SESSION AUTHORIZATION. Login is the role that
-	// logged in.
+	// Role is the role whose privileges applied, which SET ROLE changes. SessionRole is session_user, which only a
+	// superuser can change, with SET SESSION AUTHORIZATION. Login is the role that authenticated.
 	Role, SessionRole, Login string
 	Database                 string
-	Address                  string // without the port; "[local]" for a Unix socket
-	PID                      uint32 // process ID of the session; 0: it has not begun
+	Address                  string // client address without the port; "[local]" for a Unix socket
+	PID                      uint32 // the session's process ID; 0 if the session has not started
 }
 
-// Event is something that happened.
+// Event is one entry in the audit log.
 type Event struct {
 	Kind Kind
 	Actor
@@ -43,20 +41,20 @@ type Event struct {
 	Details []slog.Attr
 }
 
-// Change tells what was done to an object. The zero value means that the event changed none.
+// Change describes a change to an object. The zero value means that the event changed no object.
 type Change struct {
-	Action string // CREATE, ALTER, DROP, setval
-	Object string // kind and name
-	// Old and New list the properties that differ as name=value, in a fixed order.
+	Action string // for example CREATE, ALTER, DROP or setval
+	Object string // the object's kind and name
+	// Old and New list the changed properties as name=value pairs, in a fixed order.
 	Old, New string
 }
 
-// Sink takes events. Record must be fast, and safe for concurrent use.
+// Sink receives events. Record must be fast and safe for concurrent use.
 type Sink interface {
 	Record(Event)
 }
 
-// Log is a Sink that writes to a logger. Refusals are warnings.
+// Log is a Sink that writes to a logger. Refusals are logged as warnings, and other events at level Info.
 type Log struct{ Logger *slog.Logger }
 
 // Record implements Sink.
@@ -67,7 +65,7 @@ func (l Log) Record(e Event) {
 	}
 	attrs := make([]slog.Attr, 0, 12+len(e.Details))
 	attrs = append(attrs, slog.String("event", string(e.Kind)))
-	if e.Kind == AccessRefused { // such an event has no role or database
+	if e.Kind == AccessRefused { // these events have no role or database
 		attrs = append(attrs, slog.String("address", e.Address))
 	} else {
 		attrs = appendActor(attrs, e.Actor)

@@ -1,9 +1,9 @@
-// Package auth decides who may log in. It finds the rule of pg_hba.conf for a connection, asks for
-// a password or checks a certificate, and refuses with PostgreSQL's messages.
+// Package auth authenticates clients. It finds the pg_hba.conf rule that matches a connection, checks a password or
+// certificate as the rule requires, and reports failures with PostgreSQL's messages.
 //
-// A refused client can't find out why its password was not accepted. An unknown user, a user
-// without a password and one whose password has expired cause the same messages, after the same
-// work, as a wrong password. The audit log has the reason.
+// A client cannot learn why its password was rejected. An unknown user, a user without a password and an expired
+// password all produce the same messages as a wrong password, and take the same amount of work. The real reason
+// goes to the audit log.
 package auth
 
 import (
@@ -24,37 +24,36 @@ import (
 	"seqd/server/hba"
 )
 
-// Role has what this package needs to know about a role.
+// Role holds the attributes of a role that affect authentication.
 type Role struct {
 	CanLogin  bool
 	Superuser bool
-	Verifier  string // SCRAM-SHA-256$…; "": the role has no password
-	// Expired tells whether the password's VALID UNTIL has passed.
+	Verifier  string // SCRAM verifier; empty if the role has no password
+	// Expired is true if the password's VALID UNTIL time has passed.
 	Expired         bool
-	ConnectionLimit int // -1: no limit
+	ConnectionLimit int // -1 means no limit
 }
 
-// Roles looks up roles. Its methods are called from many goroutines.
+// Roles looks up roles. Implementations must be safe for concurrent use.
 type Roles interface {
-	// Role returns the role with a name. Whether its password has expired depends on now.
+	// Role returns the named role and reports whether it exists. now is used to check whether its password has
+	// expired.
 	Role(name string, now time.Time) (Role, bool)
-	// Member tells whether user is role itself, or directly or indirectly a member of it.
-	// Superusers are no exception: they are not members of everything.
+	// Member reports whether user is role, or is a direct or indirect member of role. Superusers are not implicitly
+	// members of every role.
 	Member(user, role string) bool
 }
 
-// Config has the parts and settings of an Authenticator.
+// Config configures an Authenticator.
 type Config struct {
 	Roles Roles
-	// HBAFile and IdentFile name pg_hba.conf and pg_ident.conf. Without HBAFile everybody may log
-	// in as anybody. Without IdentFile there are no maps.
+	// HBAFile and IdentFile are the paths of pg_hba.conf and pg_ident.conf. If HBAFile is empty, clients may log in
+	// as any role without a password. If IdentFile is empty, there are no user name maps.
 	HBAFile, IdentFile string
-	// TLS tells whether the server offers TLS, ClientCA whether it verifies the certificates of
-	// clients.
+	// TLS is true if the server offers TLS. ClientCA is true if it verifies client certificates.
 	TLS, ClientCA bool
-	// MockSecret returns the secret from which salts for unknown users are computed. Salts must not
-	// reveal which users exist. So the secret must be the same on all nodes and after every
-	// restart, and nobody else may know it.
+	// MockSecret returns the secret used to derive SCRAM salts for nonexistent users. To prevent user enumeration,
+	// it must be private, identical on all nodes and stable across restarts.
 	MockSecret func() []byte
 	Audit      audit.Sink
 	Logger     *slog.Logger
@@ -66,12 +65,12 @@ type Authenticator struct {
 	log      *slog.Logger
 	rules    atomic.Pointer[rules]
 	throttle *throttle
-	// computing bounds how many passwords are checked at a time, by its capacity. A check takes
-	// milliseconds of processor time, in which no values are handed out.
+	// computing is a semaphore that limits concurrent checks of plaintext passwords. Each check takes milliseconds
+	// of CPU time, which would otherwise be available for queries.
 	computing chan struct{}
 }
 
-// New reads the files, and fails if one of them has an error.
+// New loads the configuration files and returns an Authenticator. It fails if either file contains an error.
 func New(cfg Config) (*Authenticator, error) {
 	a := &Authenticator{cfg: cfg, log: cfg.Logger, throttle: newThrottle(),
 		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
@@ -83,13 +82,13 @@ func New(cfg Config) (*Authenticator, error) {
 	return a, nil
 }
 
-// conversation is the authentication of one client.
+// conversation holds the state of one client's authentication.
 type conversation struct {
 	*Authenticator
 	client *server.Client
-	addr   netip.Addr // invalid for a Unix socket
+	addr   netip.Addr // client address; the zero value for a Unix socket
 	rule   *hba.Rule
-	reason string // why the client is refused; only the log gets it
+	reason string // reason for refusing the client; logged but never sent to the client
 }
 
 // Authenticate implements server.Authenticator.
@@ -102,14 +101,14 @@ func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client)
 		err = c.run(ctx, r)
 	}
 	if err != nil {
-		client.Conn.PassOn() // the audit log may have to wait
+		client.Conn.PassOn() // writing to the audit log may block
 		c.record(err)
 	}
 	return err
 }
 
-// Admit implements server.Authenticator. It checks what PostgreSQL checks after authentication:
-// whether the role exists, may log in, and has a connection left.
+// Admit implements server.Authenticator. Like PostgreSQL after authentication, it checks that the role exists, has
+// the LOGIN attribute and is within its connection limit.
 func (a *Authenticator) Admit(client *server.Client, sessions int) error {
 	if a.cfg.Roles == nil {
 		return nil
@@ -131,13 +130,14 @@ func (a *Authenticator) Admit(client *server.Client, sessions int) error {
 	return err
 }
 
-// Refused records in the audit log that a client was refused after it had proved who it is.
+// Refused records in the audit log that a client was refused after it had authenticated successfully.
 func (a *Authenticator) Refused(client *server.Client, err error) {
 	client.Conn.PassOn()
 	(&conversation{Authenticator: a, client: client, addr: server.Address(client.Conn.RemoteAddr())}).record(err)
 }
 
-// run does what ClientAuthentication of PostgreSQL's auth.c does.
+// run authenticates the client according to the rules. It corresponds to ClientAuthentication in PostgreSQL's
+// auth.c.
 func (c *conversation) run(ctx context.Context, r *rules) error {
 	startup, encrypted := c.client.Startup, c.client.Conn.TLS()
 	c.rule = r.hba.Match(hba.Conn{
@@ -177,13 +177,13 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 	return nil
 }
 
-// refuse returns the error for a refusal whose reason the client may know.
+// refuse returns a FATAL error whose message may be shown to the client.
 func (c *conversation) refuse(code sqlstate.Code, format string, args ...any) error {
 	return sqlstate.Fatalf(code, format, args...)
 }
 
-// failed returns the error for a failed authentication, as auth_failed does. The client learns only
-// the method, the log gets the reason.
+// failed returns the error for a failed authentication, like PostgreSQL's auth_failed. The error reveals only the
+// method; reason is kept for the audit log.
 func (c *conversation) failed(reason string) error {
 	c.reason = reason
 	user := c.client.Startup.User
@@ -198,8 +198,8 @@ func (c *conversation) failed(reason string) error {
 	return c.refuse(sqlstate.InvalidAuthorization, `"trust" authentication failed for user "%s"`, user)
 }
 
-// record writes a refusal to the audit log. It leaves out a client that hangs up when it is asked
-// for a password, since psql does so to ask its user for one.
+// record writes a refused login to the audit log. It ignores a client that disconnects when asked for a password,
+// because psql routinely does that before it prompts the user.
 func (c *conversation) record(err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || c.client.Displaced() {
 		return
@@ -229,7 +229,7 @@ func (c *conversation) record(err error) {
 	})
 }
 
-// host returns the client's address as messages show it.
+// host returns the client's address for use in messages, or "[local]" for a Unix socket.
 func (c *conversation) host() string {
 	if !c.addr.IsValid() {
 		return "[local]"
@@ -244,7 +244,7 @@ func encryption(t *wire.TLS) string {
 	return "no encryption"
 }
 
-// interfaces returns this machine's addresses, for samehost and samenet.
+// interfaces returns the addresses of this machine's network interfaces, for the keywords samehost and samenet.
 func interfaces() []netip.Prefix {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {

@@ -11,8 +11,9 @@ import (
 
 var commonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
-// certificate checks that the client's certificate belongs to the user, by its name or by a map
-// (CheckCertAuth). TLS has verified the certificate before.
+// certificate checks that the name in the client's certificate matches the requested user, directly or through a
+// user name map. It corresponds to PostgreSQL's CheckCertAuth. The TLS handshake has already verified the
+// certificate.
 func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	name := subject(t.PeerCertificates[0].RawSubject, c.rule.ByDN)
 	if name == "" {
@@ -24,8 +25,8 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	return nil
 }
 
-// subject returns a certificate's common name or, if dn is set, its whole subject as in RFC 2253.
-// It returns "" for a name with a NUL in it, which is meant to deceive programs that stop there.
+// subject returns a certificate's common name or, if dn is true, its full distinguished name in RFC 2253 format. It
+// returns "" if the name contains a NUL, which is a known way to spoof programs that use C strings.
 func subject(raw []byte, dn bool) string {
 	var rdns pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(raw, &rdns); err != nil || len(rest) > 0 {

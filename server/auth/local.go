@@ -12,8 +12,9 @@ import (
 	"seqd/server/hba"
 )
 
-// neighbour is the authentication without rules. By TCP everybody gets in whom the addresses
-// that the server listens on let come; by a Unix socket nobody else does.
+// withoutRules authenticates a client when there is no pg_hba.conf. TCP clients are always accepted, because the
+// listen addresses already restrict who can connect. A Unix socket client is accepted only if it could also have
+// connected over loopback or, if that cannot be determined, if it runs as root or as the server's user.
 func (c *conversation) neighbour(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {
@@ -31,8 +32,8 @@ func (c *conversation) neighbour(ctx context.Context) error {
 		WithHint("Start the server with --hba-file, and a line for local connections.")
 }
 
-// systemUser is auth_peer: the user of this machine who has connected must be the role that
-// wants in, by name or by a map.
+// systemUser implements peer authentication, like PostgreSQL's auth_peer. The client's OS user name must match the
+// requested role, directly or through a user name map.
 func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error {
 	number, err := loopback.Peer(ctx, c.client.Conn.NetConn())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"seqd/server/hba"
 )
 
-// password asks the client for its password, by SCRAM or in clear, and checks it.
+// password authenticates the client with a SCRAM exchange or a cleartext password, as the rule requires.
 func (c *conversation) password(ctx context.Context) error {
 	verifier := c.verifier()
 	if c.rule.Method == hba.Password {
@@ -20,9 +20,9 @@ func (c *conversation) password(ctx context.Context) error {
 	return c.sasl(ctx, verifier)
 }
 
-// verifier returns the verifier that the client's password must fit (get_role_password). If the
-// user has none, it sets c.reason, and returns a mock that no password fits. Then the exchange
-// looks as always, and fails in the end.
+// verifier returns the verifier to check the client's password against, like PostgreSQL's get_role_password. If the
+// user has no usable password, it sets c.reason, and returns a mock verifier if there is no real one. The exchange
+// then looks normal to the client and fails only at the end.
 func (c *conversation) verifier() scram.Verifier {
 	user := c.client.Startup.User
 	role, ok := c.role(user)
@@ -50,9 +50,8 @@ func (c *conversation) role(user string) (Role, bool) {
 	return c.cfg.Roles.Role(user, time.Now())
 }
 
-// judge runs check, which tells whether the password is right. It goes through the throttle,
-// because the answer is what somebody who guesses passwords wants. c.reason makes every password
-// wrong.
+// checkThrottled calls check, which reports whether the password is correct, under the rate limit on password
+// guessing. If c.reason is already set, every password is treated as wrong.
 func (c *conversation) judge(ctx context.Context, check func() (bool, error)) error {
 	doomed := c.reason != ""
 	var broken error
@@ -73,8 +72,8 @@ func (c *conversation) judge(ctx context.Context, check func() (bool, error)) er
 	return err
 }
 
-// clear asks for the password in clear (CheckPasswordAuth). Unlike PostgreSQL it does so over the
-// network only if the connection is encrypted.
+// cleartext requests and checks a cleartext password, like PostgreSQL's CheckPasswordAuth. Unlike PostgreSQL, it
+// refuses to do so over an unencrypted TCP connection.
 func (c *conversation) clear(ctx context.Context, verifier scram.Verifier) error {
 	if c.addr.IsValid() && c.client.Conn.TLS() == nil {
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication needs an encrypted connection").
@@ -95,7 +94,7 @@ func (c *conversation) clear(ctx context.Context, verifier scram.Verifier) error
 	})
 }
 
-// sasl lets the client prove its password by SCRAM (CheckSASLAuth).
+// sasl authenticates the client with SCRAM, like PostgreSQL's CheckSASLAuth.
 func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error {
 	var binding []byte
 	if t := c.client.Conn.TLS(); t != nil {
@@ -116,10 +115,11 @@ func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error 
 	return err
 }
 
-// iterationCost is roughly the time that a client needs for one iteration of PBKDF2.
+// iterationCost is the approximate time that a client needs for one PBKDF2 iteration.
 const iterationCost = time.Microsecond
 
-// proof goes through the SCRAM exchange up to the client's last message, which has the proof.
+// proof runs the SCRAM exchange until it receives the client-final-message, which contains the proof, and returns
+// that message.
 func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *scram.Exchange, error) {
 	answer, err := c.ask(&pgproto3.AuthenticationSASL{AuthMechanisms: scram.Mechanisms(binding)}, pgproto3.AuthTypeSASL)
 	if err != nil {
@@ -131,7 +131,7 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 		return nil, nil, err
 	}
 	first := initial.Data
-	if len(first) == 0 { // the client begins with the next message
+	if len(first) == 0 { // no initial response; the client-first-message follows an empty challenge
 		if first, err = c.challenge(nil); err != nil {
 			return nil, nil, err
 		}
@@ -157,7 +157,7 @@ func (c *conversation) challenge(data []byte) ([]byte, error) {
 	return answer.(*pgproto3.SASLResponse).Data, nil
 }
 
-// ask sends an authentication request and waits for the answer.
+// ask sends an authentication request and waits for the client's response.
 func (c *conversation) ask(request pgproto3.BackendMessage, kind uint32) (pgproto3.FrontendMessage, error) {
 	c.client.Conn.Send(request)
 	if err := c.client.Conn.Flush(); err != nil {

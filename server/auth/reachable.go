@@ -8,8 +8,8 @@ import (
 	"seqd/server/hba"
 )
 
-// CanLogIn tells whether any line of the rules could let a role in, as the user who runs the server
-// would try it. Nobody has to obey the answer: it is for a warning.
+// CanLogIn reports whether any rule could admit the named role if the server's OS user tried to log in as it. The
+// result is an estimate, and is used only for a warning.
 func (a *Authenticator) CanLogIn(name string) bool {
 	r := a.rules.Load()
 	if r.hba == nil {
@@ -40,8 +40,8 @@ func (a *Authenticator) CanLogIn(name string) bool {
 	return false
 }
 
-// canBe tells whether the user who runs the server passes for a role by peer. Root can be any user
-// of the system.
+// peerAllows reports whether the server's OS user could log in as role with peer authentication. It assumes that
+// root can become any OS user.
 func canBe(mapName, role string, maps *hba.Mappings) bool {
 	self := loopback.Self()
 	if ok, _ := maps.Allows(mapName, role, self.String()); ok || self != loopback.Root {

@@ -9,9 +9,9 @@ import (
 	"seqd/server/hba"
 )
 
-// rules has the contents of both files, read at the same time.
+// rules holds the contents of pg_hba.conf and pg_ident.conf, which are always loaded together.
 type rules struct {
-	hba   *hba.Rules // nil: there is no file, and everybody may log in
+	hba   *hba.Rules // nil if there is no pg_hba.conf, in which case no password is required
 	ident *hba.Mappings
 }
 
@@ -37,7 +37,7 @@ func (r *rules) errors() []hba.LineError {
 	return all
 }
 
-// err returns one error with a line for each error in the files.
+// err combines all errors in the two files into one error with a line for each. It returns nil if there are none.
 func (r *rules) err() error {
 	var b strings.Builder
 	for _, e := range r.errors() {
@@ -49,8 +49,8 @@ func (r *rules) err() error {
 	return errors.New("who may log in can't be read:" + b.String())
 }
 
-// Reload reads the files again, for SIGHUP and pg_reload_conf(). If one of them has an error, it
-// logs all errors, and the old rules stay in force. Existing sessions are not affected.
+// Reload rereads the files, as requested by SIGHUP or pg_reload_conf(), and reports whether it succeeded. If either
+// file has errors, it logs them all and keeps the previous rules. Existing sessions are not affected.
 func (a *Authenticator) Reload() bool {
 	if a.cfg.HBAFile == "" {
 		return true
@@ -75,8 +75,8 @@ func (a *Authenticator) Reload() bool {
 	return true
 }
 
-// FileRules returns the rows of pg_hba_file_rules. They show the file as it is now, with its
-// errors, and not the rules that are in force.
+// FileRules returns the rows of pg_hba_file_rules. They reflect the file's current contents, including errors,
+// rather than the active rules.
 func (a *Authenticator) FileRules() []hba.FileRule {
 	if a.cfg.HBAFile == "" {
 		return nil

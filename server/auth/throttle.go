@@ -13,44 +13,44 @@ import (
 	"seqd/server"
 )
 
-// errWrong tells that the password was wrong.
+// errWrong means that the password was incorrect.
 var errWrong = errors.New("wrong password")
 
-// limits bounds how fast somebody can guess passwords.
+// limits configures the rate limit on password guessing.
 type limits struct {
-	free   int           // how many wrong passwords are answered at once
-	step   time.Duration // by how much each further answer is later than the one before
-	max    time.Duration // the longest delay of an answer
-	forget time.Duration // how long it takes until one wrong password is forgotten
-	slots  int           // how many attempts may be checked or wait for their answer at a time
-	queue  int           // how many more may wait for a slot if wrong passwords came before
+	free   int           // number of failures that are reported without a delay
+	step   time.Duration // additional delay for each further failure
+	max    time.Duration // maximum delay
+	forget time.Duration // time after which the failure count decreases by one
+	slots  int           // maximum number of attempts being checked or delayed at once
+	queue  int           // maximum number of attempts waiting for a slot, once the free failures are used up
 }
 
 var (
-	// ofPair applies to one user at one address. It allows at most one guess a second.
+	// pairLimits applies to one user at one address. It limits sustained guessing to one attempt per second.
 	ofPair = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
-	// ofAddress applies to all users together that have never logged in from an address, so that
-	// nobody can try thousands of names there.
+	// addressLimits is shared by all users who have never logged in from a given address. It prevents an attacker
+	// from trying thousands of user names.
 	ofAddress = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
 )
 
-// These bound how many addresses, and users at addresses, are remembered, and so how much memory an
-// attack can take. Those that were not seen for the longest time are forgotten.
+// Sizes of the LRU caches of (user, address) pairs and of addresses. They bound the memory that an attacker can
+// consume.
 const (
 	pairsMax     = 1 << 15
 	addressesMax = 1 << 13
 )
 
-// throttle slows down guessing passwords, and nobody else. A user who has logged in from an address
-// before does not have to wait because of other users there. Other addresses are not affected at
-// all. Nobody is locked out for a time.
+// throttle slows down password guessing without affecting legitimate clients. A user who has previously logged in
+// from an address is not delayed by other users' failures at that address, and other addresses are not affected at
+// all. Accounts are never locked.
 type throttle struct {
 	mu        sync.Mutex
 	pairs     *simplelru.LRU[pair, *bucket]
 	addresses *simplelru.LRU[netip.Prefix, *bucket]
 }
 
-// pair is a user at a network.
+// pair identifies a user connecting from a particular network.
 type pair struct {
 	from netip.Prefix
 	user string
@@ -58,28 +58,28 @@ type pair struct {
 
 func newThrottle() *throttle {
 	t := &throttle{}
-	t.pairs, _ = simplelru.NewLRU[pair, *bucket](pairsMax, nil)                 // fails for sizes below 1
-	t.addresses, _ = simplelru.NewLRU[netip.Prefix, *bucket](addressesMax, nil) // the same
+	t.pairs, _ = simplelru.NewLRU[pair, *bucket](pairsMax, nil)                 // fails only if the size is less than 1
+	t.addresses, _ = simplelru.NewLRU[netip.Prefix, *bucket](addressesMax, nil) // likewise
 	return t
 }
 
-// bucket counts the wrong passwords of one pair or address.
+// bucket counts the failed attempts of one pair or one address.
 type bucket struct {
 	limits
-	slot chan struct{} // has an entry for each slot that is taken
+	slot chan struct{} // semaphore that limits concurrent attempts
 
 	mu      sync.Mutex
-	wrong   int       // wrong passwords that are not forgotten yet
-	counted time.Time // when age last changed wrong
-	waiting int       // attempts that wait for a slot
-	known   bool      // the pair has logged in
+	wrong   int       // number of recent failures; decays over time
+	counted time.Time // time up to which the decay has been applied
+	waiting int       // number of attempts waiting for a slot
+	known   bool      // the pair has logged in successfully before
 }
 
 func newBucket(l limits) *bucket { return &bucket{limits: l, slot: make(chan struct{}, l.slots)} }
 
-// attempt runs check, which tells whether a password is right, as soon as the limits allow. It
-// returns nil at once if the password is right. If not, it returns errWrong, after a delay that
-// grows with each wrong password. Any other error means that check was not run.
+// attempt calls check, which reports whether a password is correct, as soon as the limits allow. If the password is
+// correct, attempt returns nil immediately. Otherwise it returns errWrong after a delay that grows with each
+// failure. Any other error means that check was not called.
 func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, check func() bool) error {
 	own, others := t.buckets(addr, user)
 	if err := own.enter(ctx); err != nil {
@@ -104,8 +104,8 @@ func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, ch
 	return errWrong
 }
 
-// pause waits, even if the client is gone or its time is up. Otherwise somebody could start many
-// guesses whose time ends soon, and wait for none. Only a stop of the server ends it early.
+// pause sleeps for delay, even if the client has disconnected or its authentication has timed out. Otherwise an
+// attacker could avoid the delay by guessing just before the timeout. Only a server shutdown ends the sleep early.
 func pause(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
@@ -118,8 +118,8 @@ func pause(ctx context.Context, delay time.Duration) {
 	}
 }
 
-// buckets returns the buckets in which an attempt counts. others is nil for a user who has logged
-// in from this address before.
+// buckets returns the buckets that an attempt counts against. others is nil if the user has previously logged in
+// from this address.
 func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	from := server.Network(addr)
 	t.mu.Lock()
@@ -141,8 +141,8 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	return own, others
 }
 
-// enter takes a slot, and waits for one if it must. It refuses the attempt if there were many wrong
-// passwords and too many attempts wait already, so that these can't pile up.
+// acquire takes a slot, waiting for one if necessary. To keep attempts from piling up, it fails immediately if
+// there have been many failures and the queue is full.
 func (b *bucket) enter(ctx context.Context) error {
 	select {
 	case b.slot <- struct{}{}:
@@ -168,7 +168,7 @@ func (b *bucket) enter(ctx context.Context) error {
 		if ctx.Err() == nil {
 			return nil
 		}
-		b.leave() // the slot and the end of ctx came at the same time
+		b.leave() // ctx was done at the same time as the slot became free
 	case <-ctx.Done():
 	}
 	return context.Cause(ctx)
@@ -176,7 +176,7 @@ func (b *bucket) enter(ctx context.Context) error {
 
 func (b *bucket) leave() { <-b.slot }
 
-// age forgets wrong passwords one by one as time goes by. The caller must hold b.mu.
+// age decreases the failure count by one for each b.forget that has elapsed. The caller must hold b.mu.
 func (b *bucket) age() {
 	now := time.Now()
 	if b.wrong == 0 {
@@ -188,12 +188,12 @@ func (b *bucket) age() {
 	b.counted = b.counted.Add(time.Duration(forgotten) * b.forget)
 }
 
-// failed counts a wrong password, and returns how long its answer has to wait.
+// failed records a wrong password and returns how long to delay the response.
 func (b *bucket) failed() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.age()
-	// A higher count would make no answer slower, but would take longer to forget.
+	// Cap the count where the delay reaches its maximum. A higher count would only take longer to decay.
 	b.wrong = min(b.wrong+1, b.free+int(b.max/b.step))
 	return min(b.max, time.Duration(max(0, b.wrong-b.free))*b.step)
 }

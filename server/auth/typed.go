@@ -11,9 +11,9 @@ import (
 	"seqd/server/hba"
 )
 
-// Typed checks a password that somebody has typed elsewhere than at the port for clients, such as in a
-// browser, which has sent it over TLS from an address. The rules and brakes are those for a client that
-// connects with TLS from there. But the password must be right even where the rules trust everybody.
+// CheckPassword checks a password that was received over TLS outside the PostgreSQL protocol, such as from a
+// browser. It applies the same rules and rate limits as for a TLS client connecting from the given address, except
+// that the password must be correct even if the matching rule is "trust".
 func (a *Authenticator) Typed(ctx context.Context, from netip.Addr, user, password, database string) error {
 	c := &conversation{Authenticator: a, addr: from, client: &server.Client{Startup: &wire.Startup{User: user,
 		Database: database}}}
@@ -24,7 +24,7 @@ func (a *Authenticator) Typed(ctx context.Context, from netip.Addr, user, passwo
 	return err
 }
 
-// byPassword are the methods of rules that do not stand in the way of a password.
+// byPassword lists the authentication methods under which CheckPassword accepts a correct password.
 var byPassword = []hba.Method{hba.SCRAM, hba.MD5, hba.Password, hba.Trust}
 
 func (c *conversation) typed(ctx context.Context, password string) error {

@@ -12,8 +12,8 @@ import (
 	"seqd/server/textfile"
 )
 
-// LoadPair reads a certificate, with those in between behind it, and its private key. An error
-// names the file, and says what helps.
+// LoadPair loads a certificate, followed by any intermediate certificates, and its private key. Its errors name the
+// file and suggest a fix.
 func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := readPEMFile(certFile)
 	if err != nil {
@@ -47,7 +47,8 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.Certificate{}, fmt.Errorf("%s, %s: %w", certFile, keyFile, err)
 }
 
-// Swapped tells whether each of two files holds what the other one should, and only that.
+// Swapped reports whether certFile contains a key but no certificate, and keyFile contains a certificate but no
+// key.
 func Swapped(certFile, keyFile string) bool {
 	cert, err1 := readPEMFile(certFile)
 	key, err2 := readPEMFile(keyFile)
@@ -59,8 +60,8 @@ func Swapped(certFile, keyFile string) bool {
 	return noCert != nil && isCert == nil && cert.holdsKey() == nil && key.holdsKey() != nil
 }
 
-// LoadPool reads the certificates of authorities. Those that Go does not understand are left out,
-// if there are others: a system's collection has some.
+// LoadPool loads CA certificates from a file. It skips certificates that Go cannot parse, which system CA bundles
+// often contain, and fails only if none can be parsed.
 func LoadPool(file string) (*x509.CertPool, error) {
 	f, err := readPEMFile(file)
 	if err != nil {
@@ -76,18 +77,18 @@ func LoadPool(file string) (*x509.CertPool, error) {
 	return nil, fmt.Errorf("no certificate in %s", file)
 }
 
-// The types of PEM blocks.
+// PEM block types.
 const (
 	certificateBlock  = "CERTIFICATE"
-	keyBlock          = "PRIVATE KEY" // or another type that ends so
+	keyBlock          = "PRIVATE KEY" // also matched as a suffix, as in "RSA PRIVATE KEY"
 	encryptedKeyBlock = "ENCRYPTED PRIVATE KEY"
 )
 
-// pemFile is a file with PEM blocks.
+// pemFile is a parsed PEM file.
 type pemFile struct {
 	name   string
 	text   []byte
-	blocks []*pem.Block // one at least
+	blocks []*pem.Block // never empty
 }
 
 func readPEMFile(name string) (*pemFile, error) {
@@ -105,7 +106,8 @@ func readPEMFile(name string) (*pemFile, error) {
 	return f, nil
 }
 
-// notPEM says what else a file holds.
+// notPEM returns the error for a file that is not in PEM format. If it recognizes the actual format, the error
+// explains how to convert it.
 func notPEM(name string, content []byte) error {
 	if certificates, err := x509.ParseCertificates(content); err == nil && len(certificates) > 0 {
 		return fmt.Errorf("%s is a certificate in DER, want PEM: openssl x509 -inform der -in %s -out NEW", name, name)
@@ -127,7 +129,7 @@ func notPEM(name string, content []byte) error {
 	return fmt.Errorf("no certificate or key in %s: want PEM, which has lines such as -----BEGIN CERTIFICATE-----", name)
 }
 
-// certificates are those of the file, in its order; there must be one.
+// certificates returns the file's certificates in order. It returns an error if there are none.
 func (f *pemFile) certificates() ([]*x509.Certificate, error) {
 	var found []*x509.Certificate
 	for _, b := range f.blocks {
@@ -146,7 +148,7 @@ func (f *pemFile) certificates() ([]*x509.Certificate, error) {
 	return found, nil
 }
 
-// holdsKey refuses what is no key, or none that the server can read by itself.
+// holdsKey returns an error unless the file contains an unencrypted private key.
 func (f *pemFile) holdsKey() error {
 	for _, b := range f.blocks {
 		switch {

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// Names of files in the folder of a Set.
+// File names in the directory of a Set.
 const (
 	CACert     = "ca.pem"
 	CAKey      = "ca.key"
@@ -27,21 +27,21 @@ const (
 	ServerKey  = "server.key"
 )
 
-// authorityYears is how many years a new authority is valid.
+// authorityYears is the validity period of a new CA certificate, in years.
 const authorityYears = 10
 
-// Set is a folder with a certificate authority, and the certificates that it has signed.
+// Set is a directory that contains a certificate authority (CA) and the certificates that it has signed.
 type Set struct {
 	Dir  string
-	Days int // how many days a new certificate is valid
-	// Created tells whether the authority was made by OpenSet.
+	Days int // validity period of new certificates, in days
+	// Created is true if OpenSet created a new CA.
 	Created bool
 
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// OpenSet opens the authority in a folder, or makes one if there is none.
+// OpenSet loads the CA in dir, or creates one if there is none.
 func OpenSet(dir string, days int) (*Set, error) {
 	s := &Set{Dir: dir, Days: days}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -64,7 +64,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 	return s, s.load()
 }
 
-// Path returns the path of a file of the set.
+// Path returns the path of the named file in the set's directory.
 func (s *Set) Path(name string) string { return filepath.Join(s.Dir, name) }
 
 func (s *Set) load() error {
@@ -101,17 +101,16 @@ func (s *Set) create() error {
 	return s.write(CACert, CAKey, s.cert, key)
 }
 
-// Server makes a certificate for a server that clients reach by these names and addresses. It
-// replaces the one that is there.
+// Server issues a server certificate for the given host names and IP addresses, replacing any existing one.
 func (s *Set) Server(hosts []string) (*x509.Certificate, error) {
 	cert, _, err := s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth), ServerCert, ServerKey)
 	return cert, err
 }
 
-// Node makes the certificate of a cluster's node, which calls others and is called by them under
-// these names and addresses. Its files are called after the first one.
+// Node issues a certificate for a cluster node with the given host names and IP addresses. It is valid for both
+// client and server authentication, because nodes connect to each other. The files are named after the first host.
 func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile string, err error) {
-	name := strings.ReplaceAll(hosts[0], ":", "_") // scp would take what is before a colon for a host
+	name := strings.ReplaceAll(hosts[0], ":", "_") // scp would parse the text before a colon as a host name
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
 		return nil, "", "", fmt.Errorf("node %q: %s is the authority's file; give another name or its address first", hosts[0], certFile)
@@ -132,8 +131,8 @@ func forHosts(hosts []string, usage ...x509.ExtKeyUsage) *x509.Certificate {
 	return template
 }
 
-// Client makes a certificate for a user, in user.pem and user.key. It also writes the key to
-// user.pk8, in the form that Java's driver needs.
+// Client issues a client certificate for user, and writes it to <user>.pem and <user>.key. It also writes the key
+// to <user>.pk8, in the PKCS #8 DER format that the JDBC driver requires.
 func (s *Set) Client(user string) (*x509.Certificate, error) {
 	if user == "" || user != filepath.Base(user) || user[0] == '.' {
 		return nil, fmt.Errorf("client %q: the name must also do as a file's", user)
@@ -174,8 +173,8 @@ func (s *Set) issue(template *x509.Certificate, certFile, keyFile string) (*x509
 	return cert, key, s.write(certFile, keyFile, cert, key)
 }
 
-// sign fills in what all certificates have in common, and signs. A certificate is valid from an
-// hour ago, so that machines whose clocks are slow accept it, too.
+// sign sets the serial number and start time of template, and signs it. The start time is backdated by an hour to
+// tolerate clock skew.
 func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
@@ -190,8 +189,8 @@ func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*
 	return x509.ParseCertificate(der)
 }
 
-// write writes a key and then its certificate. A server that reads the files in between finds that
-// they do not fit together, and reads them again later (see Store.Config).
+// write writes a key and then its certificate. A server that reads the files between the two writes sees a mismatch
+// and retries later (see Store.Config).
 func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa.PrivateKey) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -205,8 +204,8 @@ func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa
 	return replace(s.Path(certFile), text, 0o644)
 }
 
-// replace writes a new file and renames it to path. So nobody reads half a file, and others can't
-// read a key even for a moment.
+// replace atomically replaces the file at path by renaming a temporary file. Readers never see partial content, and
+// a key is never readable by other users, even briefly.
 func replace(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {
@@ -228,6 +227,6 @@ func replace(path string, content []byte, mode fs.FileMode) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// newKey makes a key for P-256. Every client supports it, and its signatures name a hash, which
-// channel binding needs. Ed25519 has none.
+// newKey generates an ECDSA P-256 key. Every client supports this type and, unlike Ed25519, its signature algorithm
+// specifies a hash function, which channel binding requires.
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }

@@ -1,5 +1,5 @@
-// Package certs loads the server's certificates from files, and loads them again when the files
-// change. It also makes certificates, for users who have no authority of their own.
+// Package certs loads the server's TLS certificates and reloads them when the files change. It can also issue
+// certificates, for users who have no CA of their own.
 package certs
 
 import (
@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// lookEvery is the least time between two looks at the files.
+// checkInterval is the minimum time between checks for changed files.
 const lookEvery = time.Second
 
-// Files names PEM files. Without ClientCA the server asks clients for no certificate.
+// Files holds the paths of the PEM files. If ClientCA is empty, the server does not request client certificates.
 type Files struct{ Cert, Key, ClientCA string }
 
-// Store holds the TLS configuration that was loaded from the files.
+// Store holds the current TLS configuration and reloads it when its files change.
 type Store struct {
 	files Files
 	alpn  string
@@ -29,17 +29,17 @@ type Store struct {
 	mu     sync.Mutex
 	config *tls.Config
 	seen   [3]stamp  // stamps of the files when they were last read
-	looked time.Time // when the files' stamps were last compared with seen
+	looked time.Time // time of the last check for changes
 }
 
-// stamp has the properties by which a change of a file is noticed.
+// stamp holds the metadata used to detect that a file has changed.
 type stamp struct {
 	modified time.Time
 	size     int64
 	inode    uint64
 }
 
-// NewStore loads the files. alpn is the protocol's name for TLS (ALPN).
+// NewStore loads the files and returns a Store. alpn is the protocol name to negotiate with ALPN.
 func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 	s := &Store{files: files, alpn: alpn, log: log, seen: files.stamps(), looked: time.Now()}
 	config, err := s.load()
@@ -47,9 +47,9 @@ func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 	return s, err
 }
 
-// Config returns the configuration for a new connection. If a file has changed, it reads all of
-// them again. While they do not fit together, because one has been replaced and another not yet,
-// the old configuration stays.
+// Config returns the TLS configuration for a new connection, first reloading all files if any has changed. It keeps
+// the previous configuration while the files are inconsistent, for example when the key has been replaced but the
+// certificate has not.
 func (s *Store) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,8 @@ func (s *Store) Config() *tls.Config {
 	return s.config
 }
 
-// Reload reads the files at once, whether they have changed or not. SIGHUP asks for it.
+// Reload rereads the files immediately, even if they are unchanged, and reports whether it succeeded. It is called
+// on SIGHUP.
 func (s *Store) Reload() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,8 +100,8 @@ func (s *Store) load() (*tls.Config, error) {
 		Certificates: []tls.Certificate{own},
 		MinVersion:   tls.VersionTLS12,
 		NextProtos:   []string{s.alpn},
-		// PostgreSQL has no session tickets either. A client could log in with one although its
-		// certificate is no longer trusted.
+		// Disable session tickets, as PostgreSQL does. A ticket would let a client log in after its certificate is
+		// no longer trusted.
 		SessionTicketsDisabled: true,
 	}
 	if s.files.ClientCA == "" {
@@ -109,13 +110,13 @@ func (s *Store) load() (*tls.Config, error) {
 	if config.ClientCAs, err = LoadPool(s.files.ClientCA); err != nil {
 		return nil, fmt.Errorf("--tls-client-ca: %w", err)
 	}
-	// Whether one is needed is for pg_hba.conf to say; a bad one is refused by TLS.
+	// TLS rejects an invalid client certificate. pg_hba.conf decides whether a certificate is required at all.
 	config.ClientAuth = tls.VerifyClientCertIfGiven
 	return config, nil
 }
 
-// Private refuses a key file that others may read, by PostgreSQL's rules. The group may read it
-// only if root owns it.
+// Private returns an error if other users can access a key file. As in PostgreSQL, group read access is allowed
+// only if root owns the file.
 func Private(file string) error {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -136,7 +137,7 @@ func (f Files) stamps() (s [3]stamp) {
 	for i, name := range []string{f.Cert, f.Key, f.ClientCA} {
 		info, err := os.Stat(name)
 		if name == "" || err != nil {
-			continue // a missing file is the zero stamp
+			continue // a missing file has the zero stamp
 		}
 		s[i] = stamp{modified: info.ModTime(), size: info.Size()}
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// parseAddr reads an IP address as PostgreSQL does, which leaves it to the C library: IPv4
-// addresses may have fewer than four parts (0, 10.1), of which the last fills the rest, and
-// parts may be octal or hexadecimal.
+// parseAddr parses an IP address as PostgreSQL does through the C library. An IPv4 address may have fewer than four
+// parts (as in "0" or "10.1"), in which case the last part fills the remaining bytes. Parts may be octal or
+// hexadecimal.
 func parseAddr(text string) (netip.Addr, error) {
 	if ip, err := netip.ParseAddr(text); err == nil {
 		return ip, nil
@@ -25,7 +25,7 @@ func parseAddr(text string) (netip.Addr, error) {
 			bits = 8 * (5 - len(parts))
 		}
 		if strings.Contains(part, "_") || (len(part) > 1 && strings.ContainsAny(part[1:2], "oObB")) {
-			return netip.Addr{}, errNoAddress // of Go's numbers, not of C's
+			return netip.Addr{}, errNoAddress // this number syntax is valid in Go but not in C
 		}
 		n, err := strconv.ParseUint(part, 0, bits)
 		if err != nil {

@@ -1,8 +1,8 @@
-// Package hba reads pg_hba.conf and pg_ident.conf, and finds the rule for a connection. Format,
-// rules and messages are PostgreSQL 15's. The package opens no socket, needs no clock and looks up
-// no names. It gets files through a function, and asks about roles and interfaces through Conn.
+// Package hba parses pg_hba.conf and pg_ident.conf, and finds the rule that matches a connection. The file formats,
+// matching rules and messages are those of PostgreSQL 15. The package does no I/O of its own: it reads files
+// through a ReadFile function, and looks up roles and network interfaces through the callbacks in Conn.
 //
-// Methods that seqd does not serve (gss, sspi, pam, ldap, radius, ident over TCP) are
-// refused when the file is read, in the words of a PostgreSQL that was built without
-// them; host names are refused too, where PostgreSQL would ask the DNS.
+// Unsupported authentication methods (gss, sspi, pam, ldap, radius, and ident over TCP) are rejected at parse time,
+// with the message of a PostgreSQL server that was built without them. Host names are also rejected, because
+// matching them would require DNS lookups.
 package hba

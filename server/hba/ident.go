@@ -8,28 +8,28 @@ import (
 	"seqd/server/textfile"
 )
 
-// Mapping is a line of pg_ident.conf. It belongs to the map Name, and lets the system user System
-// log in as the role User.
+// Mapping is one line of pg_ident.conf. It belongs to the map called Name, and allows the system user System to log
+// in as the role User.
 type Mapping struct {
 	Line               int
 	Name, System, User string
-	pattern            *regexp.Regexp // System without its slash, if it begins with one; else nil
+	pattern            *regexp.Regexp // compiled regular expression if System starts with a slash; otherwise nil
 }
 
-// FileMapping is a row of pg_ident_file_mappings. Empty texts are NULL.
+// FileMapping is a row of pg_ident_file_mappings. Empty strings represent NULL.
 type FileMapping struct {
 	Line                      int
 	Name, System, User, Error string
 }
 
-// Mappings has the contents of a pg_ident.conf.
+// Mappings holds the contents of a pg_ident.conf file.
 type Mappings struct {
 	Mappings []Mapping
-	Errors   []LineError // if there are any, the file must not come into force
+	Errors   []LineError // if non-empty, the mappings must not be used
 	Rows     []FileMapping
 }
 
-// ParseMappings reads a pg_ident.conf.
+// ParseMappings reads and parses a pg_ident.conf file.
 func ParseMappings(name string, read ReadFile) *Mappings {
 	f := &Mappings{}
 	content, err := read(name)
@@ -51,7 +51,7 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 	return f
 }
 
-// parseMapping reads a line as parse_ident_line does. It ignores fields after the third.
+// parseMapping parses one line, like PostgreSQL's parse_ident_line. It ignores any fields after the third.
 func parseMapping(l line) (Mapping, string) {
 	if l.err != "" {
 		return Mapping{}, l.err
@@ -68,7 +68,8 @@ func parseMapping(l line) (Mapping, string) {
 	}
 	m := Mapping{Line: l.number, Name: words[0], System: words[1], User: words[2]}
 	if text, ok := strings.CutPrefix(m.System, "/"); ok {
-		// In PostgreSQL . also matches a newline, and ^ and $ match only the ends of the text.
+		// Match PostgreSQL's behavior: "." also matches a newline, and "^" and "$" match only at the ends of the
+		// string.
 		pattern, err := regexp.Compile("(?s)" + text)
 		if err != nil {
 			return Mapping{}, fmt.Sprintf(`invalid regular expression "%s": %s`, text, describeRegexp(err))
@@ -82,9 +83,9 @@ func describeRegexp(err error) string {
 	return strings.TrimPrefix(err.Error(), "error parsing regexp: ")
 }
 
-// Allows tells whether the system user system may log in as the role user, according to the map
-// mapName (check_usermap). Without a map both names must be equal. If not, Allows returns the
-// reason, for the log.
+// Allows reports whether the map called mapName permits the given system user to log in as the role user, like
+// PostgreSQL's check_usermap. If mapName is empty, the two names must be equal. On failure, Allows also returns a
+// reason for the log.
 func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
 	if mapName == "" {
 		if user == system {
@@ -105,7 +106,8 @@ func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
 	return false, fmt.Sprintf(`no match in usermap "%s" for user "%s" authenticated as "%s"`, mapName, user, system)
 }
 
-// allows does what check_ident_usermap does. In User, \1 stands for the first group of the pattern.
+// allows checks one mapping, like PostgreSQL's check_ident_usermap. In m.User, \1 is replaced by the pattern's
+// first capture group.
 func (m *Mapping) allows(user, system string) (bool, string) {
 	if m.pattern == nil {
 		return m.System == system && m.User == user, ""

@@ -2,21 +2,21 @@ package hba
 
 import "net/netip"
 
-// Conn describes a connection for which a rule is needed.
+// Conn describes a connection to be matched against the rules.
 type Conn struct {
-	Local          bool       // the connection came over a Unix socket
-	Addr           netip.Addr // the client's address if it is not Local
+	Local          bool       // the connection uses a Unix socket
+	Addr           netip.Addr // the client's IP address, unless Local is true
 	TLS            bool
 	User, Database string
-	// Member tells whether User is role itself, or directly or indirectly a member of it. It makes
-	// no exception for superusers, and returns false for a role that does not exist.
+	// Member reports whether User is role, or is a direct or indirect member of role. It gives superusers no
+	// special treatment, and returns false if role does not exist.
 	Member func(role string) bool
-	// Interfaces returns this machine's addresses with their networks.
+	// Interfaces returns the addresses and prefix lengths of this machine's network interfaces.
 	Interfaces func() []netip.Prefix
 }
 
-// Match returns the first rule that fits a connection (check_hba). It returns nil if there is none,
-// and then the connection must be refused.
+// Match returns the first rule that matches c, like PostgreSQL's check_hba. If no rule matches, it returns nil and
+// the connection must be refused.
 func (f *Rules) Match(c Conn) *Rule {
 	c.Addr = c.Addr.Unmap().WithZone("")
 	for i := range f.Rules {
@@ -27,7 +27,7 @@ func (f *Rules) Match(c Conn) *Rule {
 	return nil
 }
 
-// ForUser tells whether a rule can be one for a user, from somewhere, to some database.
+// ForUser reports whether the rule's user field matches name. The address and database are ignored.
 func (r *Rule) ForUser(name string, member func(role string) bool) bool {
 	return r.matchesUser(Conn{User: name, Member: member})
 }
@@ -70,8 +70,8 @@ func (a Address) matches(c Conn) bool {
 	return equalUnder(c.Addr, a.IP.WithZone(""), a.Mask)
 }
 
-// equalUnder compares the bits of two addresses that are set in mask. They need not be the first
-// ones.
+// equalUnder reports whether a and b are equal in the bits that are set in mask. The mask does not have to be a
+// contiguous prefix.
 func equalUnder(a, b, mask netip.Addr) bool {
 	x, y, m := a.AsSlice(), b.AsSlice(), mask.AsSlice()
 	if len(x) != len(y) || len(x) != len(m) {

@@ -2,8 +2,8 @@ package hba
 
 import "strings"
 
-// optionsOf has the options of methods that seqd does not support. The values are the methods that
-// an option is for, as the error message names them.
+// optionsOf lists the options of the authentication methods that seqd does not support. It maps each option to the
+// method names that appear in the error message.
 var optionsOf = map[string]string{
 	"pamservice": "pam", "pam_use_hostname": "pam",
 	"ldapurl": "ldap", "ldaptls": "ldap", "ldapscheme": "ldap", "ldapserver": "ldap", "ldapport": "ldap",
@@ -14,7 +14,7 @@ var optionsOf = map[string]string{
 	"radiusservers": "radius", "radiusports": "radius", "radiussecrets": "radius", "radiusidentifiers": "radius",
 }
 
-// option reads an option, name=value (parse_hba_auth_opt).
+// option parses a name=value option, like PostgreSQL's parse_hba_auth_opt.
 func (p *ruleParser) option(text string) {
 	name, value, ok := strings.Cut(text, "=")
 	if !ok {

@@ -9,10 +9,10 @@ import (
 	"seqd/server/textfile"
 )
 
-// Type is the kind of connection that a rule is for, by its keyword.
+// Type is the connection type that a rule applies to, as written in the rule's first field.
 type Type string
 
-// The types of rules.
+// Connection types.
 const (
 	Local        Type = "local"
 	Host         Type = "host"
@@ -22,32 +22,32 @@ const (
 	HostNoGSSEnc Type = "hostnogssenc"
 )
 
-// Method is how a client proves who it is.
+// Method is an authentication method.
 type Method string
 
-// The methods that seqd supports.
+// Supported authentication methods.
 const (
 	Trust    Method = "trust"
 	Reject   Method = "reject"
-	MD5      Method = "md5" // the same as SCRAM here, because there are no MD5 verifiers
+	MD5      Method = "md5" // treated as SCRAM, because seqd stores no MD5 hashes
 	SCRAM    Method = "scram-sha-256"
 	Password Method = "password"
 	Cert     Method = "cert"
-	Peer     Method = "peer" // only of Unix sockets: the system's user, by Map, must be the role
+	Peer     Method = "peer" // Unix sockets only; the OS user must match the role, directly or through Map
 )
 
-// ident is what old files call peer on lines about Unix sockets. Its own protocol is not served.
+// ident is a legacy synonym for peer in "local" rules. The ident protocol over TCP is not supported.
 const ident Method = "ident"
 
-// unsupported are methods that PostgreSQL has and seqd does not.
+// unsupported is the set of PostgreSQL authentication methods that seqd does not implement.
 var unsupported = map[string]bool{
 	"ident": true, "gss": true, "sspi": true, "pam": true, "bsd": true, "ldap": true, "radius": true,
 }
 
-// CertCheck tells how a client's certificate is checked.
+// CertCheck specifies how a client certificate is verified.
 type CertCheck string
 
-// The values of clientcert.
+// Values of the clientcert option.
 const (
 	CertOff    CertCheck = ""
 	VerifyCA   CertCheck = "verify-ca"
@@ -57,7 +57,7 @@ const (
 // Rule is one line of pg_hba.conf.
 type Rule struct {
 	Line       int
-	Text       string // the line itself
+	Text       string // source text of the line
 	Type       Type
 	Databases  []Token
 	Users      []Token
@@ -65,20 +65,20 @@ type Rule struct {
 	Method     Method
 	Map        string
 	ClientCert CertCheck
-	ByDN       bool // clientname=DN: the certificate's whole subject is the user's name, not its CN alone
+	ByDN       bool // clientname=DN: match the user against the certificate's full subject instead of its CN
 }
 
-// Address is the range of addresses that a rule is for. It is a keyword (all, samehost, samenet),
-// or an IP address with a mask.
+// Address is the range of client addresses that a rule applies to. It is either a keyword (all, samehost or
+// samenet) or an IP address with a mask.
 type Address struct {
 	Keyword  string
 	IP, Mask netip.Addr
 }
 
-// LineError is an error in a line of a file.
+// LineError is an error in a configuration file.
 type LineError struct {
 	File    string
-	Line    int // 0: the error concerns the whole file
+	Line    int // line number; 0 if the error applies to the whole file
 	Message string
 	Hint    string
 }
@@ -95,7 +95,7 @@ func (e LineError) Error() string {
 	return s
 }
 
-// FileRule is a row of pg_hba_file_rules. Empty texts and nil lists are NULL.
+// FileRule is a row of pg_hba_file_rules. Empty strings and nil slices represent NULL.
 type FileRule struct {
 	Line             int
 	Type             string
@@ -107,16 +107,16 @@ type FileRule struct {
 	Error            string
 }
 
-// Rules has the contents of a pg_hba.conf.
+// Rules holds the contents of a pg_hba.conf file.
 type Rules struct {
 	Rules    []Rule
-	Errors   []LineError // if there are any, the file must not come into force
-	Warnings []LineError // about rules that can never match
+	Errors   []LineError // if non-empty, the rules must not be used
+	Warnings []LineError // warnings about rules that can never match
 	Rows     []FileRule
 }
 
-// ParseRules reads a pg_hba.conf. It checks every line, even if others have errors. tls tells
-// whether the server offers TLS.
+// ParseRules reads and parses a pg_hba.conf file. It continues after an error, so that every invalid line is
+// reported. tls specifies whether the server offers TLS.
 func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	f := &Rules{}
 	content, err := read(name)
@@ -167,7 +167,7 @@ func (r *Rule) neverMatches(tls bool) *LineError {
 	return nil
 }
 
-// row returns the rule as pg_hba_file_rules shows it.
+// row returns the rule as a row of pg_hba_file_rules.
 func (r *Rule) row() FileRule {
 	row := FileRule{Line: r.Line, Type: string(r.Type), Databases: texts(r.Databases), Users: texts(r.Users), Method: string(r.Method)}
 	switch {
@@ -194,11 +194,11 @@ func texts(tokens []Token) []string {
 	return s
 }
 
-// ruleParser reads the fields of a line (parse_hba_line).
+// ruleParser parses the fields of one line, like PostgreSQL's parse_hba_line.
 type ruleParser struct {
 	fields   []field
 	rule     Rule
-	hostName string // a host name that stands in place of an address
+	hostName string // set if the address field contains a host name
 	err      *LineError
 }
 
@@ -207,7 +207,7 @@ func (p *ruleParser) fail(format string, args ...any) *LineError {
 	return p.err
 }
 
-// take returns the next field. If there is none, it fails with the message missing.
+// take consumes and returns the next field. If there is none, it records an error with the text in missing.
 func (p *ruleParser) take(missing string) field {
 	if p.err != nil {
 		return nil
@@ -221,7 +221,7 @@ func (p *ruleParser) take(missing string) field {
 	return f
 }
 
-// takeOne returns the next field, which must be a single word.
+// takeOne consumes and returns the next field, which must be a single token.
 func (p *ruleParser) takeOne(missing, multiple, hint string) Token {
 	f := p.take(missing)
 	if p.err == nil && len(f) > 1 {

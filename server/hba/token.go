@@ -11,16 +11,16 @@ import (
 	"seqd/server/textfile"
 )
 
-// Limits of a file.
+// Limits on the contents of a configuration file.
 const (
-	maxToken      = 10239 // bytes in a word: MAX_TOKEN of hba.c without the NUL
-	maxInclusions = 10    // how deep @files may include each other: CONF_FILE_MAX_DEPTH
+	maxToken      = 10239 // maximum token length in bytes: MAX_TOKEN in PostgreSQL's hba.c, minus the NUL
+	maxInclusions = 10    // maximum nesting depth of @file inclusions: PostgreSQL's CONF_FILE_MAX_DEPTH
 )
 
-// ReadFile returns the content of a file, as os.ReadFile does.
+// ReadFile is a function that returns the contents of a file, such as os.ReadFile.
 type ReadFile func(name string) ([]byte, error)
 
-// Token is a word of a file. A quoted word is never a keyword.
+// Token is one word in a configuration file. A quoted token is never a keyword.
 type Token struct {
 	Text   string
 	Quoted bool
@@ -28,10 +28,10 @@ type Token struct {
 
 func (t Token) keyword(word string) bool { return !t.Quoted && t.Text == word }
 
-// field is a list of words that are joined by commas.
+// field is a comma-separated list of tokens.
 type field []Token
 
-// line is a line of a file that is not empty, or has an error.
+// line is a tokenized line that has at least one field or an error.
 type line struct {
 	number int
 	text   string
@@ -45,8 +45,8 @@ type tokenizer struct {
 	depth int
 }
 
-// tokenize splits a file into lines, fields and words (tokenize_auth_file). A line that ends in a
-// backslash is joined with the next one, and has the number of the first.
+// tokenize splits a file into lines, fields and tokens, like PostgreSQL's tokenize_auth_file. A trailing backslash
+// continues a line, and the combined line keeps the first line's number.
 func (z *tokenizer) tokenize(file, content string) []line {
 	var lines []line
 	rest := content
@@ -97,7 +97,8 @@ func (z *tokenizer) split(file string, l *line) {
 	}
 }
 
-// include returns all words of an @file (tokenize_inc_file). Line breaks make no difference there.
+// include returns all tokens of an @file as one list, ignoring line boundaries. It corresponds to PostgreSQL's
+// tokenize_inc_file.
 func (z *tokenizer) include(from, name string) ([]Token, string) {
 	path := name
 	if !filepath.IsAbs(path) {
@@ -124,7 +125,7 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 	return tokens, ""
 }
 
-// reason returns the text of an error as PostgreSQL's %m shows it.
+// reason formats err like the %m placeholder (strerror) in PostgreSQL's messages.
 func reason(err error) string {
 	var errno syscall.Errno
 	switch {
@@ -138,15 +139,15 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// scanner finds the words of a line (next_token of hba.c).
+// scanner splits a line into tokens, like next_token in PostgreSQL's hba.c.
 type scanner struct {
 	rest string
 	err  string
 }
 
-// next returns the next word. ok tells whether there is one, comma whether a comma follows, which
-// continues the list. A # outside of quotes ends the line. Quotes may stand within a word, but only
-// a word that begins with one counts as quoted.
+// next returns the next token. ok reports whether there was one, and comma reports whether a comma follows it and
+// continues the list. An unquoted # starts a comment. Quotes may appear inside a token, but the token counts as
+// quoted only if it starts with one.
 func (s *scanner) next() (t Token, ok, comma bool) {
 	s.rest = strings.TrimLeft(s.rest, " \t\r,")
 	var b strings.Builder

@@ -1,5 +1,5 @@
-// Package textfile reads files that people write in whatever editor they have. What comes out is
-// UTF-8 without a byte order mark.
+// Package textfile decodes hand-edited text files, whose encoding depends on the user's editor, to UTF-8 without a
+// byte order mark.
 package textfile
 
 import (
@@ -20,12 +20,12 @@ func Read(name string) ([]byte, error) {
 	return Decode(content), nil
 }
 
-// Decode recognizes UTF-8 and UTF-16 by their byte order marks. Without one the text is UTF-8,
-// or, if it can't be that, of Windows' code page 1252.
+// Decode converts content to UTF-8. It recognizes UTF-8 and UTF-16 by their byte order marks. Content without a
+// mark is treated as UTF-8 if it is valid UTF-8, and as Windows-1252 otherwise.
 func Decode(content []byte) []byte {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
 	if err != nil {
-		return content // half a character at the end: whoever parses it will say so
+		return content // the last character is truncated; leave it to the parser to report an error
 	}
 	if utf8.Valid(text) {
 		return text
