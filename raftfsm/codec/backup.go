@@ -13,36 +13,36 @@ import (
 	"seqd/engine"
 )
 
-// BackupVersion is the format of backups that this program writes. It reads this and
-// all earlier ones.
+// BackupVersion is the backup format version that this release writes. All earlier versions can be read too.
 const BackupVersion = 1
 
 const backupMagic = "seqdback"
 
-// maxBackupInfo bounds what a reader allocates for the BackupInfo.
+// maxBackupInfo is the maximum size of an encoded BackupInfo, in bytes. It limits the reader's allocation.
 const maxBackupInfo = 1 << 16
 
-// BackupInfo is what a backup says of itself.
+// BackupInfo is the metadata of a backup.
 type BackupInfo struct {
-	Created uint64 // seconds since 1970
-	Node    string // the node that wrote it
-	// Rates is empty in backups of releases up to 0.3.0.
+	Created uint64 // creation time, in seconds since the Unix epoch
+	Node    string // the node that wrote the backup
+	// Rates holds the usage rates of the sequences. It is empty in backups from release 0.3.0 and earlier.
 	Rates []engine.SequenceRate
 }
 
-// ratesField is the number of the field with the rates. Releases that do not know it skip it.
+// ratesField is the protobuf field number of the sequence rates. It is in the skippable range, so older releases
+// ignore it.
 const ratesField = skippableField
 
-// WriteBackup writes a state such that a new cluster can begin with it: without
-// lease, members and requests, which are the old cluster's own.
+// WriteBackup writes a backup from which a new cluster can be bootstrapped. It omits the state that is specific to
+// the old cluster: the leader lease, the members and the request results. The format is:
 //
 //	magic "seqdback", format version (1 byte)
 //	length (uvarint), message BackupInfo { uint64 created = 1; bytes node = 2; }
-//	checksum: CRC-32C of everything before (4 bytes, little endian)
+//	checksum: CRC-32C of all preceding bytes (4 bytes, little endian)
 //	a snapshot, see WriteSnapshot
 //
-// The rates do not fit into the BackupInfo, whose size all releases limit to maxBackupInfo. They are a
-// field of the snapshot's Format record instead:
+// The sequence rates may not fit in the BackupInfo message, which all releases limit to maxBackupInfo bytes. They
+// are stored in the snapshot's Format record instead:
 //
 //	message Format { …; Rates rates = 1000; }
 //	message Rates  { repeated Rate rate = 1; }
@@ -55,15 +55,15 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 		return err
 	}
 	c := &Cluster{Format: viewsFormat, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))}
-	// LargeFormat adds only longer records. If a trial run shows that the state has none, the backup is
-	// written in the format before it, which release 0.3.0 can verify and restore.
+	// LargeFormat only adds support for longer records. If a dry run shows that none is needed, write the backup in
+	// the previous format, so that release 0.3.0 can verify and restore it.
 	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
 		c.Format = EntryVersion
 	}
 	return WriteSnapshot(out, h, s, c)
 }
 
-// maxTrial limits the trial run of a backup, in bytes, because the client is waiting for the first part.
+// maxTrial limits the dry run of a backup, in bytes, because the client receives nothing until the dry run ends.
 const maxTrial = 256 << 20
 
 // trialWriter discards up to maxTrial bytes, and then fails.
@@ -118,15 +118,14 @@ func encodedRates(b []byte) string {
 	}
 }
 
-// BeginsBackup tells whether a file begins as a backup does. Its rest may be damaged.
+// BeginsBackup reports whether in starts with the magic bytes of a backup. It does not validate the rest.
 func BeginsBackup(in io.Reader) bool {
 	start := make([]byte, len(backupMagic))
 	_, err := io.ReadFull(in, start)
 	return err == nil && string(start) == backupMagic
 }
 
-// ReadBackup reads what WriteBackup wrote. It returns a state only if the checksums of all bytes
-// are right.
+// ReadBackup reads a backup written by WriteBackup. It returns the state only if all checksums match.
 func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cluster, err error) {
 	r := bufio.NewReader(in)
 	if info, err = readBackupInfo(r); err != nil {

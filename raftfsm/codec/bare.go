@@ -6,12 +6,12 @@ import (
 	"seqd/engine"
 )
 
-// errNotBare says that a cluster of format 1 holds something that snapshots of version 2 can't
-// express. That is a bug, since no leader proposes such a thing.
+// errNotBare means that a cluster at format 1 contains an object that snapshot version 2 cannot represent. This
+// indicates a bug, because a leader never proposes such an object at that format.
 var errNotBare = errors.New("the catalog holds what a snapshot of version 2 can't")
 
-// bareCatalog writes a catalog in the form of version 2: the sequences of database postgres, and
-// the four objects that they need.
+// bareCatalog writes the catalog for snapshot version 2, which holds only the sequences of database postgres and
+// the four built-in objects that they depend on.
 func (w *recordWriter) bareCatalog(c *engine.Catalog) {
 	w.record(tagRole, func(b []byte) []byte {
 		return appendRole(b, &engine.Role{OID: engine.BootstrapSuperuser, Name: "postgres", Superuser: true, CanLogin: true})
@@ -41,7 +41,7 @@ func (w *recordWriter) bareCatalog(c *engine.Catalog) {
 	}
 }
 
-// count returns how many objects a catalog holds, without sequences.
+// count returns the number of objects in a catalog, excluding sequences.
 func count(c *engine.Catalog) (n int) {
 	one := func(o engine.Object) bool {
 		if _, seq := o.(*engine.Sequence); !seq {

@@ -10,24 +10,24 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// Cluster is the replicated state beside the engine's: who holds the lease, who
-// belongs to the cluster, and which requests were executed already.
+// Cluster is the replicated state that is kept outside the engine: the leader lease, the cluster members, and the
+// results of executed requests.
 type Cluster struct {
 	Lease    lease.Record
-	Members  []Member  // by ID
-	Gateways []Gateway // by ID
-	// Format is the newest format that every member knows (see FormatOf). 0 means 1: no leader
-	// has raised it yet.
+	Members  []Member  // sorted by ID
+	Gateways []Gateway // sorted by ID
+	// Format is the newest format that all members support (see FormatOf). Zero means that no leader has raised it
+	// yet, and is equivalent to 1.
 	Format uint64
-	// Largest is the size of the largest reservation that was made since the cluster has format 2.
+	// Largest is the number of values in the largest reservation made since the cluster reached format 2.
 	Largest uint64
-	// Pieces has the pieces of a transaction whose Commit has not come yet.
+	// Chunks holds the chunks of a large transaction whose Commit has not been applied yet.
 	Pieces []Piece
 
 	rates string // encoded BackupInfo.Rates; set only while a backup is written or read
 }
 
-// KnownFormat returns the newest format that every member knows.
+// KnownFormat returns the newest format that all members support.
 func (c *Cluster) KnownFormat() uint64 { return max(1, c.Format) }
 
 func appendFormat(b []byte, c *Cluster) []byte {
@@ -58,12 +58,13 @@ func (l *loader) format(b []byte) error {
 	return err
 }
 
-// Gateway has what is remembered of the requests of one gateway.
+// Gateway holds the state used to deduplicate the requests of one gateway (see Request).
 type Gateway struct {
 	ID    uint64
-	Used  uint64 // the log index of its newest request
-	Below uint64 // requests with a smaller counter are not remembered any more
-	// Results are the outcomes of executed requests, by counter, all ≥ Below.
+	Used  uint64 // Raft log index of the gateway's latest request
+	Below uint64 // results of requests with a lower counter have been discarded
+	// Results holds the outcomes of executed requests, sorted by counter. Invariant: every counter is at least
+	// Below.
 	Results []Outcome
 }
 
@@ -159,8 +160,7 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	return b
 }
 
-// outcome reads a record Outcome, and adds it to its gateway. The records come in the order of the
-// gateways.
+// outcome decodes an Outcome record and adds it to its gateway. The records must be sorted by gateway and counter.
 func (l *loader) outcome(b []byte) error {
 	var gateway uint64
 	var o Outcome

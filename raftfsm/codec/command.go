@@ -8,27 +8,27 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Types of log entries. Numbers are never used again.
+// Log entry types. A number must never be reused.
 const (
 	typeReserve byte = 1
 	typeRelease byte = 2
 	typeSetVal  byte = 3
 	typeCommit  byte = 4
-	typeLease   byte = 5 // nothing but a lease
+	typeLease   byte = 5 // a leader lease without a command
 	typeMember  byte = 6
-	typeSkipAll byte = 7 // format 2
-	typeFormat  byte = 8 // format 2
+	typeSkipAll byte = 7 // since format 2
+	typeFormat  byte = 8 // since format 2
 
-	typeCreateDatabase byte = 9  // format 2
-	typeDropDatabase   byte = 10 // format 2
+	typeCreateDatabase byte = 9  // since format 2
+	typeDropDatabase   byte = 10 // since format 2
 
-	typePacked  byte = 11 // format 3: another entry, see Pack
-	typeRecheck byte = 12 // format 3
-	typePiece   byte = 13 // format 3
+	typePacked  byte = 11 // since format 3; a compressed entry, see Pack
+	typeRecheck byte = 12 // since format 3
+	typePiece   byte = 13 // since format 3
 )
 
-// A type with the bit maySkip may be skipped by replicas that don't know it, because it changes
-// nothing that replicas must agree on.
+// maySkip is a flag in the entry type. A replica that does not recognize a type with this flag may ignore the
+// entry, because it does not affect the replicated state.
 const maySkip byte = 0x80
 
 func typeOf(e Entry) (byte, error) {
@@ -132,7 +132,7 @@ func appendReserveItem(b []byte, i *engine.ReserveItem) []byte {
 	return appendUint(b, 4, i.Count)
 }
 
-// eachItem calls f with each item of a command that consists of items alone.
+// eachItem calls f for each item of a command whose only field is a list of items.
 func eachItem(b []byte, f func(item []byte) error) error {
 	return eachField(b, func(x field) error {
 		if x.number != 1 {
@@ -142,8 +142,8 @@ func eachItem(b []byte, f func(item []byte) error) error {
 	})
 }
 
-// decodeItem reads an item about a sequence. It decodes the sequence's ID and epoch, and calls
-// what for field 4, which differs from command to command.
+// decodeItem decodes a ReserveItem or ReleaseItem. It stores the sequence's ID and epoch, and calls payload for
+// field 4, whose type depends on the command.
 func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, what func(field) error) error {
 	return eachField(b, func(x field) error {
 		switch x.number {
@@ -243,7 +243,7 @@ func decodeSetVal(b []byte) (engine.Command, error) {
 	return c, err
 }
 
-// decodeNumber reads a message that is one number.
+// decodeNumber decodes a message whose only field is a number.
 func decodeNumber(b []byte, n *uint64) error {
 	return eachField(b, func(x field) error {
 		if x.number != 1 {
@@ -328,14 +328,14 @@ func appendWrite(b []byte, w engine.Write) []byte {
 			return appendUint(b, 2, w.Expect)
 		})
 	}
-	return b // EncodeEntry has refused other types
+	return b // unreachable: EncodeEntry rejects other types
 }
 
 func decodeWrite(b []byte) (engine.Write, error) {
 	var w engine.Write
 	err := eachField(b, func(x field) error {
 		if w != nil {
-			return errMalformed // exactly one
+			return errMalformed // a Write has exactly one field
 		}
 		switch x.number {
 		case 1:
@@ -391,7 +391,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 		return err
 	}
 	if err := checkParams(&put.Sequence.Params); err != nil {
-		return err // the sequence may be missing
+		return err // the sequence field may be missing, in which case nothing has validated it yet
 	}
 	if put.Position != nil && !put.Sequence.Params.InBounds(put.Position.LastValue) {
 		return fmt.Errorf("position %d is out of bounds", put.Position.LastValue)
@@ -399,8 +399,8 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 	return nil
 }
 
-// checkMove returns an error if a move lacks something that it needs, or has something that it
-// does not need.
+// checkMove returns an error if put.Move is unknown, or if put.Position is missing or superfluous for that kind of
+// move.
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():
@@ -440,7 +440,7 @@ func decodePutObject(b []byte, put *engine.Put) error {
 		return err
 	}
 	if _, isSequence := put.Object.(*engine.Sequence); isSequence || put.Object == nil {
-		return errMalformed // a sequence has a position
+		return errMalformed // a sequence must be written with PutSequence, which carries its position
 	}
 	return nil
 }

@@ -1,21 +1,19 @@
-// Package codec turns commands into the bytes of log entries, and stores into the
-// bytes of snapshots, and back. Both are versioned, both carry a checksum, equal
-// values give equal bytes, and decoding any bytes at all ends in a value or an
-// error.
+// Package codec encodes and decodes Raft log entries, snapshots and backups. All formats are versioned and
+// checksummed. Encoding is deterministic, and decoding arbitrary input returns a value or an error without
+// panicking.
 //
-// An entry is
+// A log entry has this layout:
 //
-//	format version   1 byte    the oldest that has all that the entry says, see FormatOf
-//	type             1 byte    number of the command below; the high bit means "may be skipped"
+//	format version   1 byte    the oldest format that can represent the entry, see FormatOf
+//	type             1 byte    the type number of a message below; the high bit means "may be skipped"
 //	body             protobuf  message Entry
-//	checksum         4 bytes   CRC-32C of everything before, little endian
+//	checksum         4 bytes   CRC-32C of all preceding bytes, little endian
 //
-// The body is in protobuf's wire format, written by hand with protowire: a
-// message decodes straight into the engine's own types, fields have one fixed
-// order, and a field that this version does not know is an error instead of
-// silently ignored, because a replica that ignores what others obey diverges.
-// (Field numbers from 1000 on are the exception: they may be skipped.) Scalars
-// that are zero are left out. Numbers are never used again for something else.
+// The body uses the protobuf wire format. The code is written by hand with protowire, so that messages decode
+// directly into the engine's types and fields are always written in the same order. An unknown field is an error,
+// because a replica that ignored it would diverge from the replicas that apply it. The exception is field numbers
+// of 1000 and above, which may be skipped. Scalar fields with a zero value are omitted. Field numbers are never
+// reused.
 //
 //	message Entry        { uint64 term = 1; Request request = 2; bytes command = 3; Lease lease = 4;
 //	                       uint64 join = 5 /* since format 3 */; }
@@ -41,14 +39,14 @@
 //	message PutSequence  { Sequence sequence = 1; uint64 expect = 2; State position = 3; uint64 expect_serial = 4;
 //	                       uint32 move = 5; State from = 6; bool log_anew = 7 /* since format 3 */; }
 //	message DropSequence { uint32 oid = 1; uint64 expect = 2; }
-//	                                                                    // type 5: the lease alone, no command
+//	                                                                    // type 5: a lease without a command
 //	message PutMember    { bytes id = 1; bytes address = 2; uint64 version = 3; bool voter = 4; bool gone = 5; }  // type 6
 //	message SkipAll      { uint64 steps = 1; }                          // type 7, since format 2
 //	message Format       { uint64 format = 1; }                         // type 8, since format 2
 //	message CreateDatabase { DatabaseInfo database = 1; uint32 template = 2; repeated ReleaseItem exact = 3; }  // type 9, since format 2
 //	message DropDatabase { uint32 oid = 1; uint64 expect = 2; }         // type 10, since format 2
 //	message Recheck      { }                                            // type 12, since format 3
-//	message Piece        { uint64 id = 1; repeated Write writes = 2;
+//	message Chunk        { uint64 id = 1; repeated Write writes = 2;
 //	                       repeated ChangeRows rows = 3 /* since format 4 */; }  // type 13, since format 3
 //
 //	message Put          { Object object = 1; uint64 expect = 2; }
@@ -59,8 +57,8 @@
 //	                       DefaultACL default_acl = 9; Comment comment = 10; SecurityLabel label = 11;
 //	                       Type type = 12 /* since format 4 */; } }
 //
-// The fields of these messages are those of the engine's types, with the numbers
-// that their append functions give them. Since format 5 a Table may have a View.
+// The messages in Object have the same fields as the corresponding engine types. Their field numbers are defined by
+// the append functions, such as appendRole. Since format 5, a Table may contain a View.
 //
 //	message State        { sint64 last_value = 1; sint64 log_count = 2; bool is_called = 3; }
 //	message Params       { uint32 type = 1; sint64 start = 2; sint64 increment = 3; sint64 min = 4;
@@ -69,5 +67,5 @@
 //	                       uint32 persistence = 5; Params params = 6; uint64 version = 7;
 //	                       uint32 order = 8; ACL acl = 9; OwnedBy owned_by = 10 /* since format 2 */; }
 //
-// Snapshots are described at WriteSnapshot.
+// See WriteSnapshot and WriteBackup for the snapshot and backup formats.
 package codec

@@ -14,21 +14,19 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// EntryVersion is the newest format of log entries that this program knows. It
-// reads this and all earlier ones, and writes an entry in the oldest one that has
-// all that it says (FormatOf).
+// EntryVersion is the newest log entry format that this release supports. All earlier formats can be read too. Each
+// entry is written in the oldest format that can represent it (see FormatOf).
 const EntryVersion = 6
 
-// LargeFormat is the first format in which all members read snapshot records of any length, and
-// accept requests from other nodes that are longer than 16 MiB. It adds nothing to log entries.
+// LargeFormat is the first format in which all members can read snapshot records of any length, and accept requests
+// longer than 16 MiB from other nodes. It does not change the encoding of log entries.
 const LargeFormat = 6
 
-// FormatOf returns the oldest format that can express an entry. The cluster's format
-// (Cluster.Format) must not be older when the entry is proposed, because a member that does not
-// understand an entry has to stop.
+// FormatOf returns the oldest format that can represent e. An entry must not be proposed until Cluster.Format has
+// reached that format, because a member that cannot decode an entry has to stop.
 //
-// Whoever adds something to entries or snapshots raises EntryVersion, once in a release, and says
-// here what needs the new format.
+// When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
+// new format here for the entries that need it.
 func FormatOf(e Entry) uint64 {
 	if hasViews(e) {
 		return viewsFormat
@@ -72,7 +70,7 @@ func FormatOf(e Entry) uint64 {
 	return 1
 }
 
-// NotificationsFormat is the cluster's format from which on a Commit may have notifications.
+// NotificationsFormat is the first format in which a Commit may contain notifications.
 const NotificationsFormat = 4
 
 func formatOfWrite(w engine.Write) uint64 {
@@ -98,11 +96,13 @@ func formatOfWrite(w engine.Write) uint64 {
 	return 2
 }
 
-// Fit returns a transaction's changes in a form that a format has. Formats before 3 know only
-// positions that the transaction saw (MoveSeen). From format 3 on Fit leaves out what Move does
-// not need. Formats before 4 have no rows, so nobody relies on any.
+// Fit adapts a transaction's changes to the given cluster format, without modifying c.
+//   - Before format 3, every sequence write must use engine.MoveSeen. From format 3 on, Fit clears the fields that
+//     a write's Move does not use.
+//   - Before format 4, tables have no rows, so Fit drops ChangeRows items that only record a dependency on rows.
+//   - Before format 5, rows have no Origin.
 func Fit(c *engine.Commit, format uint64) *engine.Commit {
-	var writes []engine.Write // a copy, once something differs
+	var writes []engine.Write // copy of c.Writes, made at the first change
 	for i, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
 		if !ok || put.Move == engine.MoveSeen {
@@ -141,16 +141,16 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 func changesRows(c engine.ChangeRows) bool { return c.Clear || len(c.Delete)+len(c.Put) > 0 }
 
 const (
-	entryHeader  = 2 // version, type
+	entryHeader  = 2 // format version and entry type
 	entryTrailer = 4 // checksum
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrDamaged says that bytes are not those that were written.
+// ErrDamaged means that the data is corrupted or truncated.
 var ErrDamaged = errors.New("checksum does not match: the data is damaged")
 
-// VersionError says that bytes come from a newer program.
+// VersionError means that the data has an unsupported format version, usually because a newer release wrote it.
 type VersionError struct {
 	What       string
 	Have, Know int
@@ -161,67 +161,67 @@ func (e *VersionError) Error() string {
 	return fmt.Sprintf("%s has format version %d, this program knows up to %d", e.What, e.Have, e.Know)
 }
 
-// ErrOldFormat refuses what the cluster's format f does not have.
+// ErrOldFormat returns the error for an operation that requires a newer cluster format than f.
 func ErrOldFormat(f uint64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
 		"the cluster can't do this yet: it writes format %d, as long as a node may be there that knows no newer one", f).
 		WithHint("Upgrade all nodes, and remove those that are gone for good; `seqd cluster status` shows them.")
 }
 
-// Request names a request of a gateway (a node that passes its sessions' commands
-// on to the leader), so that a repeated one is applied once. With Counter 0 the
-// request is never repeated.
+// Request identifies a request from a gateway, which is a node that forwards its sessions' commands to the leader.
+// The ID makes retries idempotent. A request with Counter 0 is never retried.
 type Request struct {
 	Gateway, Counter uint64
-	// The gateway will not repeat requests whose counter is below AckBelow, so their results can
-	// be forgotten.
+	// AckBelow is the gateway's promise not to retry requests with a lower counter, so their results can be
+	// discarded.
 	AckBelow uint64
 }
 
-// Lease is what an entry says about the leader's lease. The record's holder is the
-// proposer, its term the entry's.
+// Lease is the leader lease carried by an entry. Its holder is the node that proposed the entry, and its term is
+// the entry's term.
 type Lease struct {
 	lease.Record
-	// Asked is the proposer's clock, in ns, as it was before the entry was proposed. It means
-	// nothing to other nodes.
+	// Asked is the proposer's clock reading, in nanoseconds, from before it proposed the entry. It is meaningless
+	// on other nodes.
 	Asked uint64
 }
 
-// Member is what the cluster knows about one of its nodes.
+// Member is the replicated metadata of one cluster node.
 type Member struct {
 	ID      string
-	Address string // of its cluster port
-	Version uint64 // of the program that it runs
-	Voter   bool   // it is a voter, or becomes one as soon as it has caught up
+	Address string // address of the node's cluster port
+	Version uint64 // newest format that the node's release supports
+	Voter   bool   // the node is a voter, or will be promoted once it has caught up
 }
 
-// PutMember is the command that adds, changes or removes what is known about a
-// node. (Who votes is raft's own configuration.)
+// PutMember is the command that adds, updates or removes a node's metadata. It does not change Raft's own
+// configuration, which determines the voters.
 type PutMember struct {
 	Member
-	Gone bool // remove it
+	Gone bool // remove the member
 }
 
-// Entry is what one log entry says.
+// Entry is a decoded Raft log entry.
 type Entry struct {
-	// Term is the raft term in which the proposer led. An entry that was logged
-	// in another term is refused (see raftfsm.FSM).
+	// Term is the Raft term in which the proposer was leader. An entry that was appended in a different term is
+	// rejected (see raftfsm.FSM).
 	Term    uint64
 	Request Request
-	// Lease goes along with any command, or stands alone.
+	// Lease may accompany any command, or be the entry's only content.
 	Lease *Lease
-	// Join names the pieces whose writes come before those of Command, a Commit.
+	// Join is the ID of the chunks that belong to Command, which must be a Commit. Their writes are applied before
+	// the Commit's own. It is zero if there are no chunks.
 	Join uint64
-	// At most one of Command, Member, Format and Piece is set. If none is, and Lease is not
-	// either, the entry has a type that this program does not know and may skip.
+	// At most one of Command, Member, Format and Chunk is set. If none is set and Lease is nil, the entry has a
+	// skippable type that this release does not recognize.
 	Command engine.Command
 	Member  *PutMember
-	// Format is the cluster's format from this entry on: every member knows it.
+	// Format is the cluster format that takes effect with this entry. All members support it.
 	Format uint64
 	Piece  *Piece
 }
 
-// EncodeEntry returns the bytes of an entry. Equal entries give equal bytes.
+// EncodeEntry encodes an entry. Equal entries produce identical bytes.
 func EncodeEntry(e Entry) ([]byte, error) {
 	if err := Encodable(e); err != nil {
 		return nil, err
@@ -251,8 +251,8 @@ func EncodeEntry(e Entry) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), nil
 }
 
-// DecodeEntry reads an entry. After an error the caller must stop, and not go on with the next
-// entry: its state would differ from that of other nodes.
+// DecodeEntry decodes an entry. On error, the caller must stop applying the log. Skipping the entry would make its
+// state diverge from that of the other nodes.
 func DecodeEntry(b []byte) (Entry, error) {
 	if len(b) < entryHeader+entryTrailer {
 		return Entry{}, ErrDamaged
@@ -374,7 +374,7 @@ func decodeLease(b []byte, l *Lease) error {
 	return err
 }
 
-// maxLease is more than any lease lasts: a day.
+// maxLease is a sanity limit on the duration of a lease: one day, in milliseconds.
 const maxLease = 24 * 60 * 60 * 1000
 
 func checkLease(r lease.Record) error {

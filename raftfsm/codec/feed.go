@@ -7,17 +7,17 @@ import (
 	"seqd/engine"
 )
 
-// feed passes what was decoded on to an engine.Restore in another goroutine. With a million
-// sequences decoding takes a second, and so does restoring. Both run at the same time.
+// pipeline passes decoded snapshot records to an engine.Restore that runs in another goroutine. For a million
+// sequences, decoding and restoring each take about a second, so it pays to overlap them.
 type feed struct {
-	record uint64 // the number of the record that is being read
+	record uint64 // index of the record being decoded
 	batch  []fed
-	full   chan []fed // to the other goroutine; nil: it was not started
-	empty  chan []fed // back from it
-	done   chan error // its end, with the first error
+	full   chan []fed // batches for the restoring goroutine; nil until it has started
+	empty  chan []fed // processed batches, returned for reuse
+	done   chan error // receives the first error, or nil, when the goroutine exits
 }
 
-// fed is one decoded thing: a part, what a database holds, an object in a database, or a position.
+// decoded is one decoded record: a part, the roots of a database, an object in a database, or a sequence position.
 type fed struct {
 	record   uint64
 	part     *engine.NewPart
@@ -29,14 +29,15 @@ type fed struct {
 }
 
 const (
-	feedBatch   = 256 // handing things over one by one would take longer than the work
+	feedBatch   = 256 // passing records one at a time would cost more than restoring them
 	feedBatches = 4
 )
 
-// errFed ends the reading after the other goroutine has met an error. end returns that error.
+// errRestoreFailed stops decoding after the restoring goroutine has failed. pipeline.end returns the actual error.
 var errFed = errors.New("a record was not taken")
 
-// put passes one more thing on. From the first put until end nobody else may use the Restore.
+// put queues one record for restoring. Between the first call to put and the call to end, only the pipeline may use
+// the Restore.
 func (f *feed) put(to *engine.Restore, x fed) error {
 	if f.full == nil {
 		f.full, f.empty, f.done = make(chan []fed, feedBatches), make(chan []fed, feedBatches), make(chan error, 1)
@@ -58,7 +59,7 @@ func (f *feed) put(to *engine.Restore, x fed) error {
 	return nil
 }
 
-// end waits until the other goroutine has taken everything, and returns its first error.
+// end waits until all queued records have been restored, and returns the first error.
 func (f *feed) end() error {
 	if f.full == nil {
 		return nil
@@ -70,8 +71,8 @@ func (f *feed) end() error {
 	return <-f.done
 }
 
-// restore is the other goroutine. After an error it drops what comes, and the reader learns of the
-// error from put or end.
+// restore runs in its own goroutine and applies the batches. After an error, it discards the remaining batches, and
+// put and end report the failure.
 func (f *feed) restore(to *engine.Restore) {
 	var failed error
 	for batch := range f.full {

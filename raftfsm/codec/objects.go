@@ -70,8 +70,8 @@ func decodeParams(b []byte, p *sequence.Params) error {
 	return checkParams(p)
 }
 
-// checkParams checks the invariants that the arithmetic of sequences relies on. CREATE and ALTER
-// SEQUENCE keep them, so bytes that break them were not written by seqd.
+// checkParams checks the invariants that sequence arithmetic relies on. CREATE SEQUENCE and ALTER SEQUENCE enforce
+// them, so data that violates them was not written by seqd.
 func checkParams(p *sequence.Params) error {
 	switch {
 	case p.Type < sequence.SmallInt || p.Type > sequence.BigInt:
@@ -155,7 +155,7 @@ func decodeSequence(b []byte, s *engine.Sequence) error {
 	if !s.Order.Valid() {
 		return fmt.Errorf("order %d is unknown", s.Order)
 	}
-	return checkParams(&s.Params) // the field may be missing
+	return checkParams(&s.Params) // the params field may be missing, in which case decodeParams has not checked it
 }
 
 func checkPersistence(p engine.Persistence) error {
@@ -166,8 +166,7 @@ func checkPersistence(p engine.Persistence) error {
 	return fmt.Errorf("persistence %d is unknown", p)
 }
 
-// appendACL writes an access list. It writes an empty list, too, since that is not the same as
-// none (nil).
+// appendACL encodes an access control list. An empty list is encoded too, because it differs from a nil list.
 func appendACL(b []byte, number protowire.Number, a acl.ACL) []byte {
 	if a == nil {
 		return b
@@ -210,7 +209,7 @@ func decodeItemOfACL(b []byte, i *acl.Item) error {
 	})
 }
 
-// appendObject writes an object as a message Object.
+// appendObject encodes o as an Object message.
 func appendObject(b []byte, o engine.Object) []byte {
 	switch o := o.(type) {
 	case *engine.Role:
@@ -238,10 +237,10 @@ func appendObject(b []byte, o engine.Object) []byte {
 	case *engine.Type:
 		return appendMessage(b, 12, func(b []byte) []byte { return appendType(b, o) })
 	}
-	return b // a type without a number: TestEveryObjectIsEncoded
+	return b // the type has no field number; TestEveryObjectIsEncoded guards against this
 }
 
-// decodeObject reads a message Object: exactly one field.
+// decodeObject decodes an Object message, which must have exactly one field.
 func decodeObject(b []byte) (o engine.Object, err error) {
 	err = eachField(b, func(x field) error {
 		if o != nil {

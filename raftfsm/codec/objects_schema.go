@@ -2,7 +2,7 @@ package codec
 
 import "seqd/engine"
 
-// Objects of a database that are no relations.
+// This file encodes the per-database objects that are not relations or types.
 
 func appendSchema(b []byte, o *engine.Schema) []byte {
 	b = appendUint(b, 2, uint64(o.OID))
@@ -16,7 +16,8 @@ func decodeSchema(b []byte, o *engine.Schema) error {
 	return eachField(b, func(x field) error { return readSchema(x, o) })
 }
 
-// readSchema reads a field of a schema. Number 1 is taken: it was the database once, in snapshots.
+// readSchema decodes one field of a schema. Field number 1 is reserved, because version 2 snapshots use it for the
+// database OID.
 func readSchema(x field, o *engine.Schema) error {
 	switch x.number {
 	case 2:

@@ -2,7 +2,7 @@ package codec
 
 import "seqd/engine"
 
-// Objects that belong to no database.
+// This file encodes the shared objects, which do not belong to any database.
 
 func appendRole(b []byte, o *engine.Role) []byte {
 	b = appendUint(b, 1, uint64(o.OID))

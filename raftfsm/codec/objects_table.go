@@ -241,7 +241,8 @@ func decodeColumn(b []byte, c *engine.Column) error {
 	})
 }
 
-// appendDefault writes empty pieces, too, because their number says where each sequence stands.
+// appendDefault encodes a column default. It keeps empty text pieces, because the sequence references are located
+// between consecutive pieces.
 func appendDefault(b []byte, d *engine.Default) []byte {
 	b = appendUint(b, 1, uint64(d.OID))
 	for _, p := range d.Pieces {

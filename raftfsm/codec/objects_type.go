@@ -6,10 +6,10 @@ import (
 	"seqd/engine"
 )
 
-// typesFormat is the first format that has enums and domains, and generated columns.
+// typesFormat is the first format that supports enums, domains and generated columns.
 const typesFormat = 4
 
-// hasTypes tells whether an object can't be said in an earlier format.
+// hasTypes reports whether o requires typesFormat.
 func hasTypes(o engine.Object) bool {
 	switch o := o.(type) {
 	case *engine.Type:

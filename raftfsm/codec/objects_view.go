@@ -6,10 +6,10 @@ import (
 	"seqd/engine"
 )
 
-// viewsFormat is the first format that has views, in entries and in snapshots.
+// viewsFormat is the first format that supports views, both in entries and in snapshots.
 const viewsFormat = 5
 
-// hasViews tells whether an entry makes or changes a view.
+// hasViews reports whether an entry creates or alters a view.
 func hasViews(e Entry) bool {
 	if c, ok := e.Command.(*engine.Commit); ok {
 		return slices.ContainsFunc(c.Writes, putsView)
@@ -55,7 +55,8 @@ func decodeView(b []byte, v *engine.View) error {
 	})
 }
 
-// appendBinding writes the empty names of dropped columns, too, because the others are found by number.
+// appendBinding encodes a Binding. It keeps the empty names of dropped columns, because columns are identified by
+// their position in the list.
 func appendBinding(b []byte, o *engine.Binding) []byte {
 	b = appendUint(b, 1, uint64(o.Kind))
 	b = appendString(b, 2, o.Written)

@@ -9,21 +9,22 @@ import (
 	"io"
 )
 
-// A long entry delays everything behind it until it has reached the other nodes. Names and
-// definitions in it are much alike, so compressing it leaves a tenth, to send and to store.
+// A large entry delays all later entries until it has been replicated. The names and definitions in it are
+// repetitive, so compression typically reduces it to a tenth of its size, both on the network and on disk.
 
-// packedFormat is the cluster's format from which on entries may be packed.
+// packedFormat is the first format in which entries may be compressed.
 const packedFormat = 3
 
 const (
-	// packFrom is the length from which compressing is worth the time.
+	// minPackSize is the smallest entry, in bytes, that is worth compressing.
 	packFrom = 16 << 10
-	// unpackedMost is the length up to which all releases decompress an entry. Longer entries stay as they are.
+	// maxUnpackedSize is the largest entry, in bytes, that all releases can decompress. Larger entries are not
+	// compressed.
 	unpackedMost = 1 << 30
 )
 
-// Pack compresses an entry if it is long and if the cluster's format allows that. Otherwise it
-// returns the entry as it is.
+// Pack compresses an encoded entry if it is large enough and the cluster format allows it. Otherwise it returns the
+// entry unchanged.
 func Pack(entry []byte, format uint64) []byte {
 	if format < packedFormat || len(entry) < packFrom || len(entry) > unpackedMost {
 		return entry
@@ -37,11 +38,12 @@ func Pack(entry []byte, format uint64) []byte {
 	if err != nil || b.Len()+entryTrailer >= len(entry) {
 		return entry
 	}
-	// The log keeps the result in memory and counts its length, so it must not pin the larger buffer.
+	// Copy the result. The Raft log caches entries in memory and accounts for them by length, so the entry must not
+	// keep the larger buffer alive.
 	return bytes.Clone(binary.LittleEndian.AppendUint32(b.Bytes(), crc32.Checksum(b.Bytes(), castagnoli)))
 }
 
-// unpack returns the entry that Pack compressed.
+// unpack decompresses the body of an entry that Pack compressed.
 func unpack(body []byte) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body)), unpackedMost))
 	if err != nil || len(b) < entryHeader+entryTrailer || b[1] == typePacked {

@@ -10,43 +10,44 @@ import (
 	"seqd/engine"
 )
 
-// Since snapshot version 4, what databases hold is written as the nodes of the databases' tables
-// (engine.Part). Each node is written once, however many databases share it. So a branch of a
-// database costs only what differs in it.
+// The engine stores the contents of a database in trees whose nodes (engine.Part) can be shared between databases.
+// Since snapshot version 4, each tree node is written only once, so a branch of a database takes space only for its
+// differences from the template.
 //
-// Two nodes are the same if their contents are equal, however they came to be. So equal states
-// give equal bytes, even if one of them was read from an older snapshot, which has everything for
-// each database.
+// Tree nodes are deduplicated by content, not by identity. Equal states therefore produce identical bytes, even if
+// one of them was loaded from an older snapshot, in which nothing is shared.
 //
-// A node that differs little from the newest one of its range is written as that one with other
-// entries. A large node is split in the same way: each record adds some entries to the node of the
-// record before it.
+// A node that has entries in common with the most recently written node for the same OID range is written as a
+// delta against that base node. Large nodes are split with the same mechanism: each record adds entries to the node
+// of the previous record.
 
-// partBytes is the size at which a node is split, and up to which the writer buffers its entries.
+// partBytes is the size at which a tree node is split into several records. It also limits how many bytes of a
+// node's entries the writer buffers.
 const partBytes = 1 << 20
 
-// partWriter writes nodes, and remembers which it has written.
+// partWriter writes tree nodes to a snapshot and deduplicates them.
 type partWriter struct {
 	*recordWriter
-	numbers map[engine.Part]int // 1 is the first that was written
+	numbers map[engine.Part]int // number of each written node, starting at 1
 	written []writtenPart
 	newest  map[partRange]int
-	alike   map[partContent]int // the newest node whose content has that checksum
+	alike   map[partContent]int // number of the most recent node with each checksum
 
-	// The node that is being written, its first entries in encoded form, and where each of those ends.
+	// These fields describe the node being written. entries holds its first entries in encoded form, and ends holds
+	// the end offset of each.
 	kind    engine.PartKind
 	node    engine.Part
 	entries []byte
 	ends    []int
 
-	large, other []byte // an entry that is not in entries, and an entry of another node
-	encoded      []byte // the result of object
+	large, other []byte // scratch buffers for an entry that is not in entries, and for an entry of another node
+	encoded      []byte // output buffer of the object callback
 	object       func(engine.Object)
 }
 
 type writtenPart struct {
 	part  engine.Part
-	alike int // the node before it with the same checksum
+	alike int // number of the previous node with the same checksum; 0 if there is none
 }
 
 type partRange struct {
@@ -61,7 +62,7 @@ type partContent struct {
 	sum   uint32
 }
 
-// databases writes what each database holds.
+// databases writes the contents of every database.
 func (w *recordWriter) databases(s *engine.Store) {
 	p := &partWriter{recordWriter: w, numbers: map[engine.Part]int{}, newest: map[partRange]int{}, alike: map[partContent]int{}}
 	p.object = func(o engine.Object) {
@@ -84,18 +85,19 @@ func (w *recordWriter) databases(s *engine.Store) {
 	}
 }
 
-// These are the numbers of the repeated fields of a Part, and of the fields of Holds.
+// Field numbers of the repeated fields in a Part message, and of the roots in a Roots message.
 const (
 	partChild    = 7
 	partObject   = 8
 	partPosition = 9
 	partRow      = 10
 	partRowsOf   = 11
-	partOrigin   = 12 // of the row before it
-	holdsFirst   = 2  // the root of the first kind
+	partOrigin   = 12 // origin of the preceding row
+	holdsFirst   = 2  // root for engine.PartKind 0; the other kinds follow in order
 )
 
-// part returns the number of a node. It writes the node, unless an equal one was written before.
+// part writes the tree node x and its descendants, unless an equal node has already been written. It returns the
+// node's number.
 func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 	if n, known := p.numbers[x]; known || p.err != nil {
 		return n
@@ -130,7 +132,7 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 		if fresh = p.write(where, there, fresh, base); fresh == 0 {
 			break
 		}
-		p.written = append(p.written, writtenPart{}) // an incomplete node, which only the next record uses
+		p.written = append(p.written, writtenPart{}) // a partial node, used only as the base of the next record
 		base = len(p.written)
 	}
 	p.written = append(p.written, writtenPart{x, p.alike[content]})
@@ -139,7 +141,7 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 	return n
 }
 
-// begin makes x the node that is being written, and returns the checksum of its entries.
+// begin makes x the current node and returns the checksum of its entries.
 func (p *partWriter) begin(kind engine.PartKind, x engine.Part) uint32 {
 	p.kind, p.node, p.entries, p.ends = kind, x, p.entries[:0], p.ends[:0]
 	count := bits.OnesCount64(x.There())
@@ -154,7 +156,7 @@ func (p *partWriter) begin(kind engine.PartKind, x engine.Part) uint32 {
 	return sum
 }
 
-// entry returns the i-th entry of the node that is being written. The result is valid until the next call.
+// entry returns the encoded i-th entry of the current node. The result is valid until the next call.
 func (p *partWriter) entry(i int) []byte {
 	switch {
 	case i >= len(p.ends):
@@ -166,7 +168,7 @@ func (p *partWriter) entry(i int) []byte {
 	return p.entries[p.ends[i-1]:p.ends[i]]
 }
 
-// appendEntry appends the i-th entry of x, which has the kind of the node that is being written.
+// appendEntry appends the encoded i-th entry of x, which must be of the same kind as the current node.
 func (p *partWriter) appendEntry(b []byte, x engine.Part, i int) []byte {
 	switch _, level := x.Range(); {
 	case level > 0:
@@ -190,8 +192,8 @@ func appendWhere(b []byte, pos engine.Position) []byte {
 	return appendUint(appendUint(b, 2, pos.Epoch), 3, pos.Serial)
 }
 
-// same tells which entries of the node that is being written another node of its range has, too.
-// there has a bit for each entry that the node has; the result has one for each that is equal.
+// same compares the current node with another node for the same OID range. there is the bitmap of the current
+// node's entries. The result is the bitmap of the entries that are equal in both nodes.
 func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 	theirs := other.There()
 	for rest := there & theirs; rest != 0; rest &= rest - 1 {
@@ -204,11 +206,12 @@ func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 	return same
 }
 
-// rank returns the index of the entry that bit stands for, in a node with the entries there.
+// rank returns the index of the entry for bit, in a node whose bitmap of entries is there.
 func rank(there, bit uint64) int { return bits.OnesCount64(there & (bit - 1)) }
 
-// write writes one record with as many of the fresh entries as fit in partBytes, and at least one if
-// there are any. It returns the fresh entries that remain.
+// write writes one Part record. fresh is the bitmap of the entries that differ from the base node. The record holds
+// as many of them as fit in partBytes, but always at least one. write returns the bitmap of the fresh entries that
+// did not fit.
 func (p *partWriter) write(where partRange, there, fresh uint64, base int) (remaining uint64) {
 	size := 0
 	for remaining = fresh; remaining != 0; remaining &= remaining - 1 {
@@ -233,7 +236,7 @@ func (p *partWriter) write(where partRange, there, fresh uint64, base int) (rema
 	return remaining
 }
 
-// part reads a record Part.
+// part decodes a Part record.
 func (l *loader) part(b []byte) error {
 	p := &engine.NewPart{}
 	var kind uint8
@@ -300,7 +303,7 @@ func decodeWhere(b []byte, pos *engine.Position) error {
 	})
 }
 
-// number reads the number of a part.
+// number decodes a small unsigned integer, such as the number of a part.
 func number(x field, dst *int) error {
 	var n uint32
 	err := into(x, &n)
@@ -308,7 +311,7 @@ func number(x field, dst *int) error {
 	return err
 }
 
-// holds reads a record Holds.
+// roots decodes a Roots record.
 func (l *loader) holds(b []byte) error {
 	h := &holds{}
 	err := eachField(b, func(x field) error {
@@ -326,7 +329,7 @@ func (l *loader) holds(b []byte) error {
 	return l.feed.put(l.restore, fed{holds: h})
 }
 
-// holds has the roots of a database's tables.
+// databaseRoots holds the part numbers of the root nodes of a database's trees.
 type holds struct {
 	database engine.OID
 	roots    [engine.PartKinds]int

@@ -7,25 +7,25 @@ import (
 	"seqd/engine"
 )
 
-// Piece is a part of a transaction that is too large for one log entry. The log could take nothing
-// else while such an entry is written and sent.
+// Chunk is a portion of a transaction that is too large for one log entry. A single huge entry would block the Raft
+// log while it is being written and replicated.
 //
-// Pieces alone change nothing. The Commit that names them in Entry.Join executes their writes
-// first, and then its own. The state machine keeps the pieces until that Commit comes, or until a
-// piece of another transaction or an entry of another term comes.
+// Chunks have no effect by themselves. The Commit that refers to them in Entry.Join applies their writes first, and
+// then its own. The state machine keeps the chunks until that Commit arrives. It discards them if it sees a chunk
+// of another transaction, or an entry from another term.
 type Piece struct {
-	ID     uint64 // the same for all pieces of a transaction, see PieceID
+	ID     uint64 // shared by all chunks of a transaction; see ChunkID
 	Writes []engine.Write
 	Rows   []engine.ChangeRows
 }
 
-// pieceBits is how many bits of a piece's ID count the large transactions of a term.
+// chunkBits is the number of low bits in a chunk ID that count the chunked transactions within a term.
 const pieceBits = 24
 
-// PieceID returns the ID of the pieces of the n-th large transaction of a term.
+// ChunkID returns the chunk ID for the n-th chunked transaction of a term.
 func PieceID(term, n uint64) uint64 { return term<<pieceBits | n%(1<<pieceBits) }
 
-// Term returns the term in which the piece was proposed.
+// Term returns the Raft term in which the chunk was proposed.
 func (p *Piece) Term() uint64 { return p.ID >> pieceBits }
 
 func appendPiece(b []byte, p *Piece) []byte {
@@ -58,7 +58,7 @@ func decodePiece(b []byte, p *Piece) error {
 	return err
 }
 
-// piece reads a record Piece, which is the message of the same name.
+// chunk decodes a Chunk record, which has the same encoding as in a log entry.
 func (l *loader) piece(b []byte) error {
 	var p Piece
 	if err := decodePiece(b, &p); err != nil {
@@ -71,7 +71,7 @@ func (l *loader) piece(b []byte) error {
 	return nil
 }
 
-// Encodable returns the error that EncodeEntry would return.
+// Encodable returns the error that EncodeEntry would return for e, without encoding it.
 func Encodable(e Entry) error {
 	if _, err := typeOf(e); err != nil {
 		return err

@@ -16,17 +16,17 @@ type loader struct {
 	restore *engine.Restore // nil until the header was read
 	feed    feed
 	cluster Cluster
-	filling int  // index of the gateway that outcomes are being added to
-	last    int  // place in order of the last record
-	bare    bool // the snapshot is from before version 3
-	parts   bool // it has parts: since version 4
+	filling int  // index of the gateway that the current Outcome records belong to
+	last    int  // index in order of the previous record's tag
+	bare    bool // the snapshot version is below 3
+	parts   bool // the snapshot version is 4 or later, so it has Part records
 }
 
-// all reads a snapshot to its end.
+// all reads an entire snapshot.
 func (l *loader) all(in io.Reader) error {
 	err := l.read(in)
-	// The first error in the snapshot counts. What feed did not take stood before what could not
-	// be read.
+	// Report the earliest error in the snapshot. Any record that failed to restore precedes the record that failed
+	// to decode.
 	return cmp.Or(l.feed.end(), err)
 }
 
@@ -58,15 +58,15 @@ func (l *loader) read(in io.Reader) error {
 	return nil
 }
 
-// order is the order in which the tags of records may come. Only snapshots up to version 2 have
-// tags of their own for roles, databases, schemas and sequences.
+// order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
+// sequences are used only in snapshot version 2.
 var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
 	tagPosition, tagHolds, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagPiece}
 
 func (l *loader) record(tag byte, body []byte) error {
 	rank := slices.Index(order, tag)
 	if tag == tagPart {
-		rank = slices.Index(order, tagHolds) // a database's parts come just before what it holds
+		rank = slices.Index(order, tagHolds) // each database's Part records directly precede its Roots record
 	}
 	if rank < 0 {
 		return fmt.Errorf("record of unknown type %d", tag)
@@ -133,7 +133,7 @@ func (l *loader) readHeader(b []byte) error {
 	return err
 }
 
-// shared reads a record Object of something that belongs to no database.
+// shared decodes an Object record that holds a database or a shared object, such as a role.
 func (l *loader) shared(b []byte) error {
 	o, err := decodeObject(b)
 	if err != nil {
@@ -142,7 +142,7 @@ func (l *loader) shared(b []byte) error {
 	return l.restore.Shared(o)
 }
 
-// object reads a record InDatabase.
+// object decodes an InDatabase record.
 func (l *loader) object(b []byte) error {
 	var database engine.OID
 	var o engine.Object
@@ -167,7 +167,7 @@ func (l *loader) object(b []byte) error {
 	return l.feed.put(l.restore, fed{database: database, object: o})
 }
 
-// bareObject reads a record of a snapshot up to version 2.
+// bareObject decodes an object record from a version 2 snapshot.
 func (l *loader) bareObject(tag byte, b []byte) error {
 	switch tag {
 	case tagRole:

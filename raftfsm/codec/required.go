@@ -2,10 +2,10 @@ package codec
 
 import "seqd/engine"
 
-// Extensions, worker IDs and audit records are stored as security labels, which every release can
-// decode. A release that predates one of them does not hide its labels, and would show them (with
-// roles and client addresses) in pg_seclabel and in dumps. These are the first formats whose
-// releases hide them.
+// Extensions, worker IDs and audit records are stored as security labels, which every release can decode. However,
+// a release that predates one of these features does not hide its labels, and would expose them (including roles
+// and client addresses) in pg_seclabel and in dumps. These constants are the first formats whose releases hide the
+// labels.
 const (
 	extensionsFormat = 4
 	workerIDsFormat  = 4

@@ -8,13 +8,13 @@ import (
 	"seqd/engine"
 )
 
-// rowsFormat is the first format that has rows of tables, in entries and in snapshots.
+// rowsFormat is the first format that supports table rows, both in entries and in snapshots.
 const rowsFormat = 4
 
-// RowLocksFormat is the first format in which transactions lock single rows, and rows have an Origin.
+// RowLocksFormat is the first format in which transactions lock individual rows, and rows have an Origin.
 const RowLocksFormat = 5
 
-// hasRowLocks tells whether an entry needs RowLocksFormat.
+// hasRowLocks reports whether an entry requires RowLocksFormat.
 func hasRowLocks(e Entry) bool {
 	newer := func(c engine.ChangeRows) bool {
 		return c.Locked || slices.ContainsFunc(c.Put, func(r engine.Row) bool { return r.Origin != 0 })
@@ -25,7 +25,7 @@ func hasRowLocks(e Entry) bool {
 	return e.Piece != nil && slices.ContainsFunc(e.Piece.Rows, newer)
 }
 
-// withoutOrigins returns changes as formats before RowLocksFormat have them.
+// withoutOrigins returns a copy of list with the Origin of every row cleared, for formats before RowLocksFormat.
 func withoutOrigins(list []engine.ChangeRows) []engine.ChangeRows {
 	list = slices.Clone(list)
 	for i := range list {
@@ -74,12 +74,12 @@ func decodeChangeRows(b []byte, c *engine.ChangeRows) error {
 		return errUnknownField
 	})
 	if err == nil && !c.Touch && (c.Clear || len(c.Delete)+len(c.Put) > 0) {
-		err = errMalformed // rows have changed, and their version has not
+		err = errMalformed // a change to rows must also update their version
 	}
 	return err
 }
 
-// decodeNumbers reads numbers that stand one behind the other.
+// decodeNumbers decodes a packed list of varints.
 func decodeNumbers(b []byte, list *[]uint32) error {
 	for len(b) > 0 {
 		v, n := protowire.ConsumeVarint(b)
@@ -110,8 +110,8 @@ func decodeRow(b []byte, r *engine.Row) error {
 	})
 }
 
-// appendRowsOf writes an entry of HeapParts. part is the number of the part that holds the rows, 0
-// if there are none.
+// appendRowsOf encodes an entry of an engine.HeapParts node as a RowsOf message. part is the number of the part
+// that holds the table's rows, or 0 if the table is empty.
 func appendRowsOf(b []byte, r *engine.Rows, part int) []byte {
 	return appendUint(appendUint(appendUint(appendUint(b, 1, r.Version), 2, uint64(r.Next)), 3, uint64(part)), 4, r.Relied)
 }

@@ -15,26 +15,24 @@ import (
 	"seqd/engine"
 )
 
-// SnapshotVersion is the newest format of snapshots. This program reads every one from
-// oldestSnapshot on, and writes the newest that all members know (Cluster.Format).
-//
-//   - Version 2 lacks the cluster's format, and holds sequences of database postgres alone.
-//   - Version 3 has objects of all kinds. It says for each database all that the database holds.
-//   - Version 4 says once what several databases share.
-//   - Version 5 has the rows of tables.
-//   - Version 6 has views, and the Origin of rows.
-//   - Version 7 has records of any length.
+// SnapshotVersion is the newest snapshot format version. This release reads all versions from oldestSnapshot on,
+// and writes the newest version that all members support (see Cluster.Format).
+//   - Version 2 holds only the sequences of database postgres, and does not record the cluster format.
+//   - Version 3 adds all other kinds of objects. It stores each database in full.
+//   - Version 4 stores data that is shared between databases only once.
+//   - Version 5 adds table rows.
+//   - Version 6 adds views and the Origin of rows.
+//   - Version 7 allows records of any length.
 const SnapshotVersion = 7
 
-// oldestSnapshot is the oldest version that a release has written. Release 0.1.0 writes it before
-// the first leader of a cluster has raised the format.
+// oldestSnapshot is the oldest version that any release has written. Release 0.1.0 writes it until the cluster's
+// first leader has raised the format.
 const oldestSnapshot = 2
 
 const (
-	// From the cluster's format formatRecord on, snapshots contain that format.
+	// formatRecord is the first cluster format whose snapshots contain a Format record.
 	formatRecord = 2
-	// From the cluster's format formatParts on, members can read snapshots in which databases
-	// share parts.
+	// formatParts is the first cluster format whose snapshots can share parts between databases.
 	formatParts = 3
 )
 
@@ -56,7 +54,7 @@ func snapshotVersion(c *Cluster) byte {
 
 const snapshotMagic = "seqdsnap"
 
-// Tags of records. Numbers are never used again.
+// Snapshot record tags. A number must never be reused.
 const (
 	tagHeader   byte = 1
 	tagRole     byte = 2
@@ -77,9 +75,9 @@ const (
 	tagEnd      byte = 0xff
 )
 
-// maxRecord returns the greatest length of a record in a version of snapshots, in bytes. Some records
-// cannot be split and have no bound of their own: a row, the comments and labels of one object, and the
-// result of a transaction.
+// maxRecord returns the maximum length of a record, in bytes, for a snapshot version. Some records cannot be split
+// and have no size limit of their own: a row, the comments and labels of one object, and the result of a
+// transaction.
 func maxRecord(version int) int {
 	if version < 7 {
 		return 64 << 20
@@ -87,37 +85,46 @@ func maxRecord(version int) int {
 	return math.MaxInt
 }
 
-// readAtOnce bounds what a reader allocates before it has seen that much of a record.
+// readAtOnce is the step, in bytes, by which the reader grows its record buffer. It prevents a corrupted length
+// from causing a huge allocation.
 const readAtOnce = 1 << 20
 
-// Header tells which moment of which cluster a snapshot shows.
+// Header identifies the cluster and the Raft log position of a snapshot.
 type Header struct {
-	Index, Term uint64 // of the last log entry in it
+	Index, Term uint64 // index and term of the last log entry included in the snapshot
 	Cluster     string // the cluster's ID
 }
 
-// WriteSnapshot writes a store:
+// WriteSnapshot writes a snapshot of s and cluster. Equal states with equal headers produce identical bytes. The
+// layout is:
 //
 //	magic "seqdsnap", format version (1 byte)
 //	records: tag (1 byte), length (uvarint), protobuf message
-//	         header, shared objects, databases, what they hold (for each database: the parts that
-//	         no earlier one has, then Holds), the lease (if there ever was one), members, gateways,
-//	         their outcomes, the format, each kind in key order; pieces, in the log's order
-//	         end: the number of records before it
-//	checksum: CRC-32C of everything before (4 bytes, little endian)
+//	checksum: CRC-32C of all preceding bytes (4 bytes, little endian)
+//
+// The records appear in the following order. Unless noted, records of one kind are sorted by key.
+//   - The Header.
+//   - The shared objects and then the databases, as Object messages (see the package comment).
+//   - For each database, the Part records that no earlier database shares, followed by a Roots record.
+//   - The LeaseRecord, if a leader lease has ever been recorded.
+//   - The Member, Gateway and Outcome records.
+//   - The Format record.
+//   - The Chunk records, in log order.
+//   - The End record, which holds the number of preceding records.
+//
+// The messages are defined below. The fields of Part correspond to those of engine.NewPart, and parts are numbered
+// from 1. Its repeated fields contain only the fresh entries, which are those that differ from the base part.
 //
 //	message Header   { uint64 index = 1; uint64 term = 2; bytes cluster = 3; uint32 next_oid = 4; }
-//	         shared objects and databases are messages Object (see the package comment)
 //	message Part     { uint32 kind = 1; uint32 first = 2; uint32 level = 3; uint64 there = 4;
-//	                   uint32 base = 5; uint64 fresh = 6 /* if there is a base; else all are fresh */;
-//	                   repeated uint32 child = 7; repeated Object object = 8; repeated Where position = 9 /* the fresh ones */;
+//	                   uint32 base = 5; uint64 fresh = 6 /* only with a base; otherwise all entries are fresh */;
+//	                   repeated uint32 child = 7; repeated Object object = 8; repeated Where position = 9;
 //	                   repeated bytes row = 10; repeated RowsOf rows = 11 /* since version 5 */;
-//	                   repeated uint64 origin = 12 /* of the row before it, unless 0; since version 6 */; }
-//	         the fields are those of engine.NewPart; parts are numbered from 1
+//	                   repeated uint64 origin = 12 /* of the preceding row, omitted if 0; since version 6 */; }
 //	message RowsOf   { uint64 version = 1; uint32 next = 2; uint32 part = 3;
 //	                   uint64 relied = 4; }
 //	message Where    { State state = 1; uint64 epoch = 2; uint64 serial = 3; }
-//	message Holds    { uint32 database = 1; uint32 schemas = 2; uint32 default_acls = 3; uint32 tables = 4; uint32 indexes = 5;
+//	message Roots    { uint32 database = 1; uint32 schemas = 2; uint32 default_acls = 3; uint32 tables = 4; uint32 indexes = 5;
 //	                   uint32 notes = 6; uint32 sequences = 7; uint32 positions = 8;
 //	                   uint32 rows = 10 /* since version 5 */; }
 //	message LeaseRecord { bytes holder = 1; bytes boot = 2; uint64 term = 3; uint64 millis = 4; }
@@ -131,13 +138,11 @@ type Header struct {
 //	message Format   { uint64 format = 1; uint64 largest = 2; }
 //	message End      { uint64 count = 1; }
 //
-// Up to version 3 there are, in place of Part and Holds, the objects of all databases and
-// then their positions:
+// Versions 2 and 3 have no Part and Roots records. Instead, they list the objects of all databases, followed by the
+// positions of all sequences:
 //
 //	message InDatabase { uint32 database = 1; Object object = 2; }
 //	message Position { uint32 database = 1; uint32 sequence = 2; State state = 3; uint64 epoch = 4; uint64 serial = 5; }
-//
-// Equal states under equal headers give equal bytes.
 func WriteSnapshot(out io.Writer, h Header, s *engine.Store, cluster *Cluster) error {
 	sum := crc32.New(castagnoli)
 	w := &recordWriter{out: bufio.NewWriter(io.MultiWriter(out, sum)), version: int(snapshotVersion(cluster))}
@@ -174,7 +179,7 @@ func WriteSnapshot(out io.Writer, h Header, s *engine.Store, cluster *Cluster) e
 	return err
 }
 
-// shared writes the objects that belong to no database, and the databases themselves.
+// shared writes the shared objects, such as roles, followed by the definitions of the databases.
 func (w *recordWriter) shared(c *engine.Catalog) {
 	for o := range c.Shared {
 		w.record(tagShared, func(b []byte) []byte { return appendObject(b, o) })
@@ -184,7 +189,7 @@ func (w *recordWriter) shared(c *engine.Catalog) {
 	}
 }
 
-// objects writes the objects in databases, in the form of version 3.
+// objects writes the objects of every database, for snapshot version 3.
 func (w *recordWriter) objects(c *engine.Catalog) {
 	for db := range c.Databases {
 		for o := range db.Objects {
@@ -196,7 +201,7 @@ func (w *recordWriter) objects(c *engine.Catalog) {
 	}
 }
 
-// positions writes the positions of all sequences, in the form of versions up to 3.
+// positions writes the positions of all sequences, for snapshot versions 2 and 3.
 func (w *recordWriter) positions(s *engine.Store) {
 	for id, pos := range s.Positions {
 		w.record(tagPosition, func(b []byte) []byte { return appendPosition(b, id, pos) })
@@ -222,7 +227,7 @@ func (w *recordWriter) cluster(c *Cluster) {
 	if c.Format >= formatRecord {
 		w.record(tagFormat, func(b []byte) []byte { return appendFormat(b, c) })
 	}
-	for i := range c.Pieces { // only a cluster of format 3 has any
+	for i := range c.Pieces { // chunks exist only since format 3
 		w.record(tagPiece, func(b []byte) []byte { return appendPiece(b, &c.Pieces[i]) })
 	}
 }
@@ -257,8 +262,7 @@ func (w *recordWriter) record(tag byte, write func([]byte) []byte) {
 	w.count++
 }
 
-// ReadHeader reads a snapshot's header and nothing else. So it does not tell whether the snapshot
-// is whole.
+// ReadHeader reads only the header of a snapshot. It does not verify that the snapshot is intact.
 func ReadHeader(in io.Reader) (Header, error) {
 	r, err := newRecordReader(in)
 	if err != nil {
@@ -289,8 +293,7 @@ func newRecordReader(in io.Reader) (*recordReader, error) {
 	return r, nil
 }
 
-// ReadSnapshot reads what WriteSnapshot wrote. It returns a state only if the checksum of all
-// bytes is right.
+// ReadSnapshot reads a snapshot written by WriteSnapshot. It returns the state only if the checksum matches.
 func ReadSnapshot(in io.Reader) (Header, *engine.Store, *Cluster, error) {
 	load := &loader{}
 	err := load.all(in)
@@ -311,11 +314,11 @@ type recordReader struct {
 	body    []byte
 }
 
-// full fills b and adds it to the checksum.
+// full reads exactly len(b) bytes into b and adds them to the checksum.
 func (r *recordReader) full(b []byte) error {
 	if _, err := io.ReadFull(r.in, b); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return ErrDamaged // cut off
+			return ErrDamaged // the input is truncated
 		}
 		return err
 	}
@@ -352,7 +355,7 @@ func (r *recordReader) record() (tag byte, body []byte, err error) {
 	return tag, r.body, nil
 }
 
-// end checks the count, the checksum, and that nothing follows.
+// end verifies the record count and the checksum, and checks that there is no trailing data.
 func (r *recordReader) end(body []byte, count uint64) error {
 	sum := binary.LittleEndian.AppendUint32(nil, r.sum.Sum32())
 	have := make([]byte, len(sum))

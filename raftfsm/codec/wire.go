@@ -8,12 +8,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// skippableField is the first field number that a decoder may skip.
+// skippableField is the lowest field number that a decoder may ignore.
 const skippableField = 1000
 
 var errMalformed = errors.New("malformed message")
 
-// The append functions leave a zero out, as proto3 does.
+// The append functions for scalars omit zero values, as proto3 does.
 
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
@@ -37,11 +37,11 @@ func appendString(b []byte, field protowire.Number, v string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), v)
 }
 
-// appendMessage writes an embedded message. It writes an empty one, too, since its presence means
-// something. write appends the content to what it is given.
+// appendMessage encodes an embedded message, whose content is appended by write. An empty message is encoded too,
+// because its presence is significant.
 //
-// A snapshot has millions of these, so the content is written directly to its place, behind one
-// byte for its length. It is moved if the length needs more bytes.
+// A snapshot contains millions of messages, so the content is written in place, after a one-byte placeholder for
+// its length. It is moved only if the length needs more bytes.
 func appendMessage(b []byte, field protowire.Number, write func([]byte) []byte) []byte {
 	b = append(protowire.AppendTag(b, field, protowire.BytesType), 0)
 	start := len(b)
@@ -56,16 +56,17 @@ func appendMessage(b []byte, field protowire.Number, write func([]byte) []byte) 
 	return b
 }
 
-// field is one field of a message: num for the varint type, bytes for the other.
+// field is one decoded protobuf field. Its value is in num for the varint wire type, and in bytes for the
+// length-delimited type.
 type field struct {
 	number protowire.Number
 	typ    protowire.Type
 	num    uint64
-	bytes  []byte // part of the input
+	bytes  []byte // aliases the input
 }
 
-// eachField calls f for every field of a message. f returns errUnknownField for a field that it
-// does not know.
+// eachField calls f for each field of a message, except skippable ones. f must return errUnknownField for a field
+// that it does not recognize.
 func eachField(b []byte, f func(field) error) error {
 	for len(b) > 0 {
 		number, typ, n := protowire.ConsumeTag(b)
@@ -137,7 +138,7 @@ func (x field) message() ([]byte, error) {
 	return x.bytes, nil
 }
 
-// into reads a number of at most 32 bits into an integer type of the engine.
+// into decodes an unsigned integer field into dst, and returns an error on overflow.
 func into[T ~uint32 | ~uint16 | ~uint8](x field, dst *T) error {
 	var v uint64
 	if err := x.uint(&v); err != nil {
@@ -150,7 +151,7 @@ func into[T ~uint32 | ~uint16 | ~uint8](x field, dst *T) error {
 	return nil
 }
 
-// intoSigned reads a signed number into a smaller type.
+// intoSigned decodes a signed integer field into dst, and returns an error on overflow.
 func intoSigned[T ~int16 | ~int32](x field, dst *T) error {
 	var v int64
 	if err := x.sint(&v); err != nil {
@@ -163,7 +164,7 @@ func intoSigned[T ~int16 | ~int32](x field, dst *T) error {
 	return nil
 }
 
-// appendAll writes a repeated embedded message.
+// appendAll encodes list as a repeated embedded message.
 func appendAll[T any](b []byte, field protowire.Number, list []T, write func([]byte, *T) []byte) []byte {
 	for i := range list {
 		b = appendMessage(b, field, func(b []byte) []byte { return write(b, &list[i]) })
@@ -171,8 +172,7 @@ func appendAll[T any](b []byte, field protowire.Number, list []T, write func([]b
 	return b
 }
 
-// appendNumbers writes the numbers of columns, as a repeated sint32. Each is a field of its own,
-// zeros too.
+// appendNumbers encodes column numbers as an unpacked repeated sint32 field, including any zeros.
 func appendNumbers(b []byte, field protowire.Number, list []int16) []byte {
 	for _, n := range list {
 		b = protowire.AppendTag(b, field, protowire.VarintType)
@@ -181,7 +181,7 @@ func appendNumbers(b []byte, field protowire.Number, list []int16) []byte {
 	return b
 }
 
-// oneMore appends one value of a repeated number to list.
+// repeatedNumber decodes one element of a repeated integer field and appends it to list.
 func oneMore(x field, list *[]int16) error {
 	var n int16
 	err := intoSigned(x, &n)
@@ -189,7 +189,7 @@ func oneMore(x field, list *[]int16) error {
 	return err
 }
 
-// another decodes one value of a repeated embedded message, and appends it to list.
+// repeated decodes one element of a repeated message field and appends it to list.
 func another[T any](x field, list *[]T, read func([]byte, *T) error) error {
 	var v T
 	err := embedded(x, func(b []byte) error { return read(b, &v) })
