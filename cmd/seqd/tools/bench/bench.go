@@ -65,7 +65,7 @@ func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
 		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
 		if err := t.Open(ctx, schema); err != nil && ctx.Err() == nil {
-			r.dies(i, "can't be used: "+err.Error())
+			r.dies(i, "setup failed: "+err.Error())
 			continue
 		}
 		for j, earlier := range r.Targets[:i] {

@@ -43,7 +43,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%v: %s, want %s", tt.targets, got, tt.want)
 		}
 	}
-	if _, err := Prepare(options("own", "seqd="+b)); err == nil || !strings.Contains(err.Error(), "two of that name") {
+	if _, err := Prepare(options("own", "seqd="+b)); err == nil || !strings.Contains(err.Error(), "duplicate target name") {
 		t.Error(err)
 	}
 }

@@ -121,7 +121,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 	for len(in)-at >= 5 {
 		typ, size := in[at], 1+int(binary.BigEndian.Uint32(in[at+1:]))
 		if size < 5 || size > messageMax {
-			return fmt.Errorf("not the PostgreSQL protocol: message %q of %d bytes", typ, size)
+			return fmt.Errorf("invalid PostgreSQL protocol message: type %q, %d bytes", typ, size)
 		}
 		if len(in)-at < size {
 			c.r += at
@@ -143,7 +143,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 		case 'E':
 			r.failed = serverError(body)
 		case 'G', 'H', 'W':
-			return errors.New("the server answers with COPY")
+			return errors.New("unexpected COPY response from the server")
 		}
 	}
 	c.r += at
@@ -159,7 +159,7 @@ func (c *conn) fit(size int) {
 	}
 }
 
-var errNoAnswer = fmt.Errorf("no answer within %v", answerTimeout)
+var errNoAnswer = fmt.Errorf("no response within %v", answerTimeout)
 
 // lost makes an error of a failed read readable: what the server said before it hung
 // up is the reason.
@@ -219,7 +219,7 @@ func value(row []byte, isBinary bool) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("not a value of a sequence: row %q", row)
+	return 0, fmt.Errorf("expected a sequence value, got row %q", row)
 }
 
 func decimal(text []byte) (v int64, ok bool) {
@@ -244,7 +244,7 @@ func decimal(text []byte) (v int64, ok bool) {
 
 // serverError reads an ErrorResponse.
 func serverError(body []byte) *result.Error {
-	e := &result.Error{SQLState: "XX000", Message: "an error without a message"}
+	e := &result.Error{SQLState: "XX000", Message: "server error without a message"}
 	for len(body) > 1 {
 		text, rest, ok := strings.Cut(string(body[1:]), "\x00")
 		if !ok {

@@ -40,15 +40,15 @@ type Load struct {
 func (l *Load) check() error {
 	switch {
 	case len(l.Servers) == 0 || l.Clients < 1 || l.Batch < 1:
-		return errors.New("a load needs servers, clients and values")
+		return errors.New("a load needs at least one server, one client and one value per statement")
 	case l.Depth < 1 || (l.Depth > 1 && l.Protocol != result.Pipelined):
-		return fmt.Errorf("depth %d: only %s has more than one statement under way", l.Depth, result.Pipelined)
+		return fmt.Errorf("invalid depth %d: must be at least 1, and only protocol %s allows more", l.Depth, result.Pipelined)
 	case !slices.Contains([]string{result.Simple, result.Extended, result.Prepared, result.Pipelined}, l.Protocol):
 		return fmt.Errorf("unknown protocol %q", l.Protocol)
 	case !slices.Contains([]string{result.Long, result.Reconnect, result.Discard}, l.Session):
 		return fmt.Errorf("unknown session style %q", l.Session)
 	case (l.Every < 1) != (l.Session == result.Long):
-		return fmt.Errorf("session style %s, every %d statements", l.Session, l.Every)
+		return fmt.Errorf("invalid interval for session style %s: %d statements", l.Session, l.Every)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (c *client) run(ctx context.Context, until time.Time) {
 	case c.tally.Failure != nil:
 		return
 	case c.conn == nil:
-		c.fails(errors.New("the session has ended before"))
+		c.fails(errors.New("the session is already closed"))
 		return
 	}
 	// A cancelled run waits for no answer.

@@ -55,7 +55,7 @@ func Presets() []string {
 func Preset(name string, given Axes) (Axes, error) {
 	a, ok := presets[name]
 	if !ok {
-		return a, fmt.Errorf("preset %q: want one of %s", name, strings.Join(Presets(), ", "))
+		return a, fmt.Errorf("unknown preset %q: must be one of %s", name, strings.Join(Presets(), ", "))
 	}
 	a.Depth, a.Batch = []int{50}, []int{1}
 	if len(a.Nodes) == 0 {
@@ -117,7 +117,7 @@ func (a Axes) Points() ([]result.Point, error) {
 		}
 	}
 	if len(list) > pointsMax {
-		return nil, fmt.Errorf("%d points: at most %d", len(list), pointsMax)
+		return nil, fmt.Errorf("the options combine to %d points, but the limit is %d", len(list), pointsMax)
 	}
 	return list, nil
 }
@@ -125,7 +125,7 @@ func (a Axes) Points() ([]result.Point, error) {
 func (a Axes) check() error {
 	for _, c := range a.Cache {
 		if c < 1 {
-			return fmt.Errorf("--cache %d: want 1 or more", c)
+			return fmt.Errorf("--cache %d: must be at least 1", c)
 		}
 	}
 	for _, axis := range []struct {
@@ -137,21 +137,21 @@ func (a Axes) check() error {
 	} {
 		for _, v := range axis.values {
 			if v < axis.min || v > axis.max {
-				return fmt.Errorf("%s %d: want %d to %d", axis.flag, v, axis.min, axis.max)
+				return fmt.Errorf("%s %d: must be between %d and %d", axis.flag, v, axis.min, axis.max)
 			}
 		}
 		if repeated(axis.values) {
-			return fmt.Errorf("%s: a value is there twice", axis.flag)
+			return fmt.Errorf("%s: duplicate value", axis.flag)
 		}
 	}
 	protocols := []string{result.Simple, result.Extended, result.Prepared, result.Pipelined}
 	for _, p := range a.Protocol {
 		if !slices.Contains(protocols, p) {
-			return fmt.Errorf("--protocol %q: want %s", p, strings.Join(protocols, ", "))
+			return fmt.Errorf("--protocol %q: must be one of %s", p, strings.Join(protocols, ", "))
 		}
 	}
 	if repeated(a.Cache) || repeated(a.Protocol) || repeated(a.Session) || repeated(a.Prelog) {
-		return fmt.Errorf("--cache, --protocol, --session, --prelog: a value is there twice")
+		return fmt.Errorf("duplicate value in --cache, --protocol, --session or --prelog")
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func parseSession(text string) (style string, every int, err error) {
 			return style, every, nil
 		}
 	}
-	return "", 0, fmt.Errorf("--session %q: want long, reconnect:N or discard:N, with N statements between", text)
+	return "", 0, fmt.Errorf("--session %q: must be long, reconnect:N or discard:N, where N is the average number of statements between reconnects or discards", text)
 }
 
 // What a sample takes beyond its time and its warm-up: a new sequence, the clients'

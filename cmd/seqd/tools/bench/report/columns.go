@@ -48,32 +48,32 @@ func quantile(header string, q float64) column {
 func groups(first string, targets int) []group {
 	rate := []column{
 		numeric("values/s", "median of the rounds", whole, func(c *cell) float64 { return c.rate.median }),
-		numeric("±", "how far the rounds went from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
+		numeric("±", "largest deviation of a round from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
 	}
 	if targets > 1 {
-		rate = append(rate, ratioColumn("to "+first+", round by round, and how far from the true one it may be (with 95 % confidence)", func(c *cell) comparedTo { return c.ratio }))
+		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence)", func(c *cell) comparedTo { return c.ratio }))
 	}
 	cost := []column{
-		numeric("CPU s/M", "CPU seconds of the server per million values", digits, func(c *cell) float64 { return c.cpu }),
+		numeric("CPU s/M", "server CPU seconds per million values", digits, func(c *cell) float64 { return c.cpu }),
 	}
 	if targets > 1 {
-		cost = append(cost, ratioColumn("to "+first, func(c *cell) comparedTo { return c.cpuRatio }))
+		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) comparedTo { return c.cpuRatio }))
 	}
 	cost = append(cost,
-		numeric("log/1k", "log records (raft entries of seqd, WAL records of PostgreSQL) per 1000 values", digits, func(c *cell) float64 { return c.records }),
-		numeric("sync/1k", "times the log was made durable (fsync), per 1000 values", digits, func(c *cell) float64 { return c.syncs }),
+		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 values", digits, func(c *cell) float64 { return c.records }),
+		numeric("sync/1k", "log flushes (fsync) per 1000 values", digits, func(c *cell) float64 { return c.syncs }),
 	)
 	return []group{
-		{"Values per second", rate},
-		{"What they cost the server", cost},
-		{"Latency of a statement", []column{
+		{"Throughput", rate},
+		{"Server cost", cost},
+		{"Statement latency", []column{
 			quantile("p50", 0.5), quantile("p90", 0.9), quantile("p99", 0.99), quantile("p99.9", 0.999), quantile("max", 1)}},
-		{"Values lost, out of order, errors", []column{
-			numeric("lost/1k", "values that nobody will ever get, by session ends and DISCARD, per 1000 received", digits, func(c *cell) float64 { return c.lost }),
-			numeric("/end", "lost per end of a session", digits, func(c *cell) float64 { return c.perEnd }),
-			numeric("/DISCARD", "lost per DISCARD ALL", digits, func(c *cell) float64 { return c.perDiscard }),
-			numeric("/kill", "lost when the server was killed (kill -9) under this load", digits, func(c *cell) float64 { return c.perKill }),
-			numeric("disorder", "share of values smaller than one that somebody had received before they were asked for", percent, func(c *cell) float64 { return c.outOfOrder }),
+		{"Lost values, ordering and errors", []column{
+			numeric("lost/1k", "cached values lost to disconnects and DISCARD ALL, per 1000 values received", digits, func(c *cell) float64 { return c.lost }),
+			numeric("/end", "values lost per disconnect", digits, func(c *cell) float64 { return c.perEnd }),
+			numeric("/DISCARD", "values lost per DISCARD ALL", digits, func(c *cell) float64 { return c.perDiscard }),
+			numeric("/kill", "values lost when the server was killed (kill -9) under this load", digits, func(c *cell) float64 { return c.perKill }),
+			numeric("unordered", "percentage of values that were smaller than a value that any client had already received when they were requested", percent, func(c *cell) float64 { return c.outOfOrder }),
 			{"errors", "", func(c *cell) string { return whole(float64(c.failures)) }, func(*cell) bool { return true }}}},
 	}
 }

@@ -65,31 +65,31 @@ type tick struct {
 
 // sections are all figures that a run gives.
 func (v *view) sections() []section {
-	cacheAbout := "Median of the rounds; bars reach from the slowest to the fastest round. " + kneeRule
+	cacheAbout := "Each marker is the median of the rounds. Bars span the slowest to the fastest round. " + kneeRule
 	list := []section{
-		{"throughput", "Throughput against CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
-		{"trade", "What a larger CACHE costs",
-			"Each point is a CACHE, larger to the right: how many values a session takes with it when it ends or is discarded, and what they buy. " + kneeRule,
+		{"throughput", "Throughput vs. CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
+		{"trade", "Cost of a larger CACHE",
+			"Each marker is one CACHE setting, increasing from left to right. It shows the throughput and the number of values lost when a session disconnects or runs DISCARD ALL. " + kneeRule,
 			v.alongCache(v.tradeOff)},
-		{"loss", "Values lost against CACHE",
-			"Values that nobody will ever get: each session that ends, and each DISCARD ALL, throws away what the session had reserved.",
+		{"loss", "Values lost vs. CACHE",
+			"When a session disconnects or runs DISCARD ALL, its unused cached values are lost and leave a gap in the sequence.",
 			append(v.alongCache(v.lossAlongCache), v.alongCache(v.killsAlongCache)...)},
 	}
 	for _, x := range []axis{clientsAxis, batchAxis, protocolAxis, sessionAxis} {
 		list = append(list, section{x.id, "Throughput by " + axisNames[x.id],
-			"Median of the rounds; bars reach from the slowest to the fastest round.", v.along(x, v.throughputAlong(x))})
+			"Each marker is the median of the rounds. Bars span the slowest to the fastest round.", v.along(x, v.throughputAlong(x))})
 	}
 	if len(v.axes.varying) == 0 && len(v.cells) > 0 {
-		list = append(list, section{"targets", "Throughput", "Median of the rounds; bars reach from the slowest to the fastest round.", v.throughputByTarget()})
+		list = append(list, section{"targets", "Throughput", "Each marker is the median of the rounds. Bars span the slowest to the fastest round.", v.throughputByTarget()})
 	}
 	list = append(list,
 		section{"latency", "Latency",
-			"How long the given share of the statements took at most, all rounds together. A share is shown if at least ten statements took longer.", v.latencies()},
-		section{"cpu", "CPU of the server", "CPU seconds, user and system, of all processes of the server.", v.alongCache(v.cpuAlongCache)})
+			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower.", v.latencies()},
+		section{"cpu", "Server CPU time", "User and system CPU time of all server processes.", v.alongCache(v.cpuAlongCache)})
 	return slices.DeleteFunc(list, func(s section) bool { return len(s.figures) == 0 })
 }
 
-var axisNames = map[string]string{"clients": "clients", "batch": "values a statement", "protocol": "protocol", "session": "session style"}
+var axisNames = map[string]string{"clients": "clients", "batch": "values per statement", "protocol": "protocol", "session": "session style"}
 
 // alongCache makes a figure of each family of points that differ in CACHE alone.
 func (v *view) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
@@ -202,7 +202,7 @@ func (v *view) isKnee(f family) func(*cell) bool {
 
 func (v *view) throughputAlongCache(f family) figure {
 	isKnee := v.isKnee(f)
-	fig := figure{id: "throughput", title: "Throughput against CACHE", x: v.cacheScale(f)}
+	fig := figure{id: "throughput", title: "Throughput vs. CACHE", x: v.cacheScale(f)}
 	fig.series = v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
 		m := v.rateMark(c, float64(v.Points[c.point].Cache))
 		m.knee = isKnee(c)
@@ -214,8 +214,8 @@ func (v *view) throughputAlongCache(f family) figure {
 
 func (v *view) tradeOff(f family) figure {
 	isKnee := v.isKnee(f)
-	fig := figure{id: "trade-off", title: "Throughput against values lost",
-		x: scale{label: "values lost per end of a session or DISCARD ALL", form: loggedUp, show: short}}
+	fig := figure{id: "trade-off", title: "Throughput vs. values lost",
+		x: scale{label: "values lost per disconnect or DISCARD ALL", form: loggedUp, show: short}}
 	fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) {
 		m := v.rateMark(c, c.perLoss)
 		m.tip += ", loses " + pluralOf(c.perLoss, "value")
@@ -226,7 +226,7 @@ func (v *view) tradeOff(f family) figure {
 		return m, true
 	})
 	fig.y = rates(fig.series)
-	fig.y.label += " (beside the marks: CACHE)"
+	fig.y.label += " (marker labels show CACHE)"
 	return fig
 }
 
@@ -236,8 +236,8 @@ func (v *view) flat(c *cell, y float64, what string) (mark, bool) {
 }
 
 func (v *view) lossAlongCache(f family) figure {
-	return figure{id: "loss", title: "Values lost against CACHE", x: v.cacheScale(f),
-		y:      scale{label: "values lost per end of a session or DISCARD ALL", form: loggedUp, show: short},
+	return figure{id: "loss", title: "Values lost vs. CACHE", x: v.cacheScale(f),
+		y:      scale{label: "values lost per disconnect or DISCARD ALL", form: loggedUp, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value")) })}
 }
 
@@ -250,7 +250,7 @@ func (v *view) killsAlongCache(f family) figure {
 }
 
 func (v *view) cpuAlongCache(f family) figure {
-	return figure{id: "cpu", title: "CPU of the server", x: v.cacheScale(f),
+	return figure{id: "cpu", title: "Server CPU time", x: v.cacheScale(f),
 		y:      scale{label: "CPU seconds per million values", show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.cpu, digits(c.cpu)+" CPU s per million values") })}
 }
@@ -300,9 +300,9 @@ func (v *view) latencies() []figure {
 	}
 	var list []figure
 	for _, p := range points {
-		fig := figure{id: "latency", title: "Latency of a statement", subtitle: said(v.Points[p], v.axes.varying),
-			x: scale{label: "share of the statements", form: nines},
-			y: scale{label: "time at most", form: logged, show: roundTime}}
+		fig := figure{id: "latency", title: "Statement latency", subtitle: said(v.Points[p], v.axes.varying),
+			x: scale{label: "percentile", form: nines},
+			y: scale{label: "latency", form: logged, show: roundTime}}
 		for _, x := range v.axes.varying {
 			fig.id += "-" + x.id + "-" + x.label(v.Points[p])
 		}
@@ -327,7 +327,7 @@ func latencyMarks(name string, l *result.Latency) []mark {
 		}
 		y := l.Quantile(q).Seconds()
 		list = append(list, mark{x: nine(q), y: y, low: y, high: y,
-			tip: fmt.Sprintf("%s: %s of the statements took %s at most", name, shareSaid(q), secondsShown(y))})
+			tip: fmt.Sprintf("%s: %s of statements took at most %s", name, shareSaid(q), secondsShown(y))})
 	}
 	return list
 }

@@ -244,7 +244,7 @@ func TestImages(t *testing.T) {
 			t.Errorf("%s: nothing in the first target's colour", i.Name)
 		}
 	}
-	if _, err := Images(r, "gif"); err == nil || !strings.Contains(err.Error(), "there are png and svg") {
+	if _, err := Images(r, "gif"); err == nil || !strings.Contains(err.Error(), "must be png or svg") {
 		t.Error(err)
 	}
 }

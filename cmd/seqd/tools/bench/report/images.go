@@ -49,7 +49,7 @@ func Images(r *result.Run, format string) ([]Image, error) {
 				}
 				i.Bytes = picture
 			default:
-				return nil, fmt.Errorf("no image format %q: there are png and svg", format)
+				return nil, fmt.Errorf("unknown image format %q: must be png or svg", format)
 			}
 			list = append(list, i)
 		}
@@ -111,7 +111,7 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 	}
 	_, body, ok := strings.Cut(drawn.String(), `xmlns:xlink="http://www.w3.org/1999/xlink">`)
 	if !ok {
-		panic("the head of the library's SVG has changed")
+		panic("unexpected SVG header from gonum/plot")
 	}
 	return strings.TrimSuffix(strings.TrimSpace(body), "</svg>")
 }
@@ -134,9 +134,9 @@ func (f figure) fullTitle() string {
 func (f figure) inWords() string {
 	var b strings.Builder
 	if f.x.label != "" {
-		fmt.Fprintf(&b, "Across: %s. ", f.x.label)
+		fmt.Fprintf(&b, "X axis: %s. ", f.x.label)
 	}
-	fmt.Fprintf(&b, "Up: %s.", f.y.label)
+	fmt.Fprintf(&b, "Y axis: %s.", f.y.label)
 	for _, s := range f.series {
 		for _, m := range s.marks {
 			b.WriteString(" " + m.tip)

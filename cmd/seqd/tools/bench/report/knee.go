@@ -10,7 +10,7 @@ import "fmt"
 const kneeShare = 0.9
 
 // kneeRule says it to people.
-var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a target reaches %.0f %% of its best rate (median of the rounds).", 100*kneeShare)
+var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a target reaches %.0f%% of its best throughput (median of the rounds).", 100*kneeShare)
 
 // knee is the smallest CACHE that gives nearly all there is to get.
 type knee struct {

@@ -13,13 +13,13 @@ import (
 const maxFile = 1 << 30
 
 // ErrNewer is wrapped when a file is of a newer format than this seqd knows.
-var ErrNewer = errors.New("written by a newer seqd")
+var ErrNewer = errors.New("written by a newer version of seqd")
 
 // Write writes a run as JSON.
 func Write(w io.Writer, r *Run) error {
 	r.Format = Format
 	if err := r.check(); err != nil {
-		return fmt.Errorf("run is not whole: %w", err)
+		return fmt.Errorf("cannot save an invalid run: %w", err)
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", " ")
@@ -49,27 +49,27 @@ func Read(in io.Reader) (*Run, error) {
 		return nil, err
 	}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("larger than %d bytes: not a saved run of seqd bench", maxFile)
+		return nil, fmt.Errorf("not a seqd bench result file: larger than %d bytes", maxFile)
 	}
 	var head struct {
 		Format *int `json:"format"`
 	}
 	switch err := json.Unmarshal(text, &head); {
 	case err != nil:
-		return nil, fmt.Errorf("not a whole saved run of seqd bench: %w", err)
+		return nil, fmt.Errorf("not a complete seqd bench result file: %w", err)
 	case head.Format == nil || *head.Format < 1:
-		return nil, errors.New("not a saved run of seqd bench: it has no format number")
+		return nil, errors.New("not a seqd bench result file: no format number")
 	case *head.Format > Format:
-		return nil, fmt.Errorf("%w: format %d, this seqd knows up to %d", ErrNewer, *head.Format, Format)
+		return nil, fmt.Errorf("%w: the file has format %d, but this version supports formats up to %d", ErrNewer, *head.Format, Format)
 	}
 	r := &Run{}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields() // a field of a newer seqd comes with a newer format
 	if err := d.Decode(r); err != nil {
-		return nil, fmt.Errorf("damaged run of seqd bench: %w", err)
+		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
 	if err := r.check(); err != nil {
-		return nil, fmt.Errorf("damaged run of seqd bench: %w", err)
+		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
 	return r, nil
 }
@@ -79,13 +79,13 @@ func (r *Run) check() error {
 	names := map[string]bool{}
 	for i, t := range r.Targets {
 		if t.Name == "" || names[t.Name] {
-			return fmt.Errorf("target %d: name %q is empty or taken", i, t.Name)
+			return fmt.Errorf("target %d: name %q is empty or a duplicate", i, t.Name)
 		}
 		names[t.Name] = true
 	}
 	for i, p := range r.Points {
 		if p.Cache < 1 || p.Clients < 1 || p.Depth < 1 || p.Batch < 1 || p.Protocol == "" || p.Session == "" {
-			return fmt.Errorf("point %d: %+v", i, p)
+			return fmt.Errorf("point %d is invalid: %+v", i, p)
 		}
 	}
 	type cell struct{ target, point, round int }
@@ -94,13 +94,13 @@ func (r *Run) check() error {
 		c := cell{s.Target, s.Point, s.Round}
 		switch {
 		case s.Target < 0 || s.Target >= len(r.Targets), s.Point < 0 || s.Point >= len(r.Points), s.Round < 1:
-			return fmt.Errorf("sample %d: target %d, point %d, round %d: there is none", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("sample %d: target %d, point %d, round %d: no such target, point or round", i, s.Target, s.Point, s.Round)
 		case seen[c]:
-			return fmt.Errorf("sample %d: target %d, point %d, round %d: twice", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("sample %d: target %d, point %d, round %d: duplicate sample", i, s.Target, s.Point, s.Round)
 		case s.Latency == nil || s.Latency.Histogram == nil:
 			return fmt.Errorf("sample %d has no latency histogram", i)
 		case s.Values < 0 || s.Drawn < s.Values || s.Statements < 0 || !(s.Seconds >= 0):
-			return fmt.Errorf("sample %d: counts that can't be", i)
+			return fmt.Errorf("sample %d has invalid counts", i)
 		}
 		seen[c] = true
 	}

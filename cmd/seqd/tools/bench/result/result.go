@@ -167,10 +167,10 @@ func (p Point) String() string {
 		text = fmt.Sprintf("cache %d, 1 client, %s", p.Cache, p.Protocol)
 	}
 	if p.Depth > 1 {
-		text += fmt.Sprintf(" %d deep", p.Depth)
+		text += fmt.Sprintf(" (depth %d)", p.Depth)
 	}
 	if p.Batch > 1 {
-		text += fmt.Sprintf(", %d values a statement", p.Batch)
+		text += fmt.Sprintf(", %d values per statement", p.Batch)
 	}
 	if p.Every > 0 {
 		text += fmt.Sprintf(", %s every %d", p.Session, p.Every)

@@ -86,16 +86,16 @@ func TestDamagedFiles(t *testing.T) {
 		return strings.Replace(whole.String(), old, new, 1)
 	}
 	for _, tt := range []struct{ name, text, want string }{
-		{"empty", "", "not a whole saved run"},
-		{"cut off", whole.String()[:whole.Len()/2], "not a whole saved run"},
+		{"empty", "", "not a complete seqd bench result file"},
+		{"cut off", whole.String()[:whole.Len()/2], "not a complete seqd bench result file"},
 		{"something else", `{"a": 1}`, "no format number"},
-		{"a list", `[1]`, "not a whole saved run"},
-		{"newer", `{"format": 99, "new": true}`, "format 99, this seqd knows up to 1"},
+		{"a list", `[1]`, "not a complete seqd bench result file"},
+		{"newer", `{"format": 99, "new": true}`, "format 99, but this version supports formats up to 1"},
 		{"unknown field", change(`"round": 1`, `"round": 1, "colour": 2`), `unknown field "colour"`},
 		{"no such target", change(`"target": 0`, `"target": 7`), "target 7"},
 		{"no such point", change(`"point": 0`, `"point": -1`), "point -1"},
-		{"histogram", change(`"latency": "`, `"latency": "AAAA`), "damaged"},
-		{"more values than drawn", change(`"drawn": 12`, `"drawn": 2`), "counts that can't be"},
+		{"histogram", change(`"latency": "`, `"latency": "AAAA`), "corrupt"},
+		{"more values than drawn", change(`"drawn": 12`, `"drawn": 2`), "invalid counts"},
 		{"zero clients", change(`"clients": 2`, `"clients": 0`), "point 0"},
 	} {
 		_, err := Read(strings.NewReader(tt.text))
@@ -149,7 +149,7 @@ func TestRecordBounds(t *testing.T) {
 func TestPointInWords(t *testing.T) {
 	for want, p := range map[string]Point{
 		"cache 1, 1 client, simple": {Cache: 1, Clients: 1, Protocol: Simple, Depth: 1, Batch: 1, Session: Long},
-		"cache 20, 8 clients, pipelined 50 deep, 3 values a statement, discard every 7": {Cache: 20, Clients: 8, Protocol: Pipelined, Depth: 50, Batch: 3, Session: Discard, Every: 7},
+		"cache 20, 8 clients, pipelined (depth 50), 3 values per statement, discard every 7": {Cache: 20, Clients: 8, Protocol: Pipelined, Depth: 50, Batch: 3, Session: Discard, Every: 7},
 	} {
 		if p.String() != want {
 			t.Errorf("%s, want %s", p, want)

@@ -95,7 +95,7 @@ func (s *Servers) awaitVoters(ctx context.Context) error {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("not all nodes have a vote: %w: %s", ctx.Err(), status)
+			return fmt.Errorf("not all nodes became voters: %w: %s", ctx.Err(), status)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 	case n.sql = <-ready:
 		return nil
 	case <-n.process.Done():
-		return fmt.Errorf("%s ended at its start: %s", n.name, n.process.Tail())
+		return fmt.Errorf("%s exited during startup: %s", n.name, n.process.Tail())
 	case <-time.After(startTimeout):
 		return fmt.Errorf("%s is not ready after %v: %s", n.name, startTimeout, n.process.Tail())
 	case <-ctx.Done():
@@ -177,7 +177,7 @@ func (s *Servers) Ended() string {
 		select {
 		case <-n.process.Done():
 			lines := strings.Split(strings.TrimSpace(n.process.Tail()), "\n")
-			return fmt.Sprintf("%s has ended: %s", n.name, lines[len(lines)-1])
+			return fmt.Sprintf("%s exited: %s", n.name, lines[len(lines)-1])
 		default:
 		}
 	}

@@ -42,7 +42,7 @@ func processClock(pid int) (time.Duration, error) {
 	return time.Duration(t.Nano()), nil
 }
 
-var errNoProc = errors.New("the server's processes are not visible here")
+var errNoProc = errors.New("the server's processes are not visible in /proc")
 
 // findProcesses finds those of the target: our own children, or who listens where a
 // local target is reached.
@@ -132,7 +132,7 @@ func parseStat(text []byte) (p process, err error) {
 	i := bytes.LastIndexByte(text, ')')
 	fields := bytes.Fields(text[i+1:])
 	if i < 0 || len(fields) < 15 {
-		return p, fmt.Errorf("not a process: %q", text)
+		return p, fmt.Errorf("invalid /proc/PID/stat contents: %q", text)
 	}
 	if p.parent, err = strconv.Atoi(string(fields[1])); err != nil {
 		return p, err
@@ -184,7 +184,7 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 		}
 	}
 	if len(holders) == 0 {
-		return 0, fmt.Errorf("who listens at port %d is not visible: another user, or a container", port)
+		return 0, fmt.Errorf("cannot find the process listening on port %d; it may belong to another user or run in a container", port)
 	}
 	return m.eldest(holders)
 }
@@ -201,7 +201,7 @@ func (m *cpuMeter) eldest(pids []int) (int, error) {
 			continue
 		}
 		if eldest != 0 {
-			return 0, fmt.Errorf("processes %d and %d both listen there", eldest, pid)
+			return 0, fmt.Errorf("processes %d and %d both listen on the server's address", eldest, pid)
 		}
 		eldest = pid
 	}

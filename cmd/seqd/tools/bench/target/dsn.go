@@ -39,7 +39,7 @@ func ParseDSN(text string) (DSN, error) {
 		if shown == "" {
 			shown = "target"
 		}
-		return d, fmt.Errorf("%s: not a connection string: want postgres://user@host:port/database or \"host=… port=… user=…\": %s", shown, cause(err))
+		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, cause(err))
 	}
 	if d.Config.RuntimeParams["application_name"] == "" {
 		d.Config.RuntimeParams["application_name"] = "seqd bench"

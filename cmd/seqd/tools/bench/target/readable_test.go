@@ -23,7 +23,7 @@ func TestReadableConnectionError(t *testing.T) {
 		t.Fatal("somebody answers")
 	}
 	got := readable(err).Error()
-	if !strings.HasPrefix(got, "no connection: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
+	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
 		t.Error(got)
 	}
 }
@@ -38,7 +38,7 @@ func TestReadableTimeout(t *testing.T) {
 	if err == nil {
 		t.Fatal("somebody answers")
 	}
-	if got := readable(err).Error(); got != "no answer in time" {
+	if got := readable(err).Error(); got != "timed out waiting for the server" {
 		t.Error(got)
 	}
 }

@@ -66,7 +66,7 @@ func (t *Target) Open(ctx context.Context, schema string) error {
 		return err
 	}
 	if v, err := t.query(ctx, "SELECT nextval('"+name+"')"); err != nil || v != "1" {
-		return fmt.Errorf("nextval of a new sequence: %q, %w", v, err)
+		return fmt.Errorf("nextval on a new sequence returned %q instead of 1: %w", v, err)
 	}
 	if _, err := t.LastValue(ctx, name); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (t *Target) make(ctx context.Context, sql string) (made bool, err error) {
 // DropSequence drops one that NewSequence made.
 func (t *Target) DropSequence(ctx context.Context, name string) error {
 	if !t.kept[name] {
-		return fmt.Errorf("sequence %s is not ours", name)
+		return fmt.Errorf("sequence %s was not created by this benchmark", name)
 	}
 	if _, err := t.query(ctx, "DROP SEQUENCE "+name); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (t *Target) Close(ctx context.Context) error {
 		}
 		// Without CASCADE: what somebody else has put there is not ours.
 		if _, err := t.query(ctx, "DROP SCHEMA "+t.schema); err != nil {
-			errs = append(errs, fmt.Errorf("schema %s was left behind: %w", t.schema, err))
+			errs = append(errs, fmt.Errorf("cannot drop schema %s; drop it manually: %w", t.schema, err))
 		}
 	}
 	if t.admin != nil {
@@ -293,7 +293,7 @@ func (e *oneLine) Error() string {
 	var connecting *pgconn.ConnectError
 	switch {
 	case errors.Is(e.error, context.DeadlineExceeded):
-		return "no answer in time" // ours, or connect_timeout
+		return "timed out waiting for the server" // ours, or connect_timeout
 	case errors.As(e.error, &connecting):
 		lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' })
 		last := strings.TrimSpace(lines[len(lines)-1])
@@ -302,7 +302,7 @@ func (e *oneLine) Error() string {
 				last = said
 			}
 		}
-		text = "no connection: " + last
+		text = "cannot connect: " + last
 	}
 	return strings.Join(strings.Fields(text), " ")
 }
