@@ -7,10 +7,10 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// membersShown is how many members of a role are named.
+// membersShown is the maximum number of a role's members that a finding lists.
 const membersShown = 3
 
-// lacks is a role whose inserts fail for want of a right.
+// deniedFinding returns the finding for a role whose inserts fail because it lacks a privilege.
 func lacks(d pginspect.Denied) Finding {
 	f := Finding{Kind: Denied, Sequence: d.Sequence.SQL(), Column: d.Column.SQL()}
 	into := d.Into

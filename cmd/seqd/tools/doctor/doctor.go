@@ -1,5 +1,5 @@
-// Package doctor finds what is wrong, or will be, with the sequences of a PostgreSQL database, and
-// the SQL that mends it.
+// Package doctor implements seqd doctor. It finds current and future problems with the sequences of a PostgreSQL
+// database and generates the SQL that fixes them.
 package doctor
 
 import (
@@ -10,53 +10,53 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Kind is a kind of finding.
+// Kind is the category of a finding.
 type Kind string
 
-// The kinds, the worst first.
+// The kinds of findings, most severe first.
 const (
-	Behind   Kind = "behind"   // rows have values that the sequence has yet to give
-	Ends     Kind = "ends"     // few values are left
-	Denied   Kind = "denied"   // a role may insert, and not draw
-	Cycles   Kind = "cycles"   // values come again in a unique column
-	Narrower Kind = "narrower" // the sequence ends before its column does
-	Wider    Kind = "wider"    // the sequence goes on where the column ends
-	Shared   Kind = "shared"   // several columns draw from one sequence
-	Unowned  Kind = "unowned"  // the sequence belongs to no column
+	Behind   Kind = "behind"   // the table contains values that the sequence has yet to return
+	Ends     Kind = "ends"     // the sequence is close to exhaustion
+	Denied   Kind = "denied"   // a role has INSERT but cannot use the sequence or the schema
+	Cycles   Kind = "cycles"   // a sequence with CYCLE supplies a unique column
+	Narrower Kind = "narrower" // the sequence's type is narrower than its column's
+	Wider    Kind = "wider"    // the sequence's type is wider than its column's
+	Shared   Kind = "shared"   // several columns use the same sequence
+	Unowned  Kind = "unowned"  // no column owns the sequence
 )
 
-// Kinds are all kinds, in that order.
+// Kinds lists all kinds, most severe first.
 var Kinds = []Kind{Behind, Ends, Denied, Cycles, Narrower, Wider, Shared, Unowned}
 
-// Finding is something to mend.
+// Finding describes one problem and its fix.
 type Finding struct {
 	Kind     Kind     `json:"kind"`
 	Sequence string   `json:"sequence"`
 	Column   string   `json:"column,omitempty"`
 	Text     string   `json:"text"`
-	SQL      []string `json:"sql,omitempty"`  // one transaction
-	Care     string   `json:"care,omitempty"` // why --fix leaves the SQL to people
+	SQL      []string `json:"sql,omitempty"`  // statements of the fix, to be run in one transaction
+	Care     string   `json:"care,omitempty"` // why the SQL needs review; if set, --fix does not run it
 }
 
-// Report is what was found in one database.
+// Report holds the findings for one database.
 type Report struct {
 	Database  string    `json:"database"`
 	Version   string    `json:"version,omitempty"`
-	Standby   bool      `json:"standby,omitempty"` // it is read-only: the SQL is for its primary
+	Standby   bool      `json:"standby,omitempty"` // the server is a read-only standby; fixes must run on its primary
 	Sequences int       `json:"sequences"`
 	Findings  []Finding `json:"findings"`
-	Unread    []string  `json:"unread,omitempty"` // what could not be looked at
-	Error     string    `json:"error,omitempty"`  // why nothing could be
+	Unread    []string  `json:"unread,omitempty"` // objects that could not be checked, each with the reason
+	Error     string    `json:"error,omitempty"`  // error that prevented all checks
 }
 
-// Options say how to look.
+// Options configures the checks.
 type Options struct {
-	Scan int64         // the largest table that is read as a whole, in bytes
-	Soon time.Duration // sequences that end within this time are findings
+	Scan int64         // size limit for full table scans, in bytes
+	Soon time.Duration // report sequences that will be exhausted within this time
 	Skip map[Kind]bool
 }
 
-// Look examines one database.
+// Examine connects to a database and checks its sequences. Errors are returned in Report.Error.
 func Look(ctx context.Context, dsn string, o Options) *Report {
 	conn, err := pginspect.Connect(ctx, dsn)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Print writes a report for people. The SQL can be pasted into psql.
+// Print writes the report in human-readable form. The SQL in it can be pasted into psql.
 func (r *Report) Print(out io.Writer) error {
 	b := strings.Builder{}
 	switch {
@@ -23,7 +23,7 @@ func (r *Report) Print(out io.Writer) error {
 	}
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "\n%-8s  %s\n", f.Kind, f.Text)
-		comment := "" // what needs care is not run by who pastes all of it
+		comment := "" // SQL that needs review is commented out, so that pasting does not run it
 		if f.Care != "" {
 			comment = "-- "
 			fmt.Fprintf(&b, "          -- Review before running: %s\n", f.Care)
@@ -48,15 +48,16 @@ func (r *Report) Print(out io.Writer) error {
 	return err
 }
 
-// unreadShown is how many things are named that could not be looked at: a role without rights sees
-// none of ten thousand.
+// unreadShown is the maximum number of unchecked objects that Print lists. For a role without privileges there can
+// be thousands.
 const unreadShown = 10
 
-// patience is how long a change waits for who uses the sequence or the table. Others wait behind
-// it, so it gives up early.
+// setLockTimeout limits how long a fix waits for transactions that use the sequence or table. The timeout is short
+// because other sessions queue behind the waiting fix.
 const patience = "SET LOCAL lock_timeout = '2s'"
 
-// script is the SQL of a finding as a person runs it.
+// script returns the finding's SQL for a user to run by hand: wrapped in a transaction with a lock timeout, unless
+// it is a single GRANT.
 func (f *Finding) script() []string {
 	if len(f.SQL) == 0 || len(f.SQL) == 1 && strings.HasPrefix(f.SQL[0], "GRANT ") {
 		return f.SQL
@@ -72,7 +73,8 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// visible replaces what may command a terminal: a server's words are not ours.
+// sanitize replaces control characters, so that untrusted text from the server cannot send escape sequences to the
+// terminal.
 func visible(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f && r < 0xa0 {

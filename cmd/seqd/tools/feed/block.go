@@ -1,7 +1,9 @@
-// Package feed gives the sequences of several databases their values from one source, block by
-// block. A database's own sequence is bounded by the block that was taken for this server alone, so
-// its inserts need nobody while the block lasts, and a block that ends refuses values instead of
-// repeating some.
+// Package feed implements seqd feed and seqd return. It assigns blocks of values from one seqd (the source) to the
+// sequences of several PostgreSQL databases (the targets).
+//
+// A target's sequence is limited by MINVALUE and MAXVALUE to a block that was allocated for that server alone.
+// Inserts therefore do not depend on seqd while the block lasts, and when the block is exhausted, nextval fails
+// instead of returning duplicates.
 package feed
 
 import (
@@ -10,26 +12,26 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Block is a run of values that one server may give. First is given first, also by a sequence that
-// counts down.
+// Block is a range of values assigned to one server. First is the value used first, so in a descending sequence it
+// is greater than Last.
 type Block struct {
 	First int64 `json:"first"`
 	Last  int64 `json:"last"`
 }
 
-// bounds are the block as MINVALUE and MAXVALUE.
+// bounds returns the MINVALUE and MAXVALUE that limit a sequence to the block.
 func (b Block) bounds() (lowest, highest int64) { return min(b.First, b.Last), max(b.First, b.Last) }
 
-// isOf tells whether a sequence is bounded by the block.
+// matches reports whether the MINVALUE and MAXVALUE of s are the block's bounds.
 func (b Block) isOf(s *pginspect.Sequence) bool {
 	lowest, highest := b.bounds()
 	return s.Min == lowest && s.Max == highest
 }
 
-// follows tells whether a block goes on where another ends.
+// follows reports whether b starts immediately after the block before.
 func (b Block) follows(before Block, increment int64) bool { return b.First-before.Last == increment }
 
-// behind returns the block's first value that is not reached at last.
+// firstAfter returns the first value from b.First on, in steps of increment, that comes after last.
 func (b Block) behind(last, increment int64) int64 {
 	if steps := (last - b.First) / increment; last == b.First || steps > 0 {
 		return b.First + (steps+1)*increment
@@ -39,40 +41,40 @@ func (b Block) behind(last, increment int64) int64 {
 	return b.First
 }
 
-// has tells whether at least half of the block lies behind a value of a sequence.
+// halfAfter reports whether at least half of the block comes after last, in the direction of s.
 func (b Block) has(last int64, s *pginspect.Sequence) bool {
 	return s.Later(b.First+(b.Last-b.First)/2, last)
 }
 
-// step is what a sequence needs now.
+// step is the action that a sequence needs next.
 type step int
 
 const (
 	nothing  step = iota
-	takeOver      // its first block, or one of its own for a copy
-	complete      // the block that was taken for it, and has not reached it
-	next          // the block after this one
+	takeOver      // assign a first block, or a new one because the current one may not be exclusive
+	complete      // apply a block that was allocated but never applied
+	next          // allocate and apply the next block
 )
 
-// state is what is known of a sequence of one database.
+// state holds the inputs for deciding the next step for one sequence of one database.
 type state struct {
 	sequence *pginspect.Sequence
-	recorded *Block // what the source has noted for this server
-	applied  *Block // what the database has noted, if it was for this server
-	floor    *int64 // the farthest value that a database had when it was taken over
-	want     uint64 // how many values a block is to have now
-	adjoins  bool   // the next block would go on where this one ends
+	recorded *Block // block recorded in seqd for this server; nil if none
+	applied  *Block // block in the sequence's note; nil unless the note names this server
+	floor    *int64 // furthest value that any database had already used when it was taken over
+	want     uint64 // desired number of values in a block
+	adjoins  bool   // whether the next block would directly follow the current one
 }
 
-// step decides. A server that can't be told from another one, or whose sequence was changed by
-// somebody, gets a block that nobody else has had.
+// step returns the action that the sequence needs. If the server may be a copy of another, or the sequence's bounds
+// were altered by hand, the sequence is taken over again and gets an unused block.
 func (s *state) step() step {
 	up := s.sequence.Ascending()
 	switch {
 	case s.recorded == nil, s.applied == nil, !s.applied.isOf(s.sequence):
 		return takeOver
 	case s.floor != nil && (up && s.recorded.First <= *s.floor || !up && s.recorded.First >= *s.floor):
-		return takeOver // another database has brought values that lie in the block
+		return takeOver // a database that was added later had already used values in this block
 	case *s.recorded != *s.applied:
 		return complete
 	}
@@ -83,16 +85,16 @@ func (s *state) step() step {
 	return nothing
 }
 
-// pace measures how quickly a sequence is used.
+// usageRate estimates how many values per second a sequence uses.
 type pace struct {
 	at        time.Time
-	begin     int64 // of the block
+	begin     int64 // first value of the block at the last measurement
 	last      int64
 	perSecond float64
 }
 
-// measure notes a position. A time that is busier counts at once, a quieter one little by little. The
-// way to another block is no use.
+// measure updates the estimate from the current position of s. The estimate rises immediately and decays slowly. A
+// jump to another block is not counted as usage.
 func (p *pace) measure(now time.Time, s *pginspect.Sequence) {
 	begin := s.Min
 	if !s.Ascending() {
@@ -111,7 +113,7 @@ func (p *pace) measure(now time.Time, s *pginspect.Sequence) {
 	p.at, p.last, p.begin = now, s.Last, begin
 }
 
-// lasts is how long so many values last.
+// lasts returns how long the given number of values lasts at the estimated rate, up to ten years.
 func (p *pace) lasts(values uint64) time.Duration {
 	const most = 10 * 365 * 24 * time.Hour
 	if seconds := float64(values) / max(p.perSecond, 1e-9); seconds < most.Seconds() {

@@ -12,12 +12,12 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Shard says which of several databases keeps which values once they count for themselves: the one
-// with Number 1 of 2 gets every second value.
+// Shard selects the values that a database keeps after it is detached from seqd feed. Shard Number of Of (counting
+// from 1) uses every Of-th value, so the databases never overlap.
 type Shard struct{ Number, Of int64 }
 
-// first is the shard's first value behind another one. Shards that return at different times have
-// different values, too: which are whose does not depend on behind.
+// first returns the shard's first value that comes later than after. The shard that a value belongs to does not
+// depend on after, so shards that are detached at different times do not overlap either.
 func (s Shard) first(behind, increment int64) int64 {
 	for v := behind + increment; ; v += increment {
 		steps := (v - mod(v, increment)) / increment
@@ -27,16 +27,19 @@ func (s Shard) first(behind, increment int64) int64 {
 	}
 }
 
-// mod is what is left of a division; it is never negative.
+// mod returns the non-negative remainder of a divided by by.
 func mod(a, by int64) int64 {
 	by = max(by, -by)
 	return (a%by + by) % by
 }
 
-// Return makes the sequences of a database count for themselves again, with the bounds that they had
-// before they were fed. Without shards each goes on where it stands, or behind the rows that came from
-// other servers' blocks. With them it goes on behind all that seqd has given, which must answer for
-// that, and gives nothing more. Tables of up to scan bytes are read as a whole where no index helps.
+// Return detaches the sequences of the database to from seqd feed and restores their original bounds.
+//
+// Without shards, each sequence continues from its current position, or after the last value in its columns if rows
+// from other servers' blocks are further along. With shards, it continues after the last value that seqd has
+// allocated. In that case seqd must be reachable at from, and it allocates no more values from that sequence.
+//
+// If no index can be used, tables of up to scan bytes are read with a full scan.
 func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *slog.Logger) error {
 	t := &target{dsn: to}
 	if err := t.connect(ctx); err != nil {
@@ -99,8 +102,8 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 	return nil
 }
 
-// giveBack makes one sequence as it was, in a transaction that takes away its note. It gives nothing
-// up to far.
+// detach restores the original definition of one sequence and removes its note, in one transaction. The sequence
+// continues after far. Lock timeouts are retried.
 func (t *target) giveBack(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
 	for try := 1; ; try++ {
 		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {

@@ -11,7 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Table shows the first rows of what Show was given: the sequences that end first.
+// Table formats up to rows lines as a table. Options.Show receives the lines sorted by time left, so the table
+// shows the most urgent sequences.
 func Table(lines []Line, rows int) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -19,7 +20,7 @@ func Table(lines []Line, rows int) string {
 	for _, l := range lines[:min(rows, len(lines))] {
 		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, lasting(l.Lasts), l.Problem)
 	}
-	_ = w.Flush() // a Builder takes everything
+	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
 		fmt.Fprintf(&b, "and %d more sequences whose blocks last longer\n", more)
 	}
@@ -36,10 +37,10 @@ func lasting(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// gauges are what Prometheus reads.
+// gauges holds the Prometheus metrics.
 type gauges struct{ seconds, values *prometheus.GaugeVec }
 
-// Metrics returns the page for Prometheus.
+// Metrics enables the Prometheus metrics and returns the handler that serves them.
 func (f *Feeder) Metrics() http.Handler {
 	labels := []string{"database", "sequence"}
 	f.gauges = &gauges{

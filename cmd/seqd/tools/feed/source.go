@@ -11,16 +11,17 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// source is the connection to seqd, which has the sequences and the record of blocks.
+// source is the connection to seqd, which stores the shared sequences and the table of assigned blocks.
 type source struct {
 	dsn  string
 	conn *pgx.Conn
 }
 
-// patience is how long a server has to answer. One that has frozen would keep the others waiting.
+// queryTimeout limits each operation on a server, so that one hung server does not stall the feeding of the others.
 const patience = time.Minute
 
-// record is where the source notes whose block is whose, in the transaction that takes it.
+// createBlocksTable creates the table in seqd that records the current block of each sequence and server. A row is
+// written in the transaction that allocates its block.
 const record = `
 CREATE SCHEMA IF NOT EXISTS seqd_feed;
 CREATE TABLE IF NOT EXISTS seqd_feed.blocks (
@@ -39,7 +40,8 @@ func (s *source) connect(ctx context.Context) error {
 	}
 	var there *string
 	err = conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&there)
-	if err == nil && there == nil { // only then: the lock of a feeder that died with its node lasts some seconds
+	// Lock only if the table is missing: after a node fails, a feeder's lock can linger for several seconds.
+	if err == nil && there == nil {
 		_, err = conn.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+record)
 	}
 	if err != nil {
@@ -50,11 +52,11 @@ func (s *source) connect(ctx context.Context) error {
 	return nil
 }
 
-// known is what the source has noted.
+// sourceState is a snapshot of the state stored in seqd.
 type known struct {
-	blocks map[[2]string]Block // by sequence and server
-	floors map[string]int64    // by sequence: the farthest of all databases when they were taken over
-	at     map[string]int64    // last_value of each sequence
+	blocks map[[2]string]Block // current block, by sequence name and server identity
+	floors map[string]int64    // by sequence name: the furthest value that any database had used when it was taken over
+	at     map[string]int64    // last_value in seqd, by sequence name
 }
 
 func (s *source) read(ctx context.Context) (*known, error) {
@@ -86,21 +88,22 @@ func (s *source) read(ctx context.Context) (*known, error) {
 	return k, err
 }
 
-// alone keeps other feeders from taking blocks until COMMIT. An advisory lock would do, but for the
-// seconds in which a new leader gives none.
+// lockBlocksTable prevents other feeders from allocating blocks until COMMIT. It is a table lock because a newly
+// elected leader grants no advisory locks for several seconds.
 const alone = "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"
 
-// errTaken says that another feeder was quicker.
+// errTaken means that another feeder allocated a block first.
 var errTaken = errors.New("another seqd feed process has already allocated a block for the sequence")
 
-// beginning is where the first block of a server begins.
+// startPoint specifies where a server's first block starts.
 type beginning struct {
-	behind int64 // the farthest value that the databases have: the source gives nothing up to it
-	floor  int64 // the farthest value that did not come from the source
+	behind int64 // furthest value used by the databases; the block starts after it
+	floor  int64 // furthest value that did not come from seqd
 }
 
-// take takes n values for a server, if its block is still the one that was seen, and notes them. A
-// block that goes on where the last one ends is added to it, if from is nil.
+// allocate allocates up to n values for a server and records them as its block. It returns errTaken if the recorded
+// block is no longer seen. For a first block, from specifies the start. If from is nil and the new values directly
+// follow the current block, they extend that block.
 func (s *source) take(ctx context.Context, name, server string, seen *Block, n uint64, from *beginning, of *pginspect.Sequence) (b Block, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -144,15 +147,16 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, taken = now(
 		if err != nil {
 			return err
 		}
-		// Each restart of a server leaves a row behind. A server that still has so old a block gets another.
+		// Every restart of a server leaves an obsolete row, so delete old rows. A live server whose row is deleted
+		// gets a new block.
 		_, err = tx.Exec(ctx, "DELETE FROM seqd_feed.blocks WHERE sequence = $1 AND taken < now() - interval '30 days'", name)
 		return err
 	})
 	return b, err
 }
 
-// room is how many values there are until the end of a sequence that is fed: another database may
-// have a larger type.
+// remaining returns the number of values between the position of seqd's sequence and the limit of the target
+// sequence of. seqd's own limit does not apply, because the databases can use different types.
 func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect.Sequence) (uint64, error) {
 	at := *of
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&at.Last, &at.Called); err != nil {
@@ -165,7 +169,8 @@ func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect
 	return left, nil
 }
 
-// end makes a sequence of the source give nothing more, and returns the last value that it has given.
+// freeze caps a sequence in seqd at its current position, so that it allocates no more values, and returns that
+// position.
 func (s *source) end(ctx context.Context, name string) (last int64, err error) {
 	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, alone); err != nil {
@@ -186,7 +191,8 @@ func (s *source) end(ctx context.Context, name string) (last int64, err error) {
 	return last, err
 }
 
-// beyond makes the source's sequence go on behind a value. It is made if it is not there.
+// advancePast makes the sequence in seqd continue after from, creating it if necessary. of is the corresponding
+// target sequence.
 func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64, of *pginspect.Sequence) error {
 	var last, increment, lowest, highest int64
 	var called bool
@@ -211,7 +217,8 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 		Scan(&increment, &lowest, &highest); err != nil {
 		return err
 	}
-	if increment > 0 && last == highest || increment < 0 && last == lowest { // see end: all databases were returned as shards
+	// Undo freeze: the databases were detached as shards earlier.
+	if increment > 0 && last == highest || increment < 0 && last == lowest {
 		bound := "NO MAXVALUE"
 		if increment < 0 {
 			bound = "NO MINVALUE"
@@ -231,7 +238,7 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 	return nil
 }
 
-// after is the first value behind from that a sequence would reach.
+// nextAfter returns the first value after from that s would reach with its INCREMENT.
 func after(from int64, s *pginspect.Sequence) int64 {
 	steps := (from - s.Last) / s.Increment
 	return s.Last + (steps+1)*s.Increment

@@ -14,39 +14,41 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// target is a database whose sequences are fed.
+// target is a database whose sequences receive blocks.
 type target struct {
 	dsn    string
 	conn   *pgx.Conn
 	db     *pginspect.Database
-	all    map[string]reach // see reaches; nil: not read since the last look
-	server string           // who it is, see identity
+	all    map[string]reach // cached result of readExtents; reset by each poll
+	server string           // identity of the running server; see identity
 	notes  map[string]note
 	paces  map[string]*pace
-	told   map[string]string // what was last said of a sequence
+	told   map[string]string // latest error message, by sequence name
 	warned map[string]time.Time
-	late   map[string]uint64 // how many values a sequence may give while it is taken over, once that was too few
-	spare  map[string]Block  // blocks that were taken, and have not reached their sequences
-	tries  map[string]int    // how often a sequence could not be locked since it was last changed
+	late   map[string]uint64 // margin, in values, for sequences that outran an earlier takeover attempt
+	spare  map[string]Block  // first blocks that were allocated but could not be applied
+	tries  map[string]int    // number of lock timeouts since each sequence was last altered
 }
 
-// note is what a database keeps of a sequence: whose block it has, and how the sequence was before
-// it was taken over. It ends the sequence's comment. So it goes with every dump, also one of the schema
-// alone, is there when the source is gone, and no publication carries it to other databases, as it
-// would a table.
+// note is the state that seqd feed stores in a target database for each sequence: the current block, the server
+// that it belongs to, and the sequence's original parameters.
+//
+// It is stored as JSON at the end of the sequence's comment. A comment is included in every dump, even a
+// schema-only one, and remains available without seqd. Unlike a table, it is not copied to other databases by
+// logical replication.
 type note struct {
 	Block
-	Start  int64  `json:"start"` // as they were before
+	Start  int64  `json:"start"` // original START, MINVALUE and MAXVALUE
 	Min    int64  `json:"min"`
 	Max    int64  `json:"max"`
-	Ends   int64  `json:"ends"` // the last value that the sequence and its columns have room for
+	Ends   int64  `json:"ends"` // last value that fits both the sequence and its columns
 	Server string `json:"server"`
 }
 
-// marked begins the note: see pginspect.FedMark.
+// notePrefix is the text that precedes a note's JSON. See pginspect.FedMark.
 var marked = strings.TrimSuffix(pginspect.FedMark, "{")
 
-// split parts a comment into what people wrote and the note, if there is one.
+// split separates a comment into the user's text and the note. n is nil if there is no note.
 func split(comment string) (words string, n *note, err error) {
 	i := strings.LastIndex(comment, pginspect.FedMark)
 	if i < 0 {
@@ -59,10 +61,10 @@ func split(comment string) (words string, n *note, err error) {
 	return strings.TrimSuffix(comment[:i], "\n"), n, nil
 }
 
-// comment is the statement that makes words and a note the comment of a sequence.
+// comment returns the statement that sets the comment of s to words, followed by n if it is not nil.
 func comment(s *pginspect.Sequence, words string, n *note) string {
 	if n != nil {
-		text, _ := json.Marshal(n) // numbers and a text
+		text, _ := json.Marshal(n) // cannot fail for integers and a string
 		if words != "" {
 			words += "\n"
 		}
@@ -74,10 +76,11 @@ func comment(s *pginspect.Sequence, words string, n *note) string {
 	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + pginspect.Literal(words)
 }
 
-// identity tells running servers apart. A clone, a restored backup, a dump and a promoted standby
-// carry the bounds of a block along, and must not go on with it. Nothing tells a clone from its
-// original after a restart, so that costs the rest of a block. An address would not do: one server
-// may have several.
+// identity is a query whose result uniquely identifies a running server and database.
+//
+// A clone, a restored backup or dump, and a promoted standby all inherit the bounds of the original's block, and
+// must not keep using it. A restarted server cannot be distinguished from a clone, so a restart forfeits the rest
+// of the block. The network address is unsuitable because a server can have several.
 const identity = `
 SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), (SELECT oid FROM pg_database WHERE datname = current_database()),
   system_identifier) FROM pg_control_system()`
@@ -104,13 +107,14 @@ func (t *target) connect(ctx context.Context) error {
 	return nil
 }
 
-// Feeders share a lock in the database, so that nobody gives its sequences back under their hands.
+// Every feeder holds a shared advisory lock in the target database. seqd return takes the same lock exclusively, so
+// it cannot detach sequences while a feeder is running.
 const (
 	feeding  = "SELECT pg_advisory_lock_shared(hashtext('seqd_feed'))"
 	nobodyIs = "SELECT pg_try_advisory_lock(hashtext('seqd_feed'))"
 )
 
-// read reads where the sequences stand, and what the database has noted of them.
+// read reads the positions and notes of the database's sequences.
 func (t *target) read(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -126,13 +130,13 @@ func (t *target) read(ctx context.Context) (err error) {
 	return nil
 }
 
-// errChanged says that a sequence is not as it was when it was decided what to do.
+// errChanged means that a sequence's bounds changed after they were read.
 var errChanged = errors.New("the sequence was altered concurrently")
 
-// errPassed says that a sequence has gone past the block that it was to have.
+// errPassed means that a sequence has already advanced past the block intended for it.
 var errPassed = errors.New("the sequence has already advanced past its new block")
 
-// hold keeps everybody else from a sequence until COMMIT, and tells how it is then.
+// lockSequence locks s until COMMIT and returns its current state. wait is the lock_timeout.
 func hold(ctx context.Context, tx pgx.Tx, s *pginspect.Sequence, wait string) (now pginspect.Sequence, err error) {
 	if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL lock_timeout = '%s'; ALTER SEQUENCE %s CACHE %d", wait, s.SQL(), s.Cache)); err != nil {
 		return now, err
@@ -144,9 +148,11 @@ FROM pg_sequence WHERE seqrelid = $1`, s.OID).Scan(&now.Min, &now.Max, &now.Comm
 	return now, err
 }
 
-// apply bounds a sequence by a block, or adds to the one that it has. It is looked at again before it
-// is changed, since another feeder, or this one after a long pause, may be late: a block that was used
-// already must not come back. A sequence that gets its first block begins behind a value, nil otherwise.
+// apply limits s to the block b, or extends its current block, and updates its note. For a first block, after
+// points to the value after which the sequence must continue; otherwise it is nil.
+//
+// The sequence is read again under the lock, because the caller's state can be stale if another feeder is running
+// or this one was paused. A block that has already been used must never be applied again.
 func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends int64, behind *int64, wait string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -194,9 +200,9 @@ func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends
 	return err
 }
 
-// wait is how long a change of a sequence may wait for the transactions that have drawn from it. Others
-// that draw wait behind it, so it is short as long as there is time. When the block is about to end, they
-// had better wait than be refused.
+// lockTimeout returns how long ALTER SEQUENCE may wait for transactions that have called nextval on s. New nextval
+// calls queue behind it, so the timeout is short while the block has time left. When the block is about to run out
+// the timeout is longer, because delaying inserts is better than failing them.
 func (t *target) wait(s *pginspect.Sequence, fed bool) string {
 	lasts := t.paces[s.SQL()].lasts(s.Left(s.Limit(nil)))
 	switch {
@@ -208,15 +214,16 @@ func (t *target) wait(s *pginspect.Sequence, fed bool) string {
 	return fmt.Sprintf("%dms", 100<<min(t.tries[s.SQL()], 3))
 }
 
-// reach is how far a sequence has come, in what it has given and in the columns that it feeds, and
-// how far it can: its own bound before it was fed counts, and the types of the columns.
+// extent describes the used and usable range of a sequence. far is the furthest value that it has returned or that
+// its columns contain. limit is the last value permitted by its original bound and by the types of its columns.
 type reach struct {
 	far, limit int64
-	unread     string // why that is not known
+	unread     string // if not empty, the reason why far and limit could not be determined
 }
 
-// reaches looks at all sequences, and at tables without an index up to so many bytes. It does so once
-// a look: what is given meanwhile is found when a block is applied.
+// readExtents returns the extent of every sequence, by name. If no index can be used, it scans only tables of up to
+// unindexed bytes. The result is cached until the next poll; apply accounts for values that are allocated in the
+// meantime.
 func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach, error) {
 	if t.all != nil {
 		return t.all, nil
@@ -225,7 +232,7 @@ func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range db.Sequences { // other servers' blocks may lie ahead, and rows that came from there
+	for _, s := range db.Sequences { // Search the original range: rows from other servers' blocks may lie beyond the current block.
 		if n, ok := t.notes[s.SQL()]; ok {
 			s.Min, s.Max = n.Min, n.Max
 		}

@@ -11,7 +11,8 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// drawing are the sequences and columns that PostgreSQL knows to belong together.
+// usesQuery lists the pairs of sequence and column that pg_depend records: ownership, identity columns and defaults
+// that call nextval.
 const drawing = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
@@ -22,11 +23,12 @@ const drawing = `
   FROM pg_depend d JOIN pg_attrdef a ON a.oid = d.objid JOIN pg_sequence s ON s.seqrelid = d.refobjid
   WHERE d.classid = 'pg_attrdef'::regclass AND d.refclassid = 'pg_class'::regclass`
 
-// locked are the tables that somebody keeps to himself, or waits to. Some functions would wait for him, too.
+// lockedTables is a subquery for the tables on which a session holds or awaits an ACCESS EXCLUSIVE lock. Functions
+// such as pg_relation_size and pg_get_expr would block on these tables.
 const locked = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
   AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`
 
-// readColumns finds the columns that own a sequence, are an identity, or have a default that draws.
+// readColumns reads the columns that own a sequence, are identity columns, or have a default that calls nextval.
 func (r *reader) readColumns(ctx context.Context) error {
 	if err := r.readUses(ctx, drawing); err != nil {
 		return err
@@ -38,12 +40,13 @@ func (r *reader) readColumns(ctx context.Context) error {
 	return r.readUses(ctx, "VALUES "+strings.Join(byName, ", "))
 }
 
-// sequenceByName is a name that nextval looks up each time that it is called.
+// sequenceByName matches a nextval call whose argument is text, so that the sequence is looked up by name on every
+// call.
 var sequenceByName = regexp.MustCompile(`nextval\(\('((?:[^']|'')+)'::text\)::regclass\)`)
 
-// drawingByName finds the defaults that name their sequence in a text, as very old dumps have them:
-// PostgreSQL does not know what they need. A name without a schema is looked for beside the table, and in
-// public.
+// usesByName finds the defaults that name their sequence as text, as very old dumps do. PostgreSQL records no
+// dependency for them. An unqualified name is looked up in the table's schema and then in public. The result is a
+// list of VALUES rows for readUses.
 func (r *reader) drawingByName(ctx context.Context) (uses []string, err error) {
 	var table uint32
 	var column int16
@@ -76,8 +79,12 @@ AND CASE WHEN d.adrelid IN `+locked+` THEN false ELSE pg_get_expr(d.adbin, d.adr
 	return uses, err
 }
 
-// readUses reads the columns of a query that gives sequences and columns, and how they belong together: i is
-// an identity, a the owner of the sequence, d a default that draws, and n one that does so by name.
+// readUses reads the columns listed by the query uses, which returns a sequence, a table, a column number and a
+// letter for their relationship:
+//   - i: the column is an identity column.
+//   - a: the column owns the sequence.
+//   - d: the column's default calls nextval.
+//   - n: the column's default calls nextval with the name as text.
 func (r *reader) readUses(ctx context.Context, uses string) error {
 	var sequence, table, kind uint32
 	var how, schema, name, column, category, expression string
@@ -103,7 +110,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			&kind, &modifier, &category, &size, &expression}, func() {
 			s := r.sequences[sequence]
 			if s == nil {
-				return // made meanwhile
+				return // the sequence was created after the sequences were read
 			}
 			t := r.table(table)
 			t.Schema, t.Name, t.Bytes = schema, name, size
@@ -125,7 +132,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 				inPartitions = append(inPartitions, use{sequence, c, how})
 			}
 		})
-	for _, u := range inPartitions { // mostly the root feeds the same column by the same sequence
+	for _, u := range inPartitions { // Usually the root table already uses the same sequence.
 		s, root := r.sequences[u.sequence], r.root(u.column.Table.OID)
 		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return c.Table.OID == root }); i >= 0 {
 			s.Columns[i].Table.Bytes += u.column.Table.Bytes
@@ -136,7 +143,8 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 	return err
 }
 
-// feeds notes a column that a sequence feeds, or that owns it.
+// addColumn records a column that uses or owns s, merging it with an existing entry. See readUses for the values of
+// how.
 func (s *Sequence) feeds(c Column, how string) {
 	known := s.column(c.Table, c.Number)
 	known.Name, known.Type, known.Room, known.Formula = c.Name, c.Type, c.Room, cmp.Or(known.Formula, c.Formula)
@@ -146,8 +154,8 @@ func (s *Sequence) feeds(c Column, how string) {
 	}
 }
 
-// room reads the modifier of numeric(p, s), varchar(n) and char(n): how many digits before the point, or
-// characters, there may be.
+// typmodCapacity decodes the type modifier of numeric(p, s), varchar(n) or char(n). It returns the maximum number
+// of digits before the decimal point, or of characters, or 0 if there is no modifier.
 func room(modifier int32, text bool) int {
 	switch modifier -= 4; {
 	case modifier < 0:
@@ -155,7 +163,7 @@ func room(modifier int32, text bool) int {
 	case text:
 		return int(modifier)
 	}
-	return int(modifier>>16) - int(modifier<<21>>21) // a scale may be negative
+	return int(modifier>>16) - int(modifier<<21>>21) // precision minus scale; the scale is signed
 }
 
 func (s *Sequence) column(t *Table, number int16) *Column {

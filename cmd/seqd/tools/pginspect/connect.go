@@ -13,15 +13,17 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// connectTimeout is how long a server has to answer, unless the connection string says otherwise.
+// connectTimeout is the connection timeout if the connection string does not set connect_timeout.
 const connectTimeout = 10 * time.Second
 
-// Connect connects as psql does: dsn is a connection string of libpq, and what it leaves open comes
-// from the PG… variables, the service file and .pgpass. Names in the answers have their schema, and
-// a policy for rows makes a query fail instead of hiding rows.
+// Connect connects the way psql does: dsn is a libpq connection string, and missing parameters come from the PG*
+// environment variables, the service file and .pgpass.
+//
+// The session has an empty search_path, so names in query results are schema-qualified. It also has row_security
+// off, so a row-level security policy makes a query fail instead of hiding rows.
 func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	if dsn != "" && !strings.Contains(dsn, "=") && !strings.Contains(dsn, "://") {
-		dsn = "dbname='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(dsn) + "'" // as psql takes it
+		dsn = "dbname='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(dsn) + "'" // as in psql, a bare word is a database name
 	}
 	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
@@ -38,7 +40,7 @@ func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 			c.CustomData()[notGranted] = n.Message
 		}
 	}
-	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // poolers between may know no prepared statements
+	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, refused(cfg, err)
@@ -52,10 +54,12 @@ func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	return conn, nil
 }
 
-// notGranted is the SQLSTATE of a warning: a GRANT of somebody who may not grant that succeeds, and does nothing.
+// notGranted is the SQLSTATE of the warning privilege_not_granted. A GRANT by a role without the grant option
+// succeeds with this warning and has no effect.
 const notGranted = "01007"
 
-// NotGranted returns the error that such a GRANT should have been, if there was one since it was last asked.
+// NotGranted returns an error if a GRANT on conn has had no effect since the previous call. PostgreSQL reports that
+// only as a warning.
 func NotGranted(conn *pgx.Conn) error {
 	data := conn.PgConn().CustomData()
 	defer delete(data, notGranted)
@@ -65,8 +69,8 @@ func NotGranted(conn *pgx.Conn) error {
 	return nil
 }
 
-// refused says in a line why a server could not be reached: the server's own words, if it has
-// answered.
+// connectError condenses a connection error to one line. If the server rejected the connection, the line contains
+// the server's message.
 func refused(cfg *pgx.ConnConfig, err error) error {
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", where(cfg), pg.Severity, pg.Message, pg.Code)
@@ -78,7 +82,8 @@ func refused(cfg *pgx.ConnConfig, err error) error {
 	case strings.Contains(text, "invalid body length"):
 		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", where(cfg))
 	}
-	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} { // pgx tells of every address that it has tried
+	// pgx lists every address that it tried; keep the last reason.
+	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} {
 		if i := strings.LastIndex(text, before); i >= 0 {
 			text = text[i+len(before):]
 		}
@@ -86,8 +91,8 @@ func refused(cfg *pgx.ConnConfig, err error) error {
 	return fmt.Errorf("%s: %s", where(cfg), strings.TrimSpace(text))
 }
 
-// withoutPassword is what pgx says of a connection string that it can't read. It shows the string
-// with the password left out where it understands that far, so only the reason behind it is safe.
+// withoutPassword returns the reason why pgx could not parse a connection string. The pgx error quotes the string
+// and cannot always redact the password in a malformed one, so only the text after the quote is safe to show.
 func withoutPassword(err error) string {
 	text := err.Error()
 	if i := strings.LastIndex(text, "`: "); i >= 0 {
@@ -96,10 +101,10 @@ func withoutPassword(err error) string {
 	return "invalid connection string: " + text
 }
 
-// where names a database as people do: shop on db1:5432.
+// where returns a display name for a database, such as "shop on db1:5432".
 func where(cfg *pgx.ConnConfig) string {
 	return cfg.Database + " on " + net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port)))
 }
 
-// Where names the database of a connection as people do: shop on db1:5432.
+// Where returns a display name for the database of conn, such as "shop on db1:5432".
 func Where(conn *pgx.Conn) string { return where(conn.Config()) }

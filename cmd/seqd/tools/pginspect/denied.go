@@ -8,22 +8,24 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Denied is a role that may insert into a table, and whose inserts fail for want of another right: to draw
-// from the sequence that a default there needs (an identity column needs none), or to use the schema.
+// Denied describes a role that has INSERT on a table, but whose inserts fail because it lacks another privilege:
+// USAGE on the schema, or on the sequence that a column default uses. Identity columns require no privilege on
+// their sequence.
 type Denied struct {
-	Role     string   // as SQL writes it
-	Members  []string // who inserts by way of the role, if it can't log in itself
-	Into     string   // the table, or a view of it
-	Schema   string   // the schema that it may not use; "": it may not draw
+	Role     string   // role name, quoted for SQL
+	Members  []string // affected members of the role, if the role itself cannot log in
+	Into     string   // the table or view on which the role has INSERT
+	Schema   string   // schema that the role cannot use; "" if the missing privilege is on the sequence
 	Sequence *Sequence
 	Column   *Column
 }
 
-// use is a default that draws.
+// use identifies a table and a sequence that one of its column defaults uses.
 type use struct{ sequence, table uint32 }
 
-// ReadDenied finds such roles: those that were given INSERT, by name, and the owners of tables. A role
-// that can't log in counts if one of its members is denied, or if it has none.
+// ReadDenied finds the roles whose inserts fail for lack of a privilege. It checks table owners and roles that were
+// granted INSERT directly. A role that cannot log in is reported if the inserts of one of its members fail, or if
+// it has no members.
 func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, error) {
 	feeds, sequences, tables := map[use]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
 	for _, s := range db.Sequences {
@@ -41,11 +43,11 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, e
 	if len(feeds) == 0 {
 		return nil, nil
 	}
-	into := map[uint32][]uint32{} // by table: it, and its views
+	into := map[uint32][]uint32{} // the views of each table
 	for view, table := range views {
 		into[table] = append(into[table], view)
 	}
-	var seqs, tabs, rels, byName []string // arrays: tens of thousands of rows are planned at once then
+	var seqs, tabs, rels, byName []string // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
 	for u, c := range feeds {
 		for _, relation := range append(into[u.table], u.table) {
 			seqs, tabs = append(seqs, fmt.Sprint(u.sequence)), append(tabs, fmt.Sprint(u.table))
@@ -85,8 +87,8 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, e
 	return found, err
 }
 
-// denied asks for the roles that may insert, and either may not draw, or may not use the schema that
-// they insert into.
+// deniedQuery lists the roles that have INSERT on a relation but lack the privilege to use its sequence or its
+// schema.
 const denied = `
 WITH RECURSIVE uses AS (
   SELECT * FROM unnest('{%s}'::oid[], '{%s}'::oid[], '{%s}'::oid[], '{%s}'::bool[]) AS u (seq, tab, rel, byname)),

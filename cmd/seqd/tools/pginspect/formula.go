@@ -11,30 +11,32 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// Formula is how a default makes a column's value of one that a sequence gives: Factor × value + Add,
-// and, if Text is set, a text around its digits.
+// Formula describes how a column default derives the column's value from a sequence value: Factor × value + Add.
+// If Text is set, the result is a string that contains that number between a prefix and a suffix.
 type Formula struct {
 	Factor, Add int64
 
 	Text          bool
-	Before, After string // SQL of the text on both sides; "": none
-	Length        int    // characters on both sides; -1: that depends on the time
-	Zeros         int    // it is filled up with zeros to so many digits
-	Most          int    // digits that there is room for; 0: for all
+	Before, After string // SQL expressions for the text before and after the number; "" if there is none
+	Length        int    // combined length of prefix and suffix in characters; -1 if it depends on the current time
+	Zeros         int    // number of digits to which the number is zero-padded
+	Most          int    // maximum number of digits; 0 means unlimited
 }
 
-// plain is the formula of columns that have the sequence's own values.
+// plain is the formula of a column that stores sequence values unchanged.
 var plain = Formula{Factor: 1}
 
-// Plain tells whether the column's value is the sequence's own.
+// Plain reports whether the column stores the sequence's values unchanged.
 func (f *Formula) Plain() bool { return f != nil && *f == plain }
 
-// formulaOf reads a default, as pg_get_expr shows it while search_path is empty. It returns nil for
-// one that it does not understand. The SQL in a Formula calls functions of pg_catalog alone, none of
-// which changes anything: whoever makes a table decides what its default calls, and is not to run
-// that with the rights of who looks at it.
+// formulaOf parses a default expression as printed by pg_get_expr with an empty search_path. It returns nil if the
+// expression is unsupported.
+//
+// The SQL in a Formula calls only pg_catalog functions that have no side effects. This matters for security: the
+// table's creator controls the default, and must not be able to run code with the privileges of the inspecting
+// role.
 func formulaOf(expression string) *Formula {
-	if plainNextval.MatchString(expression) { // nearly all are
+	if plainNextval.MatchString(expression) { // the common case
 		f := plain
 		return &f
 	}
@@ -53,20 +55,20 @@ func formulaOf(expression string) *Formula {
 	return &p.Formula
 }
 
-// plainNextval is a default that is a value of the sequence and nothing else.
+// plainNextval matches a default that consists of a nextval call and an optional cast.
 var plainNextval = regexp.MustCompile(`^\(?nextval\('(?:[^']|'')*'::regclass\)\)?(?:::\w+)?$`)
 
-// part is what a part of an expression gives: something of a sequence's value, or, if draws is false,
-// what sql says without one.
+// part is an analyzed subexpression of a default. If hasNextval is set, Formula describes how it is derived from
+// the sequence value. Otherwise sql is an expression that computes it.
 type part struct {
 	Formula
 	draws  bool
 	sql    string
-	number *int64 // a constant
-	text   string // a constant
+	number *int64 // value of an integer constant; nil otherwise
+	text   string // text of a constant
 }
 
-// partOf returns nil for what it does not understand.
+// partOf analyzes an expression. It returns nil if the expression is unsupported.
 func partOf(e parser.Expr) *part {
 	switch e := e.(type) {
 	case *parser.Const:
@@ -111,7 +113,8 @@ func constant(c *parser.Const) *part {
 	return p
 }
 
-// cast changes the type of a part. The digits of a number are those of its text.
+// cast applies a type cast to p. It returns nil if the cast is unsupported. A cast to text preserves the digits of
+// a number.
 func cast(p *part, to parser.TypeName) *part {
 	if p == nil || len(to.Typmods) > 0 || to.ArrayDims > 0 || len(to.Names) > 2 ||
 		len(to.Names) == 2 && to.Names[0] != "pg_catalog" {
@@ -155,7 +158,7 @@ func joined(left, right *part) *part {
 	return &part{sql: and(left.asText(), right.asText()), Formula: Formula{Length: bothLengths(left.Length, right.Length)}}
 }
 
-// asText is SQL for the text of a part that draws nothing.
+// asText returns an SQL expression for p as text. p must not contain nextval.
 func (p *part) asText() string {
 	switch {
 	case p.Length == 0:
@@ -166,7 +169,7 @@ func (p *part) asText() string {
 	return "(" + p.sql + ")::text"
 }
 
-// and joins the SQL of two texts.
+// concatSQL concatenates two SQL text expressions, either of which may be empty.
 func and(a, b string) string {
 	switch {
 	case a == "":
@@ -177,7 +180,7 @@ func and(a, b string) string {
 	return a + " || " + b
 }
 
-// bothLengths adds two lengths, of which -1 is not known.
+// bothLengths adds two lengths. If either is unknown (-1), so is the sum.
 func bothLengths(a, b int) int {
 	if a < 0 || b < 0 {
 		return -1
@@ -207,7 +210,8 @@ func calculated(op string, left, right *part) *part {
 	return drawing
 }
 
-// called reads a call of a function. One that is not in pg_catalog would have its schema.
+// called analyzes a function call. An unqualified name belongs to pg_catalog, because with an empty search_path
+// pg_get_expr qualifies all other functions.
 func called(f *parser.FuncCall) *part {
 	if len(f.Name) == 2 && f.Name[0] != "pg_catalog" || len(f.Name) > 2 ||
 		f.Over != nil || f.Distinct || f.Variadic || f.OrderBy != nil || f.Filter != nil {
@@ -237,7 +241,7 @@ func called(f *parser.FuncCall) *part {
 		return all
 	case name == "lpad" && len(args) == 3 && args[0].draws && args[0].Before == "" && args[0].After == "" &&
 		args[1].number != nil && args[2].text == "0":
-		args[0].Text, args[0].Zeros, args[0].Most = true, int(*args[1].number), int(*args[1].number) // lpad cuts what is longer
+		args[0].Text, args[0].Zeros, args[0].Most = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
 		return args[0]
 	case name == "to_char" && len(args) == 2 && args[0].draws && !args[0].Text:
 		return formatted(args[0], args[1].text)
@@ -253,7 +257,8 @@ func text(s string) *part {
 	return &part{text: s, sql: Literal(s), Formula: Formula{Length: len([]rune(s))}}
 }
 
-// numberFormat is a format of to_char that fills up with zeros, or with nothing.
+// numberFormat matches the supported to_char formats: those with the FM modifier, which pad with zeros or not at
+// all.
 var numberFormat = regexp.MustCompile(`^(?:"([^"\\]*)")?FM(?:"([^"\\]*)")?(0*)(9*)(?:"([^"\\]*)")?$`)
 
 func formatted(p *part, format string) *part {
@@ -261,13 +266,13 @@ func formatted(p *part, format string) *part {
 	if m == nil || m[3]+m[4] == "" {
 		return nil
 	}
-	if p.Most = len(m[3] + m[4]); m[3] != "" { // a zero goes on to the end
+	if p.Most = len(m[3] + m[4]); m[3] != "" { // A leading 0 in the format pads to the full width.
 		p.Zeros = p.Most
 	}
 	return joined(joined(text(m[1]+m[2]), p), text(m[5]))
 }
 
-// ofTime is a call that tells the time, or a part of it.
+// timeCall analyzes a call of one of the supported date and time functions. It returns nil for any other function.
 func ofTime(name string, args []*part) *part {
 	var sql []string
 	for _, a := range args {
@@ -278,7 +283,7 @@ func ofTime(name string, args []*part) *part {
 	}
 	switch name {
 	case "extract":
-		name = "date_part" // PostgreSQL 12 has no function of the other name
+		name = "date_part" // PostgreSQL 12 has no function named extract
 	case "now", "date_part", "to_char", "date_trunc":
 	default:
 		return nil
@@ -286,8 +291,8 @@ func ofTime(name string, args []*part) *part {
 	return &part{sql: "pg_catalog." + name + "(" + strings.Join(sql, ", ") + ")", Formula: Formula{Length: -1}}
 }
 
-// of is what the column gets when the sequence gives a value: the number in it, if it is a text. What is
-// beyond all integers ends there.
+// apply returns the number that the column stores for a sequence value. For a text column, that is the number
+// embedded in the text. The result is clamped to the range of int64.
 func (f *Formula) of(value int64) int64 {
 	n := big.NewInt(value)
 	n.Add(n.Mul(n, big.NewInt(f.Factor)), big.NewInt(f.Add))
@@ -300,12 +305,13 @@ func (f *Formula) of(value int64) int64 {
 	return math.MaxInt64
 }
 
-// from is the value of the sequence for which the column gets a number.
+// invert returns the sequence value for which the column stores number.
 func (f *Formula) from(number int64) int64 {
 	return new(big.Int).Div(new(big.Int).Sub(big.NewInt(number), big.NewInt(f.Add)), big.NewInt(f.Factor)).Int64()
 }
 
-// values are the first and the last value of a sequence for which the column's number is within bounds.
+// valueRange returns the smallest and largest sequence values for which the column's number is between lowest and
+// highest.
 func (f *Formula) values(lowest, highest int64) (first, last int64) {
 	quotient := func(n int64, up bool) int64 {
 		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)), big.NewInt(f.Factor), new(big.Int))
@@ -323,7 +329,8 @@ func (f *Formula) values(lowest, highest int64) (first, last int64) {
 	return quotient(lowest, true), quotient(highest, false)
 }
 
-// number is SQL for the number in a column's text, and NULL for texts that the default does not give.
+// numberSQL returns an SQL expression that extracts the number from column. It yields NULL for strings that the
+// default cannot have produced.
 func (f *Formula) number(column string) string {
 	if !f.Text {
 		return column

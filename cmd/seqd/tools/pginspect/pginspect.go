@@ -1,6 +1,5 @@
-// Package pginspect reads which sequences a PostgreSQL database has, which columns they feed, and
-// where they stand. It knows the catalogs of PostgreSQL from 12 on, and those of servers that
-// imitate them.
+// Package pginspect reads the sequences of a PostgreSQL database, their current positions and the columns that use
+// them. It supports the system catalogs of PostgreSQL 12 and later, and of compatible servers.
 package pginspect
 
 import (
@@ -12,26 +11,26 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// Database is what was read of one database.
+// Database holds the information read from one database.
 type Database struct {
 	Name      string
-	Server    string // where it is, without a password
+	Server    string // display name with host and port; never contains a password
 	Version   string
 	Standby   bool
 	Sequences []*Sequence
 	Unread    []Unread
 }
 
-// Unread is what could not be looked at.
+// Unread describes an object that could not be read, and why.
 type Unread struct {
-	What string // a sequence or a column as SQL writes it, or words
+	What string // quoted name of a sequence or column, or a description such as "indexes"
 	Why  string
 }
 
-// String is a line for people.
+// String formats u as one human-readable line.
 func (u Unread) String() string { return u.What + ": " + u.Why }
 
-// Sequence is a sequence with its parameters and position.
+// Sequence holds the parameters and the current position of a sequence.
 type Sequence struct {
 	OID       uint32
 	Schema    string
@@ -43,58 +42,60 @@ type Sequence struct {
 	Cache     int64
 	Cycle     bool
 
-	Last   int64 // the position: the value given last, or, if Called is false, the one to be given next
+	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool
-	Read   bool // the position is known
+	Read   bool // whether Last and Called were read successfully
 
-	Owner   string    // a role, as SQL writes it
-	Foreign bool      // it is part of an extension, which alone knows what is right
-	Users   []string  // the roles that were given the right to draw
-	Columns []*Column // the columns that it feeds or that own it
+	Owner   string    // owning role, quoted for SQL
+	Foreign bool      // whether the sequence belongs to an extension, which manages its definition
+	Users   []string  // roles other than the owner that were granted USAGE or UPDATE
+	Columns []*Column // columns that use or own the sequence
 	Comment string
-	Fed     bool // its bounds are those of a block that seqd feed has given it
+	Fed     bool // whether seqd feed manages the sequence; Min and Max are then the bounds of its block
 }
 
-// FedMark begins the note that seqd feed keeps at the end of a sequence's comment.
+// FedMark is the start of the note that seqd feed appends to a sequence's comment.
 const FedMark = "seqd feed: {"
 
-// Column is a column of a table that a sequence belongs to or feeds.
+// Column is a table column that uses or owns a sequence.
 type Column struct {
 	Table    *Table
 	Name     string
 	Number   int16
 	Type     Type
 	Identity bool
-	Default  string   // the expression, if a default draws from the sequence
-	ByName   bool     // it names the sequence in a text, which is looked up each time
-	Owner    bool     // the sequence is dropped with the column
-	Room     int      // the digits before the point, or the characters, that its type has room for; 0: any number
-	Formula  *Formula // how its value is made of the sequence's; nil: nobody knows
+	Default  string   // default expression, if it uses the sequence
+	ByName   bool     // whether the default names the sequence as text, which is looked up on every call
+	Owner    bool     // whether the column owns the sequence (OWNED BY)
+	Room     int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
+	Formula  *Formula // how the value is derived from the sequence value; nil if unknown
 }
 
-// Table is a table, or the root of a tree of partitions.
+// Table is an ordinary table or the root of a partition hierarchy.
 type Table struct {
 	OID       uint32
 	Schema    string
 	Name      string
-	Owner     string // a role, as SQL writes it
+	Owner     string // owning role, quoted for SQL
 	Bytes     int64
-	PerSecond float64 // rows inserted; 0: not known
+	PerSecond float64 // average rows inserted per second; 0 if unknown
 	Indexes   []Index
 }
 
-// Index is one that can find a column's greatest value, or keeps its values apart.
+// Index holds the properties of an index that determine whether it enforces uniqueness and whether it can find a
+// column's maximum.
 type Index struct {
 	Columns []int16
 	Unique  bool
 	Partial bool
-	Ordered bool // a B-tree
+	Ordered bool // whether the index is a B-tree
 }
 
-// Type is a type of numbers, or Other.
+// Type is the data type of a sequence or column.
 type Type int
 
-// The types that a sequence may have, and those that only columns have: Numeric, and Other for all else.
+// A sequence has type SmallInt, Integer or BigInt. A column can also have type Numeric, or Other for any other
+// type.
 const (
 	Other Type = iota
 	SmallInt
@@ -103,7 +104,7 @@ const (
 	Numeric
 )
 
-// Bounds are the least and the greatest value of a type.
+// Bounds returns the minimum and maximum values of the type. For Numeric and Other it returns those of bigint.
 func (t Type) Bounds() (lowest, highest int64) {
 	switch t {
 	case SmallInt:
@@ -114,26 +115,26 @@ func (t Type) Bounds() (lowest, highest int64) {
 	return math.MinInt64, math.MaxInt64
 }
 
-// String is the name of the type in SQL.
+// String returns the SQL name of the type.
 func (t Type) String() string {
 	return [...]string{"other", "smallint", "integer", "bigint", "numeric"}[t]
 }
 
-// SQL is the name as SQL writes it, with its schema.
+// SQL returns the schema-qualified name, quoted for SQL.
 func (s *Sequence) SQL() string { return Name(s.Schema, s.Name) }
 
-// Literal is the name as a text that regclass reads, as nextval needs it.
+// Literal returns the qualified name as a string literal, suitable as the regclass argument of nextval or setval.
 func (s *Sequence) Literal() string {
 	return Literal(parser.QuoteIdent(s.Schema) + "." + parser.QuoteIdent(s.Name))
 }
 
-// SQL is the name as SQL writes it, with its schema.
+// SQL returns the schema-qualified name, quoted for SQL.
 func (t *Table) SQL() string { return Name(t.Schema, t.Name) }
 
-// SQL is the name as SQL writes it, with those of its table and schema.
+// SQL returns the name as schema.table.column, quoted for SQL.
 func (c *Column) SQL() string { return c.Table.SQL() + "." + Identifier(c.Name) }
 
-// bounds are the least and the greatest value of a sequence that the column has room for.
+// bounds returns the smallest and largest sequence values that fit in the column.
 func (c *Column) bounds() (lowest, highest int64) {
 	f := c.Formula
 	if f == nil {
@@ -155,16 +156,17 @@ func (c *Column) bounds() (lowest, highest int64) {
 	return f.values(lowest, highest)
 }
 
-// Draws tells whether rows get values of the sequence in this column.
+// UsesSequence reports whether inserts fill the column from the sequence, as an identity column or through its
+// default.
 func (c *Column) Draws() bool { return c.Identity || c.Default != "" }
 
-// Ascending tells whether the sequence counts up.
+// Ascending reports whether the sequence counts up.
 func (s *Sequence) Ascending() bool { return s.Increment > 0 }
 
-// Later tells whether the sequence reaches a after b.
+// Later reports whether a comes after b in the sequence's direction.
 func (s *Sequence) Later(a, b int64) bool { return a != b && a > b == s.Ascending() }
 
-// Next is the value to be given next. It is false when there is none.
+// Next returns the next value of the sequence, or false if it is exhausted.
 func (s *Sequence) Next() (int64, bool) {
 	switch {
 	case !s.Called:
@@ -179,7 +181,8 @@ func (s *Sequence) Next() (int64, bool) {
 	return s.Max, true
 }
 
-// Limit is the last value that the sequence can give to a column: that of the tighter of the two.
+// Limit returns the last value that the sequence can supply to c: the tighter of the sequence's bound and the
+// column's. If c is nil, it returns the sequence's bound.
 func (s *Sequence) Limit(c *Column) int64 {
 	lowest, highest := int64(math.MinInt64), int64(math.MaxInt64)
 	if c != nil {
@@ -191,7 +194,7 @@ func (s *Sequence) Limit(c *Column) int64 {
 	return max(s.Min, lowest)
 }
 
-// Left is how many values there are up to a limit.
+// Left returns the number of values that remain, up to and including limit.
 func (s *Sequence) Left(limit int64) uint64 {
 	next, ok := s.Next()
 	switch {
@@ -203,7 +206,7 @@ func (s *Sequence) Left(limit int64) uint64 {
 	return (uint64(next)-uint64(limit))/-uint64(s.Increment) + 1
 }
 
-// Find tells whether an index finds the greatest value of a column without a look at all rows.
+// HasOrderedIndex reports whether an index can find the maximum of column without a full table scan.
 func (t *Table) Find(column int16) bool {
 	for _, i := range t.Indexes {
 		if i.Ordered && !i.Partial && i.Columns[0] == column {
@@ -213,7 +216,7 @@ func (t *Table) Find(column int16) bool {
 	return false
 }
 
-// Unique tells whether no two rows may share a value of a column, alone or with other columns.
+// Unique reports whether column is part of a unique index that is not partial.
 func (t *Table) Unique(column int16) bool {
 	for _, i := range t.Indexes {
 		for _, c := range i.Columns {
@@ -225,19 +228,19 @@ func (t *Table) Unique(column int16) bool {
 	return false
 }
 
-// Key tells whether a unique index begins with the column: then its numbers tell rows apart. Behind other
-// columns they may count within these.
+// Key reports whether column is the first column of a unique index. In a later position its values may repeat, for
+// example if they are numbered per year.
 func (t *Table) Key(column int16) bool {
 	return slices.ContainsFunc(t.Indexes, func(i Index) bool {
 		return i.Unique && !i.Partial && i.Columns[0] == column
 	})
 }
 
-// Name is a qualified name as SQL writes it.
+// Name returns schema.name, quoted for SQL.
 func Name(schema, name string) string { return Identifier(schema) + "." + Identifier(name) }
 
-// Identifier is a name as SQL writes it. Characters that can't be seen are escaped: a name may hold
-// what commands a terminal.
+// Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
+// sequences.
 func Identifier(name string) string {
 	if !strings.ContainsFunc(name, hidden) {
 		return parser.QuoteIdent(name)
@@ -245,7 +248,7 @@ func Identifier(name string) string {
 	return escaped(`U&"`, name, '"', `\%04x`)
 }
 
-// Literal is a text as SQL writes it, with the same care.
+// Literal returns text as an SQL string literal. Like Identifier, it escapes unprintable characters.
 func Literal(text string) string {
 	if !strings.ContainsFunc(text, hidden) && !strings.Contains(text, `\`) {
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
@@ -253,8 +256,8 @@ func Literal(text string) string {
 	return escaped("E'", text, '\'', `\u%04x`)
 }
 
-// escaped writes a text between open and quote. Hidden characters are written as format says, and the
-// quote and the backslash twice.
+// escaped returns text between the delimiters open and quote. It writes unprintable characters using format, and
+// doubles quotes and backslashes.
 func escaped(open, text string, quote rune, format string) string {
 	b := strings.Builder{}
 	b.WriteString(open)

@@ -9,11 +9,12 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// together is how many sequences, or tables, a query asks about: ten thousand of them take seconds.
+// batchSize is the number of sequences or tables that one query reads. With batching, ten thousand of them take
+// only seconds.
 const together = 100
 
-// ReadPositions reads where sequences stand. pg_sequences does not tell it for one that was set back
-// or never used, so the sequences themselves are read.
+// ReadPositions reads the current position of each sequence. It selects from the sequences themselves, because
+// pg_sequences shows no last_value for a sequence that was reset or never used.
 func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences []*Sequence) error {
 	byOID := map[uint32]*Sequence{}
 	for _, s := range sequences {
@@ -33,8 +34,8 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences
 	})
 }
 
-// all asks n queries of the same columns, many at once. If one of them fails it is left out, and
-// told in Unread.
+// queryAll runs n queries that return the same columns, batched with UNION ALL, and calls row for each result row.
+// If a batch fails, its queries are retried one by one, and those that fail again are recorded in db.Unread.
 func (db *Database) all(ctx context.Context, conn *pgx.Conn, n int, query func(i int) (name, query string), row func(pgx.Rows) error) error {
 	ask := func(sql string) error {
 		rows, err := conn.Query(ctx, sql)
@@ -75,17 +76,17 @@ func (db *Database) all(ctx context.Context, conn *pgx.Conn, n int, query func(i
 	return nil
 }
 
-// Beyond is what a column holds of the values that its sequence has yet to give.
+// Conflict describes values that a column already contains although its sequence has yet to return them.
 type Beyond struct {
 	Sequence *Sequence
 	Column   *Column
-	First    int64 // the one that the sequence meets first
-	Last     int64 // the farthest
+	First    int64 // the conflicting value that the sequence will reach first
+	Last     int64 // the conflicting value that the sequence will reach last
 	found    bool
 }
 
-// ReadBeyond looks for rows whose value the sequence has yet to give. Where no index helps it looks
-// at tables up to so many bytes.
+// ReadConflicts finds the columns that contain values that their sequence has yet to return. If no index can be
+// used, a table is scanned only if its size is at most unindexed bytes. Larger tables are recorded in db.Unread.
 func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed int64) ([]Beyond, error) {
 	var asked []Beyond
 	for _, s := range db.Sequences {
@@ -94,7 +95,7 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 				continue
 			}
 			if !c.Formula.Plain() && !c.Table.Unique(c.Number) {
-				continue // a label with a number in it may be anybody's
+				continue // in a non-unique column, a matching label need not come from the sequence
 			}
 			if why := c.slow(); why != "" && c.Table.Bytes > unindexed {
 				why = fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, c.Table.Bytes>>20)
@@ -110,7 +111,8 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 	return db.stillBeyond(ctx, conn, slices.DeleteFunc(asked, func(b Beyond) bool { return !b.found }))
 }
 
-// slow tells why the whole table must be read to find the greatest number of a column; "": an index finds it.
+// scanReason explains why finding the column's largest number requires a full table scan. It returns "" if an index
+// can be used.
 func (c *Column) slow() string {
 	switch {
 	case c.Formula.Text:
@@ -121,7 +123,8 @@ func (c *Column) slow() string {
 	return ""
 }
 
-// farthest asks a query for each, and stores its value, if there is one.
+// queryValues runs one query for each element of asked. The function query returns the SQL and the field that
+// receives the result, converted to a sequence value. A NULL result is ignored.
 func (db *Database) farthest(ctx context.Context, conn *pgx.Conn, asked []Beyond, query func(*Beyond) (string, *int64)) error {
 	return db.all(ctx, conn, len(asked), func(i int) (name, sql string) {
 		sql, _ = query(&asked[i])
@@ -138,8 +141,9 @@ func (db *Database) farthest(ctx context.Context, conn *pgx.Conn, asked []Beyond
 	})
 }
 
-// query asks for the farthest, or the first, row that is on the sequence's way. Of an interleaved
-// sequence only every INCREMENTth value is.
+// query returns SQL for the last (if farthest is set) or first value in the column that the sequence has yet to
+// return. Only values that the sequence can reach with its INCREMENT count, so interleaved sequences do not
+// conflict.
 func (b *Beyond) query(farthest bool) string {
 	s, f, from := b.Sequence, b.Column.Formula, b.Column.Table.SQL()
 	column := Identifier(b.Column.Name)
@@ -148,7 +152,7 @@ func (b *Beyond) query(farthest bool) string {
 		column = "number"
 	}
 	next, _ := s.Next()
-	begin, end := f.of(next), f.of(s.Limit(nil)) // rows behind its limit are not on its way
+	begin, end := f.of(next), f.of(s.Limit(nil)) // the sequence never reaches values past its limit
 	function := "min"
 	if s.Ascending() == farthest {
 		function = "max"
@@ -160,9 +164,9 @@ func (b *Beyond) query(farthest bool) string {
 	return fmt.Sprintf("SELECT %s(%s) FROM %s WHERE %s", function, column, from, where)
 }
 
-// stillBeyond reads the positions again. Rows that came between the first reading and the look at
-// the table may have their values from the sequence; what was in the table before the second
-// reading, and is beyond that, has not.
+// confirmConflicts removes false positives from suspects and sets First in the rest. Rows inserted after the
+// positions were first read may have taken their values from the sequence, so it reads the positions again. A value
+// that was already in the table and is still ahead of the sequence is a real conflict.
 func (db *Database) stillBeyond(ctx context.Context, conn *pgx.Conn, suspects []Beyond) ([]Beyond, error) {
 	var sequences []*Sequence
 	for _, b := range suspects {

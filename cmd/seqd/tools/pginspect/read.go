@@ -15,17 +15,17 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// reader collects what the queries below find.
+// reader accumulates the results of the catalog queries.
 type reader struct {
 	conn      *pgx.Conn
 	db        *Database
 	sequences map[uint32]*Sequence
 	tables    map[uint32]*Table
-	roots     map[uint32]uint32 // partitions and inheriting tables, to their parents
-	domains   map[uint32]uint32 // to their base types
+	roots     map[uint32]uint32 // parent of each partition or inheritance child
+	domains   map[uint32]uint32 // base type of each domain
 }
 
-// Read reads the sequences of a database, with the columns that they feed, and where they stand.
+// Read reads the sequences of a database, their positions and the columns that use them.
 func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 	r := &reader{
 		conn: conn, db: &Database{Name: conn.Config().Database, Server: where(conn.Config())},
@@ -40,7 +40,7 @@ func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
 	for _, read := range []func(context.Context) error{r.readRoots, r.readDomains, r.readColumns} {
-		if err := read(ctx); err != nil { // nothing can be said of a sequence without its columns
+		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
 	}
@@ -66,8 +66,8 @@ func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 	return r.db, nil
 }
 
-// ReadSequences reads the sequences with their positions and comments, and not what they feed: that is
-// cheap.
+// ReadSequences is a cheaper version of Read. It reads the sequences with their positions and comments, but not the
+// columns that use them.
 func ReadSequences(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 	r := &reader{conn: conn, db: &Database{Name: conn.Config().Database, Server: Where(conn)}, sequences: map[uint32]*Sequence{}}
 	if err := errors.Join(r.readSequences(ctx), r.readComments(ctx)); err != nil {
@@ -76,7 +76,7 @@ func ReadSequences(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 	return r.db, r.db.ReadPositions(ctx, conn, r.db.Sequences)
 }
 
-// Reason is an error in the server's own words, if it has some.
+// Reason formats err for users. For a server error it returns the message and the SQLSTATE.
 func Reason(err error) string {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return "the server closed the connection"
@@ -87,7 +87,7 @@ func Reason(err error) string {
 	return err.Error()
 }
 
-// Locked tells whether an error says that others were in the way for too long: trying again helps.
+// IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
 func Locked(err error) bool {
 	pg := (*pgconn.PgError)(nil)
 	return errors.As(err, &pg) && pg.Code == "55P03"
@@ -118,9 +118,10 @@ WHERE c.relpersistence <> 't' ORDER BY n.nspname, c.relname`,
 		})
 }
 
-// typeOf knows the OIDs of int2, int4, int8 and numeric, which every server shares with PostgreSQL.
+// typeOf returns the Type for a type OID, resolving domains. The OIDs of int2, int4, int8 and numeric are the same
+// in all PostgreSQL-compatible servers.
 func (r *reader) typeOf(oid uint32) Type {
-	for range 32 { // domains over domains
+	for range 32 { // Domains can be nested.
 		base, domain := r.domains[oid]
 		if !domain {
 			break
@@ -142,7 +143,8 @@ func (r *reader) readDomains(ctx context.Context) error {
 		[]any{&domain, &base}, func() { r.domains[domain] = base })
 }
 
-// root is the table whose partition, or heir, a table is: what it feeds counts for that one.
+// root returns the topmost ancestor of a partition or inheritance child, or table itself if it has no parent.
+// Sequence use and inserts are attributed to the root.
 func (r *reader) root(table uint32) uint32 {
 	for range len(r.roots) {
 		parent, ok := r.roots[table]
@@ -203,8 +205,8 @@ WHERE i.indisvalid`,
 		})
 }
 
-// readInserts reads how many rows each table gets. That is known if it is known since when they are
-// counted.
+// readInserts computes the average insert rate of each table. The rates stay unknown unless the statistics have a
+// reset time that is at least minStatsAge ago.
 func (r *reader) readInserts(ctx context.Context) error {
 	var seconds float64
 	err := r.conn.QueryRow(ctx, `
@@ -222,7 +224,7 @@ WHERE datname = current_database()`).Scan(&seconds)
 	})
 }
 
-// readComments reads the comments of the sequences. Package feed keeps its note in them.
+// readComments reads the comments of the sequences, where seqd feed stores its notes.
 func (r *reader) readComments(ctx context.Context) error {
 	var oid uint32
 	var text string
@@ -235,5 +237,5 @@ WHERE d.classoid = 'pg_class'::regclass AND d.objsubid = 0`, []any{&oid, &text},
 	})
 }
 
-// enoughToCount is how long rows must have been counted to speak of a rate.
+// minStatsAge is how long statistics must have been collected before an insert rate is derived from them.
 const enoughToCount = time.Hour

@@ -8,17 +8,17 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Role is who is to get rights, as a server knows it.
+// Role describes a role that is to be granted privileges, as it currently exists on a server.
 type Role struct {
-	Name    string // as SQL writes it
-	Super   bool   // it needs none
-	version int    // of the server: 140005
+	Name    string // role name, quoted for SQL
+	Super   bool   // whether the role is a superuser, which needs no grants
+	version int    // server_version_num, such as 140005
 	missing bool
 	inherit bool
-	sees    bool // rows that policies hide
+	sees    bool // whether the role bypasses row-level security
 }
 
-// ReadRole looks for a role.
+// ReadRole reads the attributes of the named role. It is not an error if the role does not exist.
 func ReadRole(ctx context.Context, conn *pgx.Conn, name string) (*Role, error) {
 	r := &Role{Name: Identifier(name)}
 	var version string
@@ -33,7 +33,8 @@ FROM (SELECT $1::text AS name) AS asked LEFT JOIN pg_roles r ON r.rolname = aske
 	return r, err
 }
 
-// Make is the SQL without which grants to the role are no use: it must be there, and inherit them.
+// SetupSQL returns the statements needed before grants to the role can take effect: the role must exist and have
+// INHERIT.
 func (r *Role) Make() (sql []string) {
 	if r.missing {
 		sql = append(sql, fmt.Sprintf("CREATE ROLE %s LOGIN", r.Name))
@@ -44,7 +45,7 @@ func (r *Role) Make() (sql []string) {
 	return sql
 }
 
-// ToRead is the SQL that lets the role look at sequences, and at the tables that they feed.
+// GrantsToRead returns the statements that let the role read the sequences and the tables that use them.
 func (r *Role) ToRead(ctx context.Context, conn *pgx.Conn) (sql []string, err error) {
 	var schemas, hiding []string
 	if err := conn.QueryRow(ctx, `
@@ -73,13 +74,14 @@ FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.re
 			fmt.Sprintf("GRANT SELECT ON ALL SEQUENCES IN SCHEMA %s TO %s", all, r.Name))
 	}
 	if len(hiding) > 0 && !r.sees {
-		sql = append(sql, fmt.Sprintf("ALTER ROLE %s BYPASSRLS", r.Name)) // a hidden row has a value, too
+		sql = append(sql, fmt.Sprintf("ALTER ROLE %s BYPASSRLS", r.Name)) // rows hidden by a policy can conflict, too
 	}
 	return sql, nil
 }
 
-// ToChange is the SQL that lets the role change sequences. Only their owners may, so it becomes a member
-// of those. notes tell what is left to people: a member of a superuser can become one.
+// GrantsToAlter returns the statements that let the role alter the sequences. Only the owner can alter a sequence,
+// so they make the role a member of each owning role. Membership in a superuser role would let it become a
+// superuser, so that case is explained in notes and left to the user.
 func (r *Role) ToChange(ctx context.Context, conn *pgx.Conn) (sql, notes []string, err error) {
 	rows, err := conn.Query(ctx, `
 SELECT o.rolname, o.rolsuper, count(*)

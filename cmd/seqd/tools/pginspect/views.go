@@ -8,9 +8,9 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// readViews finds the views through which rows are inserted into tables, to the tables. PostgreSQL
-// checks INSERT on the table for the view's owner, and the sequence for whoever inserts. Views with
-// security_invoker, rules or triggers of their own are left out.
+// readViews finds the automatically updatable views of the given tables and returns a map from view OID to table
+// OID. For an insert through such a view, PostgreSQL checks INSERT on the table against the view's owner, but
+// checks the sequence against the inserting role. Views with security_invoker, rules or triggers are skipped.
 func readViews(ctx context.Context, conn *pgx.Conn, tables map[string]uint32) (map[uint32]uint32, error) {
 	rows, err := conn.Query(ctx, `
 WITH simple AS MATERIALIZED (
@@ -37,7 +37,7 @@ SELECT oid, nspname, relname, pg_get_viewdef(oid) FROM simple WHERE pg_relation_
 	}
 	found := map[uint32]uint32{}
 	for view, from := range over {
-		for range len(over) { // views over views
+		for range len(over) { // Follow views that are defined on other views.
 			if next, ok := views[from]; ok {
 				from = over[next]
 			}
@@ -49,8 +49,8 @@ SELECT oid, nspname, relname, pg_get_viewdef(oid) FROM simple WHERE pg_relation_
 	return found, nil
 }
 
-// selectsFrom is the relation that a simple view shows, as SQL writes it. Its schema is there because
-// search_path is empty.
+// selectsFrom returns the quoted name of the one relation that a view definition selects from, or "" if the view is
+// more complex. The name is schema-qualified because search_path is empty.
 func selectsFrom(definition string) string {
 	parsed, err := parser.Parse(definition)
 	if err != nil || len(parsed.Stmts) != 1 {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// listenTimeout bounds the start of a server, also on a machine that is busy with much else.
+// listenTimeout is how long a server may take to start. It allows for a heavily loaded machine.
 const listenTimeout = time.Minute
 
-// FreePort returns a port of 127.0.0.1 on which nobody listens at the moment.
+// FreePort returns a TCP port on 127.0.0.1 that is currently unused.
 func FreePort() (int, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -21,8 +21,8 @@ func FreePort() (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
-// StartListening starts a server, to be killed if this process dies first, and waits until it accepts
-// connections on a port of 127.0.0.1. After an error nothing is left running.
+// StartListening starts a server and waits until it accepts connections on the given port of 127.0.0.1. The server
+// is killed if this process exits first. If StartListening fails, no process is left running.
 func StartListening(cmd *exec.Cmd, port int) (*Process, error) {
 	p, err := Start(cmd, syscall.SIGKILL, nil)
 	if err != nil {

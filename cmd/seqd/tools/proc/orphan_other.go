@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// DiesWithParent does nothing: only Linux can tie a child's life to its parent's.
+// DiesWithParent does nothing on this platform, which has no parent-death signal.
 func DiesWithParent(*exec.Cmd, syscall.Signal) {}

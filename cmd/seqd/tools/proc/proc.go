@@ -1,7 +1,6 @@
-// Package proc runs a server as a child process, for the end-to-end tests and seqd bench: it
-// collects what the child writes, tells when it ended, signals it by its own id,
-// and (on Linux) makes the kernel end it when this process dies, so that a
-// timed-out test or a killed benchmark leaves nothing running.
+// Package proc runs a server as a child process, for seqd bench and the end-to-end tests. It collects the child's
+// output, reports when it exits, and sends signals to it by process ID. On Linux the kernel also terminates the
+// child when this process exits, so a timed-out test or a killed benchmark leaves nothing running.
 package proc
 
 import (
@@ -16,23 +15,23 @@ import (
 	"time"
 )
 
-// tailLines is how much of a child's output is kept for a failure report.
+// tailLines is the number of output lines kept for error reports.
 const tailLines = 400
 
-// Process is a started child.
+// Process is a child process that has been started.
 type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{}
-	err  error // of Wait; valid once done is closed
+	err  error // result of cmd.Wait; valid once done is closed
 
 	mu     sync.Mutex
 	tail   []string
 	onLine func(string)
 }
 
-// Start runs cmd with stdout and stderr collected. Each line is also given to
-// onLine, when that is not nil. orphan is sent to the child if this process dies first.
-// If cmd.Stderr is set, it receives a copy of all output.
+// Start starts cmd and collects its stdout and stderr. If onLine is not nil, it is called with each line. The
+// signal orphan is sent to the child if this process exits first. If cmd.Stderr is set, it receives a copy of all
+// output.
 func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()
@@ -50,8 +49,8 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 	}()
 	started := make(chan error)
 	go func() {
-		// The kernel ties the death signal to the thread that forked, so this
-		// goroutine keeps its thread until the child is gone.
+		// The kernel sends the parent-death signal when the forking thread exits, so this goroutine stays locked to
+		// its thread until the child has exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -86,26 +85,26 @@ func (p *Process) collect(r io.Reader) {
 			p.onLine(line)
 		}
 	}
-	// A line beyond the buffer must not block the child: drop the rest.
+	// The scanner stops at an overlong line. Discard the remaining output so that the child does not block.
 	_, _ = io.Copy(io.Discard, r)
 }
 
-// PID is the child's process id.
+// PID returns the child's process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Done is closed when the child has ended.
+// Done returns a channel that is closed when the child has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Signal sends sig to the child.
 func (p *Process) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 
-// ExitCode is the child's exit code once Done is closed; -1 if a signal ended it.
+// ExitCode waits for the child to exit and returns its exit code, or -1 if it was terminated by a signal.
 func (p *Process) ExitCode() int {
 	<-p.done
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Wait waits for the end of the child, at most for d.
+// Wait waits up to d for the child to exit.
 func (p *Process) Wait(d time.Duration) error {
 	select {
 	case <-p.done:
@@ -115,7 +114,7 @@ func (p *Process) Wait(d time.Duration) error {
 	}
 }
 
-// End sends sig, waits up to d, and then kills.
+// Stop sends sig and waits up to d for the child to exit. After that it kills the child and returns an error.
 func (p *Process) End(sig syscall.Signal, d time.Duration) error {
 	select {
 	case <-p.done:
@@ -133,7 +132,7 @@ func (p *Process) End(sig syscall.Signal, d time.Duration) error {
 	return err
 }
 
-// Tail is the last output of the child.
+// Tail returns the most recent lines of the child's output.
 func (p *Process) Tail() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

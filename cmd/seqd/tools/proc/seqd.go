@@ -9,13 +9,13 @@ import (
 	"syscall"
 )
 
-// readyLine is the one line that a started seqd writes to stderr, such as
+// readyLine matches the line that seqd writes to stderr when it is ready, such as
 //
 //	seqd 0.1.0 ready: listening on 127.0.0.1:5433, data in ./seqd-data; try: psql -h 127.0.0.1 -p 5433 -U postgres
 var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on ([^\s,]+),`)
 
-// StartSeqd starts a seqd, with Environment and to be killed if this process dies first.
-// ready gets the address for clients when it is up.
+// StartSeqd starts a seqd process with the environment returned by Environment. The process is killed if this one
+// exits first. When it is ready, its client address is sent on ready.
 func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	cmd.Env = Environment()
 	addr := make(chan string, 1)
@@ -30,8 +30,8 @@ func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	return p, addr, err
 }
 
-// Environment is this process's, without what would configure seqd. A server makes no Unix
-// socket in a folder of the machine, unless a flag asks for one.
+// Environment returns this process's environment without the SEQD_ variables. It also disables the Unix socket, so
+// that the server creates none in a system directory unless a flag requests it.
 func Environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "SEQD_") })
 	return append(env, "SEQD_SOCKET_DIR=off")
