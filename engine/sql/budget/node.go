@@ -106,12 +106,12 @@ func (n *Node) makeRoom(fits func() bool) bool {
 
 func errStatement(limit int64) error {
 	return sqlstate.New(sqlstate.OutOfMemory, "out of memory").
-		WithDetail("The statement needs more than the %s that one may hold.", Size(limit)).
-		WithHint("Ask for less at a time: filter, LIMIT, or aggregate earlier. The server's --statement-memory sets how much a statement may hold.")
+		WithDetail("The statement exceeded the per-statement memory limit of %s.", Size(limit)).
+		WithHint("Process fewer rows at a time: filter, use LIMIT, or aggregate earlier. The server's --statement-memory option sets this limit.")
 }
 
 func errNode(limit int64) error {
 	return sqlstate.New(sqlstate.OutOfMemory, "out of memory").
-		WithDetail("All statements together hold the %s that they may on this server.", Size(limit)).
-		WithHint("Try again when others have finished, or ask for less at a time. The server's --query-memory sets how much statements may hold together.")
+		WithDetail("The running statements have reached the server's total query memory limit of %s.", Size(limit)).
+		WithHint("Retry when other statements have finished, or process fewer rows at a time. The server's --query-memory option sets this limit.")
 }

@@ -86,8 +86,8 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	var err error
 	switch {
 	case v.Modes != nil || v.Name == "TRANSACTION" || v.Name == "SESSION CHARACTERISTICS" || v.Name == "TRANSACTION SNAPSHOT":
-		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not store transaction modes by SET TRANSACTION").
-			WithHint("Set default_transaction_isolation, default_transaction_read_only or default_transaction_deferrable.")
+		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support SET TRANSACTION in role or database settings").
+			WithHint("Set default_transaction_isolation, default_transaction_read_only or default_transaction_deferrable instead.")
 	case v.Default:
 	case v.FromCurrent:
 		_, value, err = s.ShowSetting(v.Name)
@@ -102,8 +102,8 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		return err
 	}
 	if !v.Default && s.IsMisspelledSetting(name) {
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\": it is kept, and changes nothing", name).
-			WithHint("pg_settings lists those that there are."))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\"; the value is stored but has no effect", name).
+			WithHint("pg_settings lists the available settings."))
 	}
 	i := slices.IndexFunc(of.Config, func(p engine.Parameter) bool { return strings.EqualFold(p.Name, name) })
 	switch {

@@ -15,9 +15,9 @@ func Unserved(tag string) error {
 
 // hints say, by the command tag of an unserved statement, what to do instead.
 var hints = map[string]string{
-	"ALTER SYSTEM":     "The server's settings are its flags and its configuration file; SET changes those of a session.",
-	"CREATE FUNCTION":  "seqd runs no procedural code: keep functions in your database, and call nextval from there.",
-	"CREATE PROCEDURE": "seqd runs no procedural code: keep procedures in your database, and call nextval from there.",
-	"DO":               "seqd runs no procedural code: send the statements one by one.",
-	"CALL":             "seqd runs no procedural code: send the statements one by one.",
+	"ALTER SYSTEM":     "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
+	"CREATE FUNCTION":  "seqd does not run procedural code. Keep functions in your application's database, and call nextval from there.",
+	"CREATE PROCEDURE": "seqd does not run procedural code. Keep procedures in your application's database, and call nextval from there.",
+	"DO":               "seqd does not run procedural code. Send the statements individually.",
+	"CALL":             "seqd does not run procedural code. Send the statements individually.",
 }

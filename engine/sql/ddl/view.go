@@ -54,7 +54,7 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 // defineView returns a view with its query and its columns, which has no place in the catalog yet.
 func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	if c.Query == nil {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not know the syntax of view \"%s\"", c.Name.Name)
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the syntax used in view \"%s\"", c.Name.Name)
 	}
 	t = &engine.Table{Name: c.Name.Name, Owner: s.CurrentRole().OID}
 	t.Columns, err = namespace.WithRetry(s, func() ([]engine.Column, error) {

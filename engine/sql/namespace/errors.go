@@ -15,7 +15,7 @@ func NoSchema(name string) *sqlstate.Error {
 // schema is "".
 func NoRelation(schema, name string) *sqlstate.Error {
 	if builtin.IsOwnTable(schema, name) {
-		return NoRelation("", schema+"."+name).WithHint("It is a function: write %s.%s().", schema, name)
+		return NoRelation("", schema+"."+name).WithHint("This is a function. Call it as %s.%s().", schema, name)
 	}
 	if schema != "" {
 		name = schema + "." + name

@@ -172,7 +172,7 @@ func (l *lexer) next() (token, *sqlstate.Error) {
 	l.tokens++
 	if l.tokens > maxTokens {
 		return t, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
-			"message has more than %d tokens", maxTokens).WithHint("Send fewer statements, or shorter ones, in one message.")
+			"message has more than %d tokens", maxTokens).WithHint("Send fewer or shorter statements in each message.")
 	}
 	var err *sqlstate.Error
 	c := l.src[start]

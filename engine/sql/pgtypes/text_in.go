@@ -232,7 +232,7 @@ func ParseReg(typ OID, s string) (Value, error) {
 		}
 		return NewReg(v.OID(), ""), nil
 	}
-	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "a name of type %s needs a catalog", Format(typ))
+	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot convert a name to type %s without access to the catalog", Format(typ))
 }
 
 // IsRegNumber tells whether a reg… input is taken for an OID: digits only.

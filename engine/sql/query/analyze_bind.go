@@ -20,7 +20,7 @@ func (a *analyzer) bind(c *callExpr) error {
 		what = "operator " + c.op
 	}
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).
-		WithHint("This server implements the functions that sequences and catalog queries need.")
+		WithHint("This server implements a subset of PostgreSQL's built-in functions and operators.")
 	if a.lax {
 		c.impl = refusing(err)
 		return nil

@@ -73,7 +73,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	case *parser.SetToDefault:
 		return nil, sqlstate.New(sqlstate.SyntaxError, "DEFAULT is not allowed in this context").At(int(n.Pos))
 	case *parser.GroupingSet:
-		return nil, unsupported("a grouping set here", n.Pos)
+		return nil, unsupported("a grouping set in this context", n.Pos)
 	case *parser.ExprList:
 		return nil, sqlstate.New(sqlstate.SyntaxError, "a list of expressions is not allowed here").At(int(n.Pos))
 	}

@@ -54,7 +54,7 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 	}
 	if depth > maxViewDepth {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-			WithHint("At most %d views can lie on each other.", maxViewDepth)
+			WithHint("Views can be nested at most %d levels deep.", maxViewDepth)
 	}
 	if !s.Database().HasAll(t.View) {
 		return nil, errBrokenView(t)
@@ -67,8 +67,8 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 }
 
 func errBrokenView(t *engine.Table) error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "what view \"%s\" reads was dropped or changed by another session", t.Name).
-		WithHint("Drop the view, and create it again.")
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "view \"%s\" depends on an object that another session dropped or changed", t.Name).
+		WithHint("Drop the view and create it again.")
 }
 
 // viewing returns the view whose query is being analysed, or nil.
@@ -313,7 +313,7 @@ func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine
 			columns[i].Domain = engine.OID(e.domain)
 		case *rowExpr:
 			if e.names != nil && c.Type == pgtypes.Record {
-				return nil, unsupported("a whole row as a column of a view", e.at)
+				return nil, unsupported("a whole-row reference as a view column", e.at)
 			}
 		}
 	}

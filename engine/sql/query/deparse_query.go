@@ -109,9 +109,9 @@ func (w *viewWriter) write(q *query, h heading) error {
 	}
 	switch {
 	case w.b.Len() > longestText:
-		return sqlstate.New(sqlstate.ProgramLimitExceeded, "the definition of the view is too long")
+		return sqlstate.New(sqlstate.ProgramLimitExceeded, "view definition is too long")
 	case w.unknown || w.early:
-		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd cannot write this query as the definition of a view")
+		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support this query in a view definition")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domai
 	}
 	elem := pgtypes.ElemOf(typ)
 	if elem == 0 && (typ == pgtypes.Name || typ == pgtypes.JSONB) {
-		return 0, 0, unsupported("assigning a part of a value of type "+pgtypes.Format(typ), t.Pos)
+		return 0, 0, unsupported("subscripted assignment to a value of type "+pgtypes.Format(typ), t.Pos)
 	}
 	if pgtypes.ElemOf(domain) == 0 {
 		domain = 0 // it is about the whole array

@@ -90,7 +90,7 @@ func parseBody(fn *builtin.Function) (*parser.SelectStmt, error) {
 			return stmt, nil
 		}
 	}
-	return nil, sqlstate.Errorf(sqlstate.InternalError, "body of %s is not one query", fn.Name)
+	return nil, sqlstate.Errorf(sqlstate.InternalError, "body of %s is not a single query", fn.Name)
 }
 
 // start runs the body for a call's arguments, as part of the execution that calls it.

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrDamaged says that a text is no row. It can't happen unless the text comes from elsewhere.
-var ErrDamaged = errors.New("a row can't be read")
+var ErrDamaged = errors.New("stored row is corrupt")
 
 // Encode returns the text of a row. types are those of the columns, 0 for a dropped one.
 func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
