@@ -1,5 +1,5 @@
-// Package budget bounds what the statements of a node take from what all its clients
-// share: memory (Account) and processors (Turn).
+// Package budget limits how much of a node's shared resources SQL statements can use: memory (Account) and CPU time
+// (TimeSlice).
 package budget
 
 import (
@@ -12,47 +12,48 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Node is what all statements of a node share. The nil Node sets no bounds.
+// Node holds the memory and CPU limits that all statements of a node share. A nil Node has no limits.
 type Node struct {
-	statement, all int64        // bytes, for one statement and for all of them
-	used           atomic.Int64 // of all
+	statement, all int64        // Memory limits in bytes, per statement and in total.
+	used           atomic.Int64 // Bytes counted against the total limit.
 	gate           gate
-	alone          bool // there is one processor
+	alone          bool // Whether there is only one CPU.
 
 	mu      sync.Mutex
 	long    []longValue
-	longAll atomic.Int64 // bytes of them, which are part of used
-	// collecting is locked by whoever collects garbage because memory has run out. begun counts
-	// how often that was.
+	longAll atomic.Int64 // Total bytes of the values in long; included in used.
+	// collecting is held while a statement that ran out of memory forces a garbage collection. begun counts these
+	// collections.
 	collecting sync.Mutex
 	begun      atomic.Int64
 }
 
-// NewNode gives each statement so many bytes, and all of them together so many, on so many processors.
+// NewNode returns a Node with the given memory limits in bytes, per statement and for all statements together.
+// processors is the number of CPUs.
 func NewNode(statement, all int64, processors int) *Node {
 	return &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1}
 }
 
-// Used returns how many bytes statements hold.
+// Used returns the number of bytes that are counted against the limit for all statements.
 func (n *Node) Used() int64 {
 	n.forget()
 	return n.used.Load()
 }
 
-// Long is the size from which on a value is counted by itself. Functions make such values, which
-// may end in a row, a group, a plan or nowhere. So a long value counts until the garbage
-// collector has found that nobody holds it.
+// Long is the size in bytes at which a value counts as large and is tracked individually. The result of a function
+// may end up in a row, a group or a plan, or be discarded, so a large value stays charged until the garbage
+// collector frees it.
 const Long = 16 << 10
 
-// longValue is a value that was made by a statement.
+// longValue tracks a large value that a statement has created.
 type longValue struct {
 	data weak.Pointer[byte]
 	size int64
-	of   *atomic.Int64 // the account's count of them
+	of   *atomic.Int64 // The owning account's byte counter for large values.
 }
 
-// Hold counts something that outlives its statement, as a prepared statement does, until the
-// garbage collector frees it.
+// Hold charges the node for an object that outlives its statement, such as a prepared statement, until the garbage
+// collector frees the object. Objects smaller than Long are not charged.
 func Hold[T any](n *Node, p *T, size int64) error {
 	if n == nil || size < Long {
 		return nil
@@ -71,7 +72,7 @@ func (n *Node) watch(data unsafe.Pointer, size int64, of *atomic.Int64) {
 	n.mu.Unlock()
 }
 
-// forget takes long values out that have been collected.
+// forget releases the charges for large values that have been garbage collected.
 func (n *Node) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -89,13 +90,13 @@ func (n *Node) forget() {
 	n.long = kept
 }
 
-// makeRoom frees memory of long values that nobody holds any more, and tells whether it
-// fits then. Of many who ask at once one collects, for all.
+// makeRoom frees unreachable large values and returns the result of fits. Concurrent callers share one garbage
+// collection.
 func (n *Node) makeRoom(fits func() bool) bool {
 	asked := n.begun.Load()
 	n.collecting.Lock()
 	defer n.collecting.Unlock()
-	if n.forget(); fits() || n.begun.Load() > asked { // others had the same wish
+	if n.forget(); fits() || n.begun.Load() > asked { // Another caller has collected in the meantime.
 		return fits()
 	}
 	n.begun.Add(1)

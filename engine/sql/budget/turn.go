@@ -5,63 +5,62 @@ import (
 	"time"
 )
 
-// Go lets a goroutine run for 10 ms before another gets its processor. Whoever asks for a
-// value meanwhile waits, for as long as there are queries that run. So a processor is kept
-// free of statements that run for long, and these step back often.
+// The Go scheduler lets a goroutine run for 10 ms before it preempts it. If queries occupied every CPU, a nextval
+// call would have to wait that long. Long-running statements therefore leave one CPU free and yield frequently.
 const (
-	// brief is how long a statement may run before its session must know that others wait for it.
+	// brief is how long a statement may run before its session is notified that it may be delaying other sessions.
 	brief = 100 * time.Microsecond
-	// patience is how long a statement runs before it counts as one that runs for long.
+	// longRunning is the run time after which a statement counts as long-running.
 	patience = time.Millisecond
-	// breath is how long such a statement runs until it lets others go first.
+	// yieldInterval is how often a long-running statement yields to other goroutines.
 	breath = 200 * time.Microsecond
-	// slice is how long it keeps its place while others like it wait.
+	// slice is how long a long-running statement keeps its slot before it queues for one again.
 	slice = 5 * time.Millisecond
-	// nap is how long it rests each time that it has run for awake: the system gives a busy
-	// thread some milliseconds before another process, the client perhaps, gets its processor.
+	// A long-running statement sleeps for nap each time it has run for awake. Otherwise the operating system would
+	// let the busy thread run for several milliseconds before it schedules another process, such as the client.
 	awake = time.Millisecond
 	nap   = 50 * time.Microsecond
-	// With one processor alone nothing can be kept free: then it rests now and then, so that
-	// the runtime looks who has sent something.
+	// With only one CPU, none can be left free. A statement then sleeps for half of rest between slices, so that
+	// the runtime polls the network.
 	rest = 2 * time.Millisecond
 )
 
-// gate has a place for each statement that may run for long at a time.
+// gate is a semaphore that limits the number of concurrent long-running statements.
 type gate chan struct{}
 
-// newGate leaves one of the processors to others, if there are several.
+// newGate returns a gate that leaves one CPU free, if there is more than one.
 func newGate(processors int) gate { return make(gate, max(1, processors-1)) }
 
-// Turn is a session's use of processors. One goroutine uses it; the nil Turn never waits.
+// TimeSlice schedules a session's statements so that a long-running statement does not delay other sessions. It is
+// not safe for concurrent use. A nil TimeSlice never waits.
 type Turn struct {
 	node *Node
 	stop func() <-chan struct{}
 
-	began   time.Time // when the statement was first looked at; zero: not yet
+	began   time.Time // Time of the statement's first clock check; zero before that.
 	looked  time.Time
 	entered time.Time
 	rested  time.Time
-	inside  bool // has a place of the gate
-	told    bool // it has asked for stop, which tells the session that the statement is not brief
+	inside  bool // Whether the statement holds a slot of the gate.
+	told    bool // Whether stop has been called, which notifies the session that the statement is not brief.
 
-	left, every int // ticks until the next look, and from one to the next
+	left, every int // Ticks until the next clock check, and ticks between two checks.
 }
 
-// firstLook is after how many ticks a statement first looks at the clock. mostTicks is how many
-// there may be between two looks.
+// firstCheck is the number of ticks before a statement first checks the clock. mostTicks is the maximum number of
+// ticks between two checks.
 const (
 	firstLook = 16
 	mostTicks = 1024
 )
 
-// NewTurn returns the Turn of a session. stop returns the channel that is closed when the
-// session's statement is to end. It is also called when a statement turns out not to be brief, and
-// before each wait.
+// NewTimeSlice returns the TimeSlice of a session. stop returns the channel that is closed when the session's
+// statement is canceled. It is called before each wait, and also once a statement turns out not to be brief.
 func (n *Node) NewTurn(stop func() <-chan struct{}) *Turn {
 	return &Turn{node: n, stop: stop, left: firstLook, every: firstLook}
 }
 
-// Begin starts a statement.
+// Begin resets the TimeSlice for a new statement.
 func (t *Turn) Begin() {
 	if t == nil {
 		return
@@ -70,7 +69,7 @@ func (t *Turn) Begin() {
 	t.began, t.told, t.left, t.every = time.Time{}, false, firstLook, firstLook
 }
 
-// Tick counts a piece of work, and tells whether it is time for Step.
+// Tick counts one unit of work and reports whether the caller should call Step.
 func (t *Turn) Tick() bool {
 	if t == nil {
 		return false
@@ -79,8 +78,8 @@ func (t *Turn) Tick() bool {
 	return t.left < 0
 }
 
-// Step lets others run if the statement has run for long. It may wait; when it returns the
-// statement may have been cancelled.
+// Step yields the CPU if the statement is long-running. It may block, and the statement may have been canceled by
+// the time it returns.
 func (t *Turn) Step() {
 	if t == nil {
 		return
@@ -89,7 +88,7 @@ func (t *Turn) Step() {
 	if t.began.IsZero() {
 		t.began, t.looked = now, now
 	}
-	// As many ticks as take about half a breath.
+	// Adjust the number of ticks so that the clock is checked about twice per yieldInterval.
 	switch d := now.Sub(t.looked); {
 	case d < breath/4:
 		t.every = min(2*t.every, mostTicks)
@@ -114,7 +113,7 @@ func (t *Turn) Step() {
 	t.looked = time.Now()
 }
 
-// tell lets the session know, once, that the statement is not brief.
+// notify informs the session, once per statement, that the statement is not brief.
 func (t *Turn) tell() {
 	if !t.told {
 		t.told = true
@@ -122,8 +121,7 @@ func (t *Turn) tell() {
 	}
 }
 
-// Enter waits for a place among the statements that run for long. It is called before something
-// that is known to take its time.
+// Enter waits for one of the slots for long-running statements. Call it before work that is known to be slow.
 func (t *Turn) Enter() {
 	if t == nil || t.node == nil || t.inside {
 		return
@@ -142,9 +140,8 @@ func (t *Turn) Enter() {
 	t.entered = time.Now()
 }
 
-// Do runs work that takes its time and looks at nothing meanwhile. If the statement is to
-// end, it waits no longer, and returns false: the work goes on by itself, and keeps its
-// place until it is done.
+// Do runs slow work that cannot check for cancellation. If the statement is canceled, Do stops waiting and returns
+// false. The work then continues in the background and keeps its slot until it finishes.
 func (t *Turn) Do(work func()) bool {
 	if t == nil || t.node == nil {
 		work()
@@ -160,7 +157,7 @@ func (t *Turn) Do(work func()) bool {
 	select {
 	case p := <-done:
 		if p != nil {
-			panic(p) // in the session's goroutine, which catches it
+			panic(p) // Panic in the session's goroutine, which recovers.
 		}
 		return true
 	case <-stop:
@@ -175,7 +172,7 @@ func (t *Turn) Do(work func()) bool {
 	return false
 }
 
-// again gives the place up, and waits for one behind all others.
+// again releases the slot and queues for a new one.
 func (t *Turn) again() {
 	t.Leave()
 	if t.node.alone {
@@ -184,7 +181,7 @@ func (t *Turn) again() {
 	t.Enter()
 }
 
-// Leave gives the place to the next: the statement is over, or is about to wait.
+// Leave releases the statement's slot, if it has one. Call it when the statement finishes or is about to block.
 func (t *Turn) Leave() {
 	if t != nil && t.inside {
 		t.inside = false

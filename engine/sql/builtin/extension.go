@@ -11,11 +11,11 @@ import (
 // Extension is an extension that comes with PostgreSQL 15, as its control file describes it.
 type Extension struct {
 	Name     string
-	Version  string   // that CREATE EXTENSION installs
-	Versions []string // all that can be installed, in the order of their texts
-	// Superuser tells that only a superuser may create it, if it is not trusted, too.
+	Version  string   // Default version, which CREATE EXTENSION installs.
+	Versions []string // All installable versions, sorted as strings.
+	// Superuser means that only a superuser can create the extension, unless it is also Trusted.
 	Superuser, Trusted, Relocatable bool
-	Schema                          string // in which it must be, "" for any
+	Schema                          string // Required schema; "" if any schema is allowed.
 	Requires                        string
 	Comment                         string
 }
@@ -27,7 +27,7 @@ var servedExtensions = map[string]bool{
 	"pgcrypto": true, "uuid-ossp": true,
 }
 
-// Served tells whether the extension can be created.
+// Supported reports whether the extension can be created in seqd.
 func (x *Extension) Served() bool { return servedExtensions[x.Name] }
 
 type extensionTables struct {
@@ -37,10 +37,10 @@ type extensionTables struct {
 	members   map[uint32]ExtensionMember
 }
 
-// ExtensionMember is what an extension has: a function or an operator class.
+// ExtensionMember is a function or an operator class that belongs to an extension.
 type ExtensionMember struct {
 	Extension, Name string
-	Args            string // "(text,text)"; "" for an operator class
+	Args            string // Argument types, such as "(text,text)"; "" for an operator class.
 }
 
 // opClasses are the operator classes for text of extensions, by method and name.
@@ -80,25 +80,25 @@ var extensions = sync.OnceValue(func() *extensionTables {
 	return t
 })
 
-// Extensions returns all extensions by name. Nobody may write the list.
+// Extensions returns all extensions, sorted by name. The caller must not modify the slice.
 func Extensions() []*Extension { return extensions().list }
 
-// FindExtension returns an extension.
+// FindExtension returns the extension with the given name.
 func FindExtension(name string) (*Extension, bool) {
 	x, ok := extensions().byName[name]
 	return x, ok
 }
 
-// ExtensionFunctions returns the functions of all extensions that have a name.
+// ExtensionFunctions returns the functions with the given name from all extensions.
 func ExtensionFunctions(name string) []*Function { return extensions().functions[name] }
 
-// ExtensionMemberByOID returns a function or an operator class of an extension.
+// ExtensionMemberByOID returns the extension function or operator class with the given OID.
 func ExtensionMemberByOID(oid uint32) (ExtensionMember, bool) {
 	m, ok := extensions().members[oid]
 	return m, ok
 }
 
-// ExtensionOpClass returns the OID of an operator class that an extension has for an index method.
+// ExtensionOpClass returns the OID of the named operator class that an extension provides for an index method.
 func ExtensionOpClass(method, name string) (oid uint32, ok bool) {
 	m, ok := opClasses[[2]string{method, name}]
 	return m.oid(), ok

@@ -4,7 +4,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Unserved is the error for a statement that PostgreSQL has and seqd does not serve.
+// Unsupported returns the error for a PostgreSQL statement that seqd does not support.
 func Unserved(tag string) error {
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s", tag)
 	if hint, ok := hints[tag]; ok {

@@ -7,11 +7,11 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// AdvisoryRequest says how an advisory lock is wanted.
+// AdvisoryRequest describes how to acquire an advisory lock.
 type AdvisoryRequest struct {
 	Shared      bool
 	Try         bool
-	Transaction bool // until the end of the transaction
+	Transaction bool // Whether the lock is released at the end of the transaction.
 }
 
 func init() {

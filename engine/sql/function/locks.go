@@ -63,8 +63,7 @@ func sessionIsBlocked(s Session, _ *Call, a []Value) (Value, error) {
 	})), nil
 }
 
-// blockers returns who holds what a process waits for in a mode that conflicts, and who waited for it
-// before.
+// blockers returns the PIDs that block pid: holders of a conflicting lock, and earlier waiters for it.
 func blockers(s Session, pid int32) (pids []int32) {
 	list := s.Host().Locks()
 	seen := map[int32]bool{pid: true}
@@ -85,7 +84,7 @@ func blockers(s Session, pid int32) (pids []int32) {
 	return pids
 }
 
-// Stops tells whether a lock keeps w waiting.
+// Stops reports whether l blocks the waiting lock w.
 func (l Lock) Stops(w Lock) bool {
 	same := l.Type == w.Type && l.Database == w.Database && l.Relation == w.Relation && l.TransactionID == w.TransactionID &&
 		l.Class == w.Class && l.Object == w.Object && l.Sub == w.Sub

@@ -8,7 +8,7 @@ import (
 	"seqd/engine/sql/scalar"
 )
 
-// ArgumentSize returns how many bytes the texts and arrays among the arguments have.
+// ArgumentSize returns the total size in bytes of the string and array arguments.
 func ArgumentSize(args []Value) int64 {
 	n := int64(0)
 	for _, a := range args {
@@ -20,7 +20,7 @@ func ArgumentSize(args []Value) int64 {
 	return n
 }
 
-// ElementsSize returns what an array takes whose elements are the parts of a text.
+// ElementsSize estimates the size in bytes of the array that results from splitting s at the separator between.
 func ElementsSize(s, between string) int64 {
 	return int64((strings.Count(s, between) + 1) * (budget.ValueSize + 2*16))
 }

@@ -193,7 +193,7 @@ func activity(s Session, c *Call, args []Value) (Set, error) {
 	return table(c, rows)
 }
 
-// sees tells whether the current user may see what a role's sessions do.
+// sees reports whether the current user may see what a role's sessions do.
 func sees(s Session, role engine.OID) bool {
 	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
 	return access.Inherits(CurrentRole(s), role) || access.Inherits(CurrentRole(s), engine.PgReadAllStats)

@@ -33,7 +33,7 @@ func init() {
 	})
 }
 
-// tableIsVisible tells whether the search path finds the relation by its bare name.
+// tableIsVisible reports whether the search path finds the relation by its bare name.
 func tableIsVisible(s Session, _ *Call, a []Value) (Value, error) {
 	oid := engine.OID(a[0].OID())
 	schema, name, ok := namespace.RelationByOID(s, oid)
@@ -43,7 +43,7 @@ func tableIsVisible(s Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewBool(namespace.RelationVisible(s, oid, schema, name)), nil
 }
 
-// visible makes a function of a test. The test tells whether an object is visible, and whether it
+// visible makes a function of a test. The test reports whether an object is visible, and whether it
 // exists. The function gives NULL if it does not.
 func visible(test func(s Session, oid uint32) (is, exists bool)) Func {
 	return func(s Session, _ *Call, a []Value) (Value, error) {
@@ -68,7 +68,7 @@ func functionIsVisible(s Session, oid uint32) (is, exists bool) {
 	return ok && inPath(s, f.Schema), ok
 }
 
-// inPath tells whether the search path has a schema that initdb has made.
+// inPath reports whether the search path has a schema that initdb has made.
 func inPath(s Session, schema string) bool {
 	if schema == "pg_catalog" {
 		return true

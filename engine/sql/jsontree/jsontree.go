@@ -7,7 +7,7 @@ import "strings"
 // Kind is the type of a JSON value.
 type Kind byte
 
-// The kinds.
+// The kinds of JSON values.
 const (
 	Null Kind = iota
 	Bool
@@ -22,9 +22,9 @@ type Node struct {
 	Kind Kind
 	// Raw is the original text of the value.
 	Raw string
-	// Text has a string's characters without quotes and escapes, and Raw for other scalars.
+	// Text is the content of a string, without quotes and with escapes decoded. For other scalars it equals Raw.
 	Text string
-	// Keys has the keys of an object. The value of each is in Items, at the same index.
+	// Keys lists the keys of an object. The value of each key is in Items, at the same index.
 	Keys  []string
 	Items []*Node
 }
@@ -34,8 +34,8 @@ func (n *Node) TypeName() string {
 	return [...]string{"null", "boolean", "number", "string", "array", "object"}[n.Kind]
 }
 
-// Field returns the value of a key in an object, nil if there is none. If the key is there more
-// than once, the last one counts.
+// Field returns the value of a key in an object, or nil if there is none. If the key occurs more than once, Field
+// returns the last value.
 func (n *Node) Field(key string) *Node {
 	if n.Kind != Object {
 		return nil
@@ -48,8 +48,7 @@ func (n *Node) Field(key string) *Node {
 	return nil
 }
 
-// Element returns the i-th item of an array, nil if there is none. A negative i counts from the
-// end.
+// Element returns the i-th item of an array, or nil if there is none. A negative i counts from the end.
 func (n *Node) Element(i int64) *Node {
 	if n.Kind != Array {
 		return nil
@@ -63,7 +62,7 @@ func (n *Node) Element(i int64) *Node {
 	return n.Items[i]
 }
 
-// AppendString appends a string in quotes (escape_json).
+// AppendString appends s as a quoted JSON string (escape_json).
 func AppendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	for i := range len(s) {
@@ -92,8 +91,8 @@ func AppendString(dst []byte, s string) []byte {
 	return append(dst, '"')
 }
 
-// AppendCompact appends a value without spaces between its parts. omitNulls leaves out the fields
-// of objects that are null.
+// AppendCompact appends the value without whitespace. If omitNulls is set, object fields with null values are
+// omitted.
 func (n *Node) AppendCompact(dst []byte, omitNulls bool) []byte {
 	switch n.Kind {
 	case Array:
@@ -126,7 +125,7 @@ func (n *Node) AppendCompact(dst []byte, omitNulls bool) []byte {
 	return append(dst, n.Raw...)
 }
 
-// AppendSpaced appends a value as jsonb shows it. The caller must have sorted the keys of objects.
+// AppendSpaced appends the value in the output format of jsonb. The caller must have sorted the keys of objects.
 func (n *Node) AppendSpaced(dst []byte) []byte {
 	switch n.Kind {
 	case Array:
@@ -156,7 +155,7 @@ func (n *Node) AppendSpaced(dst []byte) []byte {
 	return append(dst, n.Text...)
 }
 
-// AppendPretty appends a value with a line for each part (jsonb_pretty).
+// AppendPretty appends the value indented, with one item per line (jsonb_pretty).
 func (n *Node) AppendPretty(dst []byte, depth int) []byte {
 	if n.Kind != Array && n.Kind != Object {
 		return n.AppendSpaced(dst)

@@ -34,8 +34,8 @@ type parser struct {
 	depth  int
 }
 
-// Parse parses a text. With decode it refuses escapes that stand for no valid character, as jsonb
-// does, and functions that return the strings in a json.
+// Parse parses a JSON text. If decode is set, it rejects escapes that do not represent a valid character. jsonb
+// requires this, as do functions that extract strings from json.
 func Parse(src string, decode bool) (*Node, error) {
 	p := &parser{src: src, decode: decode}
 	if err := p.next(); err != nil {
@@ -184,7 +184,7 @@ func (p *parser) next() error {
 	}
 }
 
-// inWord tells whether c can be part of a word (JSON_ALPHANUMERIC_CHAR).
+// inWord reports whether c can be part of a word (JSON_ALPHANUMERIC_CHAR).
 func inWord(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c >= utf8.RuneSelf
 }

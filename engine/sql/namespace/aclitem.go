@@ -22,13 +22,13 @@ func badACLItem(format string, args ...any) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, format, args...)
 }
 
-// ParseACLItem is aclparse: [group|user] grantee=privileges/grantor.
+// ParseACLItem parses an aclitem of the form [group|user] grantee=privileges/grantor (aclparse).
 func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 	grantee, rest, err := aclName(text)
 	if err != nil {
 		return item, err
 	}
-	if rest == "" || rest[0] != '=' { // it was a key word
+	if rest == "" || rest[0] != '=' { // The first word was a keyword.
 		if grantee != "group" && grantee != "user" {
 			return item, badACLItem(`unrecognized key word: "%s"`, grantee).WithHint(`ACL key word must be "group" or "user".`)
 		}
@@ -135,7 +135,7 @@ func aclRole(s Session, name string) (engine.OID, error) {
 	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `role "%s" does not exist`, name)
 }
 
-// FormatACLItem is aclitem's output.
+// FormatACLItem returns the text representation of an aclitem.
 func FormatACLItem(s Session, item acl.Item) string {
 	return item.Format(func(role engine.OID) string {
 		if name, ok := RoleName(s, role); ok {

@@ -7,8 +7,7 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// ExtensionFunctions returns the functions of the database's extensions that a name means, with or
-// without a schema.
+// ExtensionFunctions returns the functions of the database's extensions that match a possibly qualified name.
 func ExtensionFunctions(s Session, names []string) (list []*builtin.Function) {
 	for _, fn := range builtin.ExtensionFunctions(names[len(names)-1]) {
 		if memberVisible(s, names, fn.OID) {
@@ -18,7 +17,7 @@ func ExtensionFunctions(s Session, names []string) (list []*builtin.Function) {
 	return list
 }
 
-// memberVisible tells whether a name, with or without a schema, leads to what an extension has under
+// memberVisible reports whether a name, with or without a schema, leads to what an extension has under
 // its last part.
 func memberVisible(s Session, names []string, oid uint32) bool {
 	if b := bindingsOf(s); b != nil {

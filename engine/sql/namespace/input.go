@@ -2,8 +2,8 @@ package namespace
 
 import "seqd/engine/sql/pgtypes"
 
-// InputText reads a text as the type's input function does. The catalog helps to read regclass
-// and its kin, and the settings to read dates.
+// InputText parses text as the input function of typ does. It uses the catalog for regclass and the other reg…
+// types, and the session's settings for dates.
 func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 	if b := bindingsOf(s); b != nil && changeable(typ) {
 		return b.input(s, typ, text)

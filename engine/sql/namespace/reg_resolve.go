@@ -38,7 +38,7 @@ func functionsNamed(names []string) []*builtin.Function {
 	return nil
 }
 
-// ResolveProcedure is regprocedurein: a name with argument types.
+// ResolveProcedure resolves a function name with argument types (regprocedurein).
 func ResolveProcedure(s Session, text string) (uint32, error) {
 	names, args, err := parseSignature(s, text, false)
 	if err != nil {

@@ -15,7 +15,7 @@ func RoleName(s Session, oid engine.OID) (string, bool) {
 	return r.Name, true
 }
 
-// Role finds a role.
+// Role returns the OID of the named role.
 func Role(s Session, name string) (engine.OID, bool) {
 	r, ok := s.Catalog().Role(name)
 	if !ok {

@@ -6,18 +6,18 @@ import "slices"
 // names and shape, so that what is known of gram.y applies here. It holds
 // syntax only: no OID, no resolved name, no privilege.
 
-// Pos is a position in the message as PostgreSQL reports it: 1-based, in
-// characters of the whole message. 0 means unknown.
+// Pos is a position in a query message as PostgreSQL reports it: a 1-based character offset from the start of the
+// message. 0 means unknown.
 type Pos int32
 
 // Statement is one parsed SQL statement.
 type Statement interface{ statement() }
 
-// RawStmt is a statement with its place in the message.
+// RawStmt is a statement together with its text and its position in the message.
 type RawStmt struct {
 	Stmt Statement
-	Text string // the statement's own text, without the semicolon and surrounding space
-	Pos  Pos    // where Text starts
+	Text string // Text of the statement, without the semicolon and surrounding whitespace.
+	Pos  Pos    // Position at which Text starts.
 }
 
 // RangeVar is a possibly qualified relation name.
@@ -25,9 +25,9 @@ type RangeVar struct {
 	Catalog string // "" if not given
 	Schema  string // "" if not given
 	Name    string
-	Only    bool   // ONLY name, in FROM
-	Sample  bool   // TABLESAMPLE, in FROM
-	Alias   *Alias // in FROM
+	Only    bool   // Whether ONLY precedes the name in FROM.
+	Sample  bool   // Whether TABLESAMPLE follows the name in FROM.
+	Alias   *Alias // Alias in FROM; nil if there is none.
 	Pos     Pos
 }
 
@@ -67,16 +67,16 @@ const (
 // DropBehavior is RESTRICT (the default) or CASCADE.
 type DropBehavior bool
 
-// Drop behaviours.
+// Drop behaviors.
 const (
 	Restrict DropBehavior = false
 	Cascade  DropBehavior = true
 )
 
-// Persistence is CREATE TEMP / UNLOGGED / neither.
+// Persistence specifies whether a relation is permanent, unlogged or temporary.
 type Persistence byte
 
-// Persistences, with the letters of pg_class.relpersistence.
+// Persistence values, which are the letters used in pg_class.relpersistence.
 const (
 	Permanent Persistence = 'p'
 	Unlogged  Persistence = 'u'
@@ -85,7 +85,7 @@ const (
 
 // ---- sequence statements
 
-// SeqOptionKind names an element of SeqOptList, as gram.y's DefElem names.
+// SeqOptionKind identifies a sequence option. It corresponds to the DefElem names of SeqOptList in gram.y.
 type SeqOptionKind byte
 
 // Sequence options.
@@ -97,30 +97,30 @@ const (
 	SeqMaxValue                           // MAXVALUE n / NO MAXVALUE
 	SeqMinValue                           // MINVALUE n / NO MINVALUE
 	SeqOwnedBy                            // OWNED BY a.b / NONE
-	SeqName                               // SEQUENCE NAME any_name (pg_dump of identity columns)
+	SeqName                               // SEQUENCE NAME any_name, which pg_dump emits for identity columns
 	SeqStart                              // START [WITH] n
 	SeqRestart                            // RESTART [[WITH] n]
-	SeqLogged                             // LOGGED: the grammar takes it, and the server refuses it
+	SeqLogged                             // LOGGED, which is parsed but rejected during execution
 	SeqUnlogged                           // UNLOGGED
 )
 
-// SeqOption is one option of CREATE or ALTER SEQUENCE, in the order of the text. The engine
-// checks them (duplicates, ranges), because IF NOT EXISTS skips these checks.
+// SeqOption is one option of CREATE or ALTER SEQUENCE. Options are listed in source order. Duplicates and ranges
+// are checked during execution rather than parsing, because IF NOT EXISTS skips these checks.
 type SeqOption struct {
 	Kind SeqOptionKind
-	// Value is the NumericOnly argument as written, sign included, spaces removed
-	// ("-5", "1.5", "9223372036854775808"); "" if the option has none (RESTART, NO MAXVALUE).
+	// Value is the numeric argument as written, with its sign and without spaces ("-5", "1.5",
+	// "9223372036854775808"). It is "" if the option has no argument (RESTART, NO MAXVALUE).
 	Value string
-	Bool  bool      // CYCLE: true, NO CYCLE: false; NO MINVALUE/NO MAXVALUE: true
-	Type  *TypeName // AS
-	Name  []string  // OWNED BY, SEQUENCE NAME; {"none"} for OWNED BY NONE
-	Pos   Pos       // of the option's first token, as PostgreSQL reports duplicates
+	Bool  bool      // True for CYCLE, NO MINVALUE and NO MAXVALUE; false for NO CYCLE.
+	Type  *TypeName // Argument of AS.
+	Name  []string  // Argument of OWNED BY or SEQUENCE NAME; {"none"} for OWNED BY NONE.
+	Pos   Pos       // Position of the option's first token, where PostgreSQL reports a duplicate.
 }
 
 // CreateSequenceStmt is CREATE [TEMP|UNLOGGED] SEQUENCE.
 type CreateSequenceStmt struct {
 	Persistence Persistence
-	Global      bool // GLOBAL TEMP[ORARY]; Parse has put PostgreSQL's warning of it into Result.Notices
+	Global      bool // GLOBAL TEMP[ORARY]. Parse adds PostgreSQL's deprecation warning to Result.Notices.
 	GlobalPos   Pos
 	IfNotExists bool
 	Name        RangeVar
@@ -171,33 +171,33 @@ type AlterPersistenceStmt struct {
 	Persistence Persistence
 }
 
-// DropStmt is DROP SEQUENCE and kin.
+// DropStmt is DROP SEQUENCE, DROP TABLE and similar statements.
 type DropStmt struct {
 	Object       ObjectType
-	Concurrently bool // DROP INDEX
+	Concurrently bool // DROP INDEX CONCURRENTLY
 	IfExists     bool
 	Names        []RangeVar
 	Behavior     DropBehavior
 }
 
-// DropOtherStmt is DROP of a kind of object that seqd makes none of.
+// DropOtherStmt is DROP for a kind of object that cannot be created in seqd.
 type DropOtherStmt struct {
-	Kind     string // as PostgreSQL's messages call it
+	Kind     string // Kind of object, as spelled in PostgreSQL's messages.
 	IfExists bool
 	Targets  []DropTarget
 	Behavior DropBehavior
 }
 
-// DropTarget is what a DropOtherStmt names.
+// DropTarget is one object that a DropOtherStmt names.
 type DropTarget struct {
 	Names []string
-	// Types has a type itself, the types of arguments (one of an operator may have no name:
-	// NONE), or what a cast is from and to. Args tells whether arguments were given, Star whether
-	// they are *.
+	// Types holds the type to drop, the argument types of a function or operator (with an empty name for NONE), or
+	// the source and target types of a cast. Args is set if there is an argument list, and Star if that list is
+	// (*).
 	Types      []TypeName
 	Args, Star bool
-	On         *RangeVar // of a trigger, rule or policy
-	Using      string    // an access method
+	On         *RangeVar // Table of a trigger, rule or policy.
+	Using      string    // Access method.
 	Pos        Pos
 }
 
@@ -205,22 +205,22 @@ type DropTarget struct {
 type SecLabelStmt struct {
 	Provider string // "" if not given
 	Name     RangeVar
-	Label    *string // nil: NULL
+	Label    *string // nil for IS NULL.
 }
 
-// RoleSpec is a role name or one of its key words.
+// RoleSpec is a role name, or a keyword that stands for a role.
 type RoleSpec struct {
-	Name    string // "" with a Keyword
+	Name    string // "" if Keyword is set.
 	Keyword string // "", "current_role", "current_user", "session_user", "public"
 	Pos     Pos
 }
 
 // ---- transactions and settings
 
-// TransactionKind is what a TransactionStmt does.
+// TransactionKind identifies the action of a TransactionStmt.
 type TransactionKind byte
 
-// Transaction statements. BEGIN and START TRANSACTION differ in the tag only.
+// Transaction statements. BEGIN and START TRANSACTION differ only in their command tag.
 const (
 	TxBegin TransactionKind = iota + 1
 	TxStart
@@ -234,7 +234,7 @@ const (
 	TxRollbackPrepared
 )
 
-// TransactionMode is one transaction_mode_item.
+// TransactionMode is one transaction mode, such as READ ONLY (transaction_mode_item).
 type TransactionMode struct {
 	Isolation  string // "", "serializable", "repeatable read", "read committed", "read uncommitted"
 	ReadOnly   *bool
@@ -251,16 +251,21 @@ type TransactionStmt struct {
 	GID       string
 }
 
-// VariableSetStmt is SET, SET LOCAL and RESET. SET TRANSACTION and SET SESSION
-// CHARACTERISTICS have Name "TRANSACTION" / "SESSION CHARACTERISTICS" and Modes;
-// SET TIME ZONE has Name "timezone"; SET NAMES "client_encoding"; SET SCHEMA
-// "search_path"; SET ROLE "role"; SET SESSION AUTHORIZATION "session_authorization".
+// VariableSetStmt is SET, SET LOCAL or RESET. The special forms have these values of Name:
+//
+//	SET TRANSACTION               "TRANSACTION", with Modes
+//	SET SESSION CHARACTERISTICS   "SESSION CHARACTERISTICS", with Modes
+//	SET TIME ZONE                 "timezone"
+//	SET NAMES                     "client_encoding"
+//	SET SCHEMA                    "search_path"
+//	SET ROLE                      "role"
+//	SET SESSION AUTHORIZATION     "session_authorization"
 type VariableSetStmt struct {
-	Name    string // as PostgreSQL stores it: lower case unless quoted, dots kept
-	Values  []Expr // *Const or *TypeCast (INTERVAL); nil with Default
+	Name    string // Name of the setting, including any dots; lower case unless quoted.
+	Values  []Expr // Each is a *Const or, for INTERVAL, a *TypeCast; nil if Default is set.
 	Default bool   // SET x TO DEFAULT, RESET x
 	All     bool   // RESET ALL
-	Reset   bool   // spelled RESET: the tag is RESET
+	Reset   bool   // Whether the statement is spelled RESET, which is then its command tag.
 	Local   bool
 	// FromCurrent is SET x FROM CURRENT.
 	FromCurrent bool
@@ -271,7 +276,7 @@ type VariableSetStmt struct {
 // VariableShowStmt is SHOW name / SHOW ALL (Name "all").
 type VariableShowStmt struct{ Name string }
 
-// DiscardTarget is what DISCARD drops.
+// DiscardTarget specifies the session state that DISCARD releases.
 type DiscardTarget byte
 
 // Discard targets.
@@ -317,31 +322,31 @@ type ExplainStmt struct {
 	Query   Statement
 }
 
-// UnservedStmt is a statement that PostgreSQL 15 knows and seqd does not serve
-// (yet): its first key words tell. The session answers 0A000.
+// UnsupportedStmt is a PostgreSQL 15 statement that seqd does not support, as identified by its leading keywords.
+// The session rejects it with 0A000 (feature_not_supported).
 type UnservedStmt struct {
 	Tag string // PostgreSQL's command tag: "CREATE FUNCTION", "DO" …
 	Pos Pos
 }
 
-// CopyStmt is COPY of a relation, or of what a query gives.
+// CopyStmt is COPY of a relation or of the result of a query.
 type CopyStmt struct {
-	Relation *RangeVar // nil: Query
-	Columns  []string  // nil: all
+	Relation *RangeVar // nil if Query is set.
+	Columns  []string  // nil means all columns.
 	Query    Statement
 	From     bool
-	File     *string // nil: STDIN or STDOUT
-	Program  bool    // File is a command
+	File     *string // nil for STDIN or STDOUT.
+	Program  bool    // Whether File is a shell command (PROGRAM).
 	Options  []CopyOption
 	Where    Expr
 	Pos      Pos
 }
 
-// CopyOption is an option of COPY, in the words of its new syntax.
+// CopyOption is an option of COPY. Options in the legacy syntax are converted to the current one.
 type CopyOption struct {
 	Name  string
-	Given bool   // it has an argument, which is one of the following
-	Text  string // a word, number or string
+	Given bool   // Whether the option has an argument, which is in Text, Star or List.
+	Text  string // A word, number or string.
 	Star  bool
 	List  []string
 	Pos   Pos

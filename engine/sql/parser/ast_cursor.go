@@ -1,6 +1,6 @@
 package parser
 
-// CursorOptions are the words between a cursor's name and FOR.
+// CursorOptions holds the options between a cursor's name and FOR.
 type CursorOptions struct {
 	Binary, Scroll, NoScroll, Insensitive, Asensitive, Hold bool
 }
@@ -13,10 +13,10 @@ type DeclareCursorStmt struct {
 	Text    string // source text of Query
 }
 
-// FetchDirection is where FETCH and MOVE go.
+// FetchDirection is the direction of FETCH or MOVE.
 type FetchDirection byte
 
-// Fetch directions, PostgreSQL's: NEXT is forward 1, FIRST absolute 1, and so on.
+// Fetch directions. As in PostgreSQL, NEXT is represented as FORWARD 1, FIRST as ABSOLUTE 1, and so on.
 const (
 	FetchForward FetchDirection = iota + 1
 	FetchBackward

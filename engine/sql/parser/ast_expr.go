@@ -1,7 +1,7 @@
 package parser
 
-// Expr is an expression node. Location is what PostgreSQL's exprLocation gives
-// for it: where an error about this expression points.
+// Expr is an expression node. Location returns the position at which an error about the expression is reported, as
+// PostgreSQL's exprLocation does.
 type Expr interface{ Location() Pos }
 
 // ConstKind is the kind of a literal.
@@ -10,14 +10,14 @@ type ConstKind byte
 // Literal kinds.
 const (
 	ConstNull  ConstKind = iota
-	ConstInt             // an integer that fits int4: Text is its digits (with "-" if folded)
-	ConstFloat           // any other number: numeric, or int8 if it fits (PostgreSQL's T_Float)
+	ConstInt             // An integer that fits in int4. Text holds its digits and any minus sign.
+	ConstFloat           // Any other number, typed as int8 if it fits and otherwise numeric (PostgreSQL's T_Float).
 	ConstString
 	ConstBool // TRUE, FALSE: Text is "t" or "f"
 	ConstBit  // B'…' / X'…': Text starts with b or x
 )
 
-// Const is a literal. As in PostgreSQL, a minus sign right before a number is folded in.
+// Const is a literal. As in PostgreSQL, a minus sign directly before a number becomes part of the literal.
 type Const struct {
 	Kind ConstKind
 	Text string
@@ -26,43 +26,42 @@ type Const struct {
 
 // ParamRef is $n.
 type ParamRef struct {
-	Number int // ≥ 1 (0 is refused as PostgreSQL refuses it: when it is analysed)
+	Number int // 1-based. As in PostgreSQL, $0 is parsed and then rejected during analysis.
 	Pos    Pos
 }
 
 // ColumnRef is a.b.c or a.*.
 type ColumnRef struct {
 	Fields []string
-	Star   bool // the last field is *
+	Star   bool // Whether the reference ends in *.
 	Pos    Pos
 }
 
-// TypeName is a type as written; pg_catalog-qualified when a key word named it
-// (int → pg_catalog.int4), as gram.y does.
+// TypeName is a type name as written. As in gram.y, a type keyword is converted to a name in pg_catalog: int
+// becomes pg_catalog.int4.
 type TypeName struct {
 	Names       []string
 	Typmods     []Expr
-	ArrayDims   int // number of [] after it
+	ArrayDims   int // Number of [] suffixes.
 	SetOf       bool
 	PercentType bool
 	Pos         Pos
 }
 
-// TypeCast is CAST(x AS t), x::t, or t 'literal'. Pos is that of "::", of CAST,
-// or of the type, as in PostgreSQL.
+// TypeCast is CAST(x AS t), x::t, or t 'literal'. As in PostgreSQL, Pos is the position of CAST, "::" or the type
+// name, respectively.
 type TypeCast struct {
 	Arg  Expr
 	Type TypeName
 	Pos  Pos
 }
 
-// FuncCall is a function call. Constructs that gram.y turns into calls of
-// pg_catalog functions (EXTRACT, SUBSTRING, TRIM, POSITION, OVERLAY, AT TIME ZONE …)
-// arrive so, with SQLSyntax set.
+// FuncCall is a function call. It also represents the constructs that gram.y converts to calls of pg_catalog
+// functions (EXTRACT, SUBSTRING, TRIM, POSITION, OVERLAY, AT TIME ZONE …), with SQLSyntax set.
 type FuncCall struct {
 	Name        []string
 	Args        []Expr
-	ArgNames    []string // parallel to Args for name => value; nil if none
+	ArgNames    []string // Names of named arguments (name => value), parallel to Args; nil if there are none.
 	Star        bool     // count(*)
 	Distinct    bool
 	Variadic    bool
@@ -74,7 +73,7 @@ type FuncCall struct {
 	Pos         Pos
 }
 
-// AExprKind tells the forms of AExpr apart.
+// AExprKind identifies the form of an AExpr.
 type AExprKind byte
 
 // Forms of AExpr.
@@ -89,16 +88,16 @@ const (
 	AExprLike                         // Op "~~" or "!~~"; Right may be a like_escape call
 	AExprILike                        // Op "~~*" or "!~~*"
 	AExprSimilar                      // Op "~" or "!~"
-	AExprBetween                      // Right is an *ExprList of two
+	AExprBetween                      // Right is an *ExprList of the two bounds
 	AExprNotBetween
 	AExprBetweenSym
 	AExprNotBetweenSym
 )
 
-// AExpr is an operator expression. Pos is the operator's.
+// AExpr is an operator expression. Pos is the position of the operator.
 type AExpr struct {
 	Kind        AExprKind
-	Op          []string // the operator, maybe qualified: OPERATOR(pg_catalog.~)
+	Op          []string // Operator name, possibly qualified as in OPERATOR(pg_catalog.~).
 	Left, Right Expr
 	Pos         Pos
 }
@@ -119,7 +118,7 @@ const (
 	BoolNot
 )
 
-// BoolExpr is AND / OR over two or more (chains are flattened), or NOT over one.
+// BoolExpr is AND or OR with two or more arguments (chains are flattened), or NOT with one.
 type BoolExpr struct {
 	Op   BoolOp
 	Args []Expr
@@ -168,20 +167,20 @@ type MinMaxExpr struct {
 	Pos   Pos
 }
 
-// SQLValueFunction is CURRENT_USER, CURRENT_DATE and kin, which take no parentheses.
+// SQLValueFunction is a function that is written without parentheses, such as CURRENT_USER or CURRENT_DATE.
 type SQLValueFunction struct {
 	Name   string // lower case: "current_date", "current_timestamp", "current_user", "session_user", "current_catalog", "current_schema" …
 	Typmod int    // precision, -1 if none
 	Pos    Pos
 }
 
-// SubLinkKind is the use of a subquery in an expression.
+// SubLinkKind specifies how an expression uses a subquery.
 type SubLinkKind byte
 
-// Subquery uses.
+// Kinds of subquery expressions.
 const (
 	SubLinkExists SubLinkKind = iota
-	SubLinkExpr               // scalar
+	SubLinkExpr               // A scalar subquery.
 	SubLinkAny                // Test op ANY (query); IN is ANY with Op nil
 	SubLinkAll
 	SubLinkArray // ARRAY(query)
@@ -221,7 +220,7 @@ type IndirectionStep struct {
 	Field        string // .field
 	Star         bool   // .*
 	Slice        bool   // [lower:upper]
-	Index, Upper Expr   // [Index], or [Index:Upper], either may be nil in a slice
+	Index, Upper Expr   // [Index] or [Index:Upper]. In a slice, either bound may be nil.
 }
 
 // CollateClause is x COLLATE c.
@@ -231,7 +230,7 @@ type CollateClause struct {
 	Pos       Pos
 }
 
-// SetToDefault is DEFAULT where an expression may stand (VALUES lists).
+// SetToDefault is the keyword DEFAULT in place of an expression, as in a VALUES list.
 type SetToDefault struct{ Pos Pos }
 
 // GroupingSet is ROLLUP, CUBE, GROUPING SETS or () in GROUP BY.
@@ -241,9 +240,8 @@ type GroupingSet struct {
 	Pos   Pos
 }
 
-// Location implements Expr. The rules are exprLocation's (nodeFuncs.c): the
-// leftmost of the node's own position and its first argument's, where PostgreSQL
-// takes the leftmost.
+// Location implements Expr. The Location methods follow exprLocation in nodeFuncs.c, which for some nodes returns
+// the leftmost of the node's own position and the position of its first argument.
 func (e *Const) Location() Pos    { return e.Pos }
 func (e *ParamRef) Location() Pos { return e.Pos }
 

@@ -5,17 +5,17 @@ package parser
 // InsertStmt is INSERT.
 type InsertStmt struct {
 	With       *WithClause
-	Relation   RangeVar // with its alias
+	Relation   RangeVar // Target table, including its alias.
 	Columns    []AssignTarget
 	Overriding string      // "", "user", "system"
-	Source     *SelectStmt // nil: DEFAULT VALUES
+	Source     *SelectStmt // nil for DEFAULT VALUES.
 	OnConflict *OnConflictClause
 	Returning  []ResTarget
-	Where      Expr // of the COPY FROM that inserts by this statement
+	Where      Expr // WHERE clause of COPY FROM, when COPY uses this statement to insert its rows.
 	Pos        Pos
 }
 
-// AssignTarget is a column, or a part of one, that gets a value.
+// AssignTarget is the target of an assignment: a column, or a part of a column.
 type AssignTarget struct {
 	Name        string
 	Indirection []IndirectionStep
@@ -24,17 +24,17 @@ type AssignTarget struct {
 
 // OnConflictClause is ON CONFLICT.
 type OnConflictClause struct {
-	Elements    []IndexElem // which unique index may be violated; with Constraint, neither: any
+	Elements    []IndexElem // Conflict target. If this and Constraint are both empty, any unique index applies.
 	ElementsPos Pos
-	Where       Expr // its predicate
+	Where       Expr // Index predicate of the conflict target.
 	Constraint  string
-	Update      bool // DO UPDATE; else DO NOTHING
+	Update      bool // True for DO UPDATE, false for DO NOTHING.
 	Set         []SetClause
 	Condition   Expr // DO UPDATE … WHERE
 	Pos         Pos
 }
 
-// SetClause is an assignment of UPDATE. With several Targets in parentheses (Row) Expr is a row.
+// SetClause is an assignment in UPDATE. If Row is set, Targets is a parenthesized list and Expr is a row.
 type SetClause struct {
 	Targets []AssignTarget
 	Row     bool

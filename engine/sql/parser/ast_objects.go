@@ -2,7 +2,7 @@ package parser
 
 // Statements about schemas, databases, roles, privileges and comments.
 
-// These are the object types besides those of ast.go.
+// Object types in addition to those in ast.go.
 const (
 	ObjectColumn     ObjectType = "column"
 	ObjectConstraint ObjectType = "constraint"
@@ -22,10 +22,10 @@ const (
 
 // CreateSchemaStmt is CREATE SCHEMA.
 type CreateSchemaStmt struct {
-	Name          string    // "" with AUTHORIZATION alone
+	Name          string    // "" if only AUTHORIZATION is given.
 	Authorization *RoleSpec // nil if not given
 	IfNotExists   bool
-	Elements      []RawStmt // statements to run in the schema
+	Elements      []RawStmt // Statements to run in the new schema.
 }
 
 // CreateDatabaseStmt is CREATE DATABASE.
@@ -44,13 +44,13 @@ type AlterDatabaseStmt struct {
 // AlterDatabaseRefreshStmt is ALTER DATABASE REFRESH COLLATION VERSION.
 type AlterDatabaseRefreshStmt struct{ Name string }
 
-// DatabaseOption is one option of CREATE or ALTER DATABASE, as written; whether
-// there is one of that name is found out when the statement runs.
+// DatabaseOption is one option of CREATE or ALTER DATABASE, as written. Its name is validated when the statement
+// runs.
 type DatabaseOption struct {
 	Name    string // lower case unless quoted; CONNECTION LIMIT is "connection_limit"
 	Value   string
-	Number  bool // Value is a number as written
-	Default bool // = DEFAULT: no Value
+	Number  bool // Whether Value was written as a number.
+	Default bool // Whether the value is DEFAULT, in which case Value is empty.
 	Pos     Pos
 }
 
@@ -74,14 +74,14 @@ type CreateExtensionStmt struct {
 	Options     []ExtensionOption
 }
 
-// AlterExtensionStmt is ALTER EXTENSION … UPDATE, or SET SCHEMA if there is a NewSchema.
+// AlterExtensionStmt is ALTER EXTENSION … UPDATE, or ALTER EXTENSION … SET SCHEMA if NewSchema is set.
 type AlterExtensionStmt struct {
 	Name      string
 	NewSchema string
 	Options   []ExtensionOption
 }
 
-// ExtensionOption is an option as written, under PostgreSQL's own name for it: "schema",
+// ExtensionOption is an option of CREATE or ALTER EXTENSION. Name is PostgreSQL's internal name for it: "schema",
 // "new_version" or "cascade".
 type ExtensionOption struct {
 	Name, Value string
@@ -103,11 +103,12 @@ type AlterRoleStmt struct {
 	Options []RoleOption
 }
 
-// RoleOption is one option of a role, under PostgreSQL's own name for it:
-// "password" (Null: PASSWORD NULL), "validUntil", "connectionlimit", "sysid" with a
-// Value; "rolemembers", "adminmembers" and "addroleto" with Roles; "superuser",
-// "inherit", "createrole", "createdb", "canlogin", "isreplication", "bypassrls"
-// with a Bool.
+// RoleOption is one option of CREATE or ALTER ROLE. Name is PostgreSQL's internal name for it, and determines which
+// field holds the argument:
+//
+//   - Value: "password" (Null is set for PASSWORD NULL), "validUntil", "connectionlimit", "sysid"
+//   - Roles: "rolemembers", "adminmembers", "addroleto"
+//   - Bool: "superuser", "inherit", "createrole", "createdb", "canlogin", "isreplication", "bypassrls"
 type RoleOption struct {
 	Name  string
 	Value string
@@ -119,7 +120,7 @@ type RoleOption struct {
 
 // AlterRoleSetStmt is ALTER ROLE SET or RESET of a setting.
 type AlterRoleSetStmt struct {
-	Role     *RoleSpec // nil: ALL
+	Role     *RoleSpec // nil for ALTER ROLE ALL.
 	Database string    // "" if not given
 	Set      *VariableSetStmt
 }
@@ -130,8 +131,8 @@ type DropRoleStmt struct {
 	Roles    []RoleSpec
 }
 
-// GrantRoleStmt is GRANT and REVOKE of roles. The roles have the shape of privileges, because
-// only the words behind them tell which they are. A column list in them is refused when the
+// GrantRoleStmt is GRANT or REVOKE of role membership. The granted roles are parsed as privileges, because the two
+// forms can be distinguished only by the words after the list. A column list on a role is rejected when the
 // statement runs.
 type GrantRoleStmt struct {
 	Revoke      bool
@@ -142,37 +143,37 @@ type GrantRoleStmt struct {
 	Behavior    DropBehavior
 }
 
-// Privilege is a privilege as written, with the columns it is about.
+// Privilege is a privilege as written, with the columns to which it applies.
 type Privilege struct {
 	Name    string // lower case unless quoted; "" for ALL
 	Columns []string
-	Pos     Pos // of the name
+	Pos     Pos // Position of the name.
 }
 
-// GrantTarget says what the objects of a GRANT are.
+// GrantTarget specifies how a GRANT selects its objects.
 type GrantTarget byte
 
 // Targets of GRANT.
 const (
-	GrantObjects     GrantTarget = iota // those named
-	GrantAllInSchema                    // all of a kind in the schemas named
-	GrantDefaults                       // of ALTER DEFAULT PRIVILEGES: none named
+	GrantObjects     GrantTarget = iota // The named objects.
+	GrantAllInSchema                    // All objects of one kind in the named schemas.
+	GrantDefaults                       // Future objects, in ALTER DEFAULT PRIVILEGES.
 )
 
 // GrantStmt is GRANT and REVOKE of privileges.
 type GrantStmt struct {
 	Revoke      bool
-	Privileges  []Privilege // nil: ALL
+	Privileges  []Privilege // nil for ALL.
 	Target      GrantTarget
-	Object      ObjectType // a bare list of names is "table"
-	Objects     []RangeVar // names of what is in no schema have a Name alone
+	Object      ObjectType // "table" if the statement names no object type.
+	Objects     []RangeVar // Only Name is set for objects that do not belong to a schema.
 	Grantees    []RoleSpec
 	GrantOption bool // WITH GRANT OPTION, or GRANT OPTION FOR
 	GrantedBy   *RoleSpec
 	Behavior    DropBehavior
 }
 
-// DefaultPrivilegesOption is IN SCHEMA or FOR ROLE of ALTER DEFAULT PRIVILEGES.
+// DefaultPrivilegesOption is the IN SCHEMA or FOR ROLE clause of ALTER DEFAULT PRIVILEGES.
 type DefaultPrivilegesOption struct {
 	Schemas []string
 	Roles   []RoleSpec
@@ -197,14 +198,14 @@ type ReassignOwnedStmt struct {
 	NewRole RoleSpec
 }
 
-// CommentStmt is COMMENT ON the kinds of objects that seqd has.
+// CommentStmt is COMMENT ON, for the kinds of objects that seqd supports.
 type CommentStmt struct {
 	Object ObjectType
-	Name   []string // parts of the name; a constraint's own name
-	On     []string // the table of a constraint
-	// OfDomain tells that On is a domain.
+	Name   []string // Parts of the qualified name; for a constraint, only the constraint's name.
+	On     []string // Table or domain of a constraint.
+	// OfDomain is set if On names a domain.
 	OfDomain bool
-	Comment  *string // nil: IS NULL
+	Comment  *string // nil for IS NULL.
 }
 
 func (*CreateSchemaStmt) statement()           {}

@@ -11,8 +11,8 @@ const (
 	SetOpExcept
 )
 
-// SelectStmt is SELECT, VALUES, TABLE, or a set operation over two of them.
-// ORDER BY, LIMIT, WITH and locking belong to the outermost node they were written on.
+// SelectStmt is SELECT, VALUES, TABLE, or a set operation on two such queries. ORDER BY, LIMIT, WITH and locking
+// clauses are attached to the outermost node to which they apply.
 type SelectStmt struct {
 	Distinct   bool   // SELECT DISTINCT
 	DistinctOn []Expr // SELECT DISTINCT ON (…); Distinct is true then
@@ -45,8 +45,8 @@ type SelectStmt struct {
 	Pos Pos
 }
 
-// ResTarget is one output column: an expression and maybe a name. A star is a
-// *ColumnRef with Star.
+// ResTarget is one output column: an expression with an optional name. An asterisk is represented as a *ColumnRef
+// with Star set.
 type ResTarget struct {
 	Name string // AS name; "" if none
 	Expr Expr
@@ -65,14 +65,14 @@ type SortBy struct {
 // NullsOrder is NULLS FIRST / LAST.
 type NullsOrder byte
 
-// Nulls orders.
+// Orderings of NULL values.
 const (
 	NullsDefault NullsOrder = iota
 	NullsFirst
 	NullsLast
 )
 
-// LockingClause is FOR UPDATE and kin.
+// LockingClause is a row-locking clause, such as FOR UPDATE.
 type LockingClause struct {
 	Strength string // "UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"
 	Of       []RangeVar
@@ -111,17 +111,17 @@ type SearchClause struct {
 type CycleClause struct {
 	Columns        []string
 	Mark, Path     string
-	Value, Default Expr // true and false if they are not written
+	Value, Default Expr // TRUE and FALSE if the TO clause is omitted.
 	Pos            Pos
 }
 
 // WindowDef is OVER (…) or WINDOW name AS (…).
 type WindowDef struct {
-	Name        string // WINDOW name; or OVER name
-	RefName     string // (name …)
+	Name        string // Name in WINDOW name AS (…) or in OVER name.
+	RefName     string // Existing window that this one extends, as in (name ORDER BY …).
 	PartitionBy []Expr
 	OrderBy     []SortBy
-	Frame       *WindowFrame // nil: the default one
+	Frame       *WindowFrame // nil for the default frame.
 	Pos         Pos
 }
 
@@ -132,11 +132,11 @@ type WindowFrame struct {
 	Exclude    string // "", CURRENT ROW, GROUP or TIES
 }
 
-// FrameBound is an end of a frame.
+// FrameBound is the start or the end of a window frame.
 type FrameBound struct {
 	Unbounded, Current bool
-	Following          bool // else PRECEDING
-	Offset             Expr // nil if unbounded or current
+	Following          bool // True for FOLLOWING, false for PRECEDING.
+	Offset             Expr // nil if Unbounded or Current is set.
 }
 
 // TableRef is an item of FROM.
@@ -150,13 +150,12 @@ type RangeFunction struct {
 	Functions  []Expr
 	Alias      *Alias
 	ColumnDefs []ColumnDef // AS (col type, …)
-	// ItemColumnDefs has the column definitions of each function of ROWS FROM, parallel to
-	// Functions.
+	// ItemColumnDefs holds the column definition list of each function in ROWS FROM, parallel to Functions.
 	ItemColumnDefs [][]ColumnDef
 	Pos            Pos
 }
 
-// ColumnDef is a column of a record function's alias.
+// ColumnDef is a column in the column definition list of a function that returns record.
 type ColumnDef struct {
 	Name      string
 	Type      TypeName

@@ -2,11 +2,11 @@ package parser
 
 // Statements about tables, which seqd declares and keeps no rows of.
 
-// ConstraintKind is what a Constraint demands.
+// ConstraintKind identifies the kind of a Constraint.
 type ConstraintKind byte
 
-// Kinds of constraints. The attributes (DEFERRABLE …) of a column's constraint are
-// constraints of their own in the list, behind the one that they belong to.
+// Kinds of constraints. An attribute of a column constraint, such as DEFERRABLE, is a separate item in the list of
+// constraints, after the constraint that it modifies.
 const (
 	ConstraintNotNull ConstraintKind = iota + 1
 	ConstraintNull
@@ -17,7 +17,7 @@ const (
 	ConstraintPrimaryKey
 	ConstraintUnique
 	ConstraintForeignKey
-	ConstraintExclude // of a table; not looked into
+	ConstraintExclude // EXCLUDE table constraint; its contents are skipped.
 	ConstraintDeferrable
 	ConstraintNotDeferrable
 	ConstraintInitiallyDeferred
@@ -28,11 +28,11 @@ const (
 type Constraint struct {
 	Kind             ConstraintKind
 	Name             string      // "" if not given
-	Expr             Expr        // of DEFAULT, CHECK and GENERATED ALWAYS AS ()
+	Expr             Expr        // Expression of DEFAULT, CHECK or GENERATED ALWAYS AS (…).
 	Text             string      // source text of Expr
-	Always           bool        // GENERATED ALWAYS; else BY DEFAULT
-	Options          []SeqOption // of IDENTITY
-	Columns          []string    // of a table's constraint
+	Always           bool        // True for GENERATED ALWAYS, false for BY DEFAULT.
+	Options          []SeqOption // Sequence options of an identity column.
+	Columns          []string    // Columns of a table constraint.
 	Include          []string
 	Index            string // USING INDEX
 	NullsNotDistinct bool
@@ -41,7 +41,7 @@ type Constraint struct {
 	Match            string // "", "full", "partial", "simple"
 	OnUpdate         ReferentialAction
 	OnDelete         ReferentialAction
-	OnDeleteColumns  []string // of SET NULL (…) and SET DEFAULT (…); nil: all
+	OnDeleteColumns  []string // Columns of SET NULL (…) or SET DEFAULT (…); nil means all.
 	Deferrable       bool
 	Deferred         bool // INITIALLY DEFERRED
 	NotValid         bool
@@ -49,10 +49,10 @@ type Constraint struct {
 	Pos              Pos
 }
 
-// ReferentialAction is what ON UPDATE or ON DELETE does, with pg_constraint's letter.
+// ReferentialAction is the action of ON UPDATE or ON DELETE, encoded as in pg_constraint.
 type ReferentialAction byte
 
-// Referential actions. The zero value is NO ACTION, by default.
+// Referential actions. The default is NO ACTION (ActionNone).
 const (
 	ActionNone       ReferentialAction = 'a'
 	ActionRestrict   ReferentialAction = 'r'
@@ -72,20 +72,20 @@ type TableColumn struct {
 	Pos         Pos
 }
 
-// TableElement is one element of CREATE TABLE: exactly one of the three.
+// TableElement is one element of CREATE TABLE. Exactly one of its fields is set.
 type TableElement struct {
 	Column     *TableColumn
 	Constraint *Constraint
 	Like       *TableLike
 }
 
-// TableLike is LIKE table INCLUDING …, with the parts of the other table it takes.
+// TableLike is a LIKE clause, which copies parts of another table's definition.
 type TableLike struct {
 	Table   RangeVar
-	Options map[string]bool // "defaults", "identity" … as left by INCLUDING and EXCLUDING
+	Options map[string]bool // Parts to copy ("defaults", "identity" …), after applying INCLUDING and EXCLUDING.
 }
 
-// OnCommit is what becomes of a temporary table at COMMIT.
+// OnCommit is the ON COMMIT action of a temporary table.
 type OnCommit byte
 
 // ON COMMIT actions.
@@ -96,9 +96,8 @@ const (
 	OnCommitDrop
 )
 
-// CreateTableStmt is CREATE TABLE. Unserved names a part that makes it a table of a
-// kind that seqd does not declare: "INHERITS", "PARTITION BY", "PARTITION OF", "OF".
-// Parents are the tables behind INHERITS and PARTITION OF.
+// CreateTableStmt is CREATE TABLE. If the statement has a clause that seqd does not support, Unsupported names it:
+// "INHERITS", "PARTITION BY", "PARTITION OF" or "OF". Parents lists the tables named by INHERITS or PARTITION OF.
 type CreateTableStmt struct {
 	Persistence Persistence
 	IfNotExists bool
@@ -115,17 +114,17 @@ type CreateTableAsStmt struct {
 	Persistence Persistence
 	IfNotExists bool
 	Name        RangeVar
-	Columns     []string // nil: those of the query
+	Columns     []string // nil to use the query's column names.
 	OnCommit    OnCommit
 	Query       Statement // *SelectStmt or *ExecuteStmt
 	NoData      bool
 	Into        bool
 }
 
-// AlterTableKind is what one command of ALTER TABLE does.
+// AlterTableKind identifies a subcommand of ALTER TABLE.
 type AlterTableKind byte
 
-// Commands of ALTER TABLE.
+// Subcommands of ALTER TABLE.
 const (
 	AlterAddColumn AlterTableKind = iota + 1
 	AlterDropColumn
@@ -145,32 +144,32 @@ const (
 	AlterOwner
 	AlterLogged
 	AlterUnlogged
-	AlterIgnored // of storage, statistics …: nothing of it shows
-	AlterOther   // not served: Name tells what
+	AlterIgnored // Storage, statistics and similar subcommands, which have no effect in seqd.
+	AlterOther   // An unsupported subcommand, described by Name.
 )
 
-// AlterTableCmd is one command of ALTER TABLE.
+// AlterTableCmd is one subcommand of ALTER TABLE.
 type AlterTableCmd struct {
 	Kind       AlterTableKind
-	Name       string // of the column or constraint
-	Action     string // what PostgreSQL calls the command, if Kind is AlterIgnored or AlterOther
-	IfExists   bool   // or IF NOT EXISTS
+	Name       string // Name of the column or constraint.
+	Action     string // PostgreSQL's name for the subcommand, if Kind is AlterIgnored or AlterOther.
+	IfExists   bool   // IF EXISTS or IF NOT EXISTS
 	Column     *TableColumn
 	Constraint *Constraint
-	Expr       Expr // SET DEFAULT, USING
+	Expr       Expr // Expression of SET DEFAULT or USING.
 	Text       string
 	Options    []SeqOption
-	RelOptions []RelOption // of SET (…) and RESET (…)
-	Generated  string      // "always", "by default" of SET GENERATED; "" if not given
-	// GeneratedAgain is where a second SET GENERATED stands, which is refused when the
-	// statement runs; 0 if there is none.
+	RelOptions []RelOption // Options of SET (…) or RESET (…).
+	Generated  string      // Argument of SET GENERATED: "always" or "by default"; "" if not given.
+	// GeneratedAgain is the position of a duplicate SET GENERATED, or 0 if there is none. The duplicate is rejected
+	// when the statement runs.
 	GeneratedAgain Pos
 	Owner          RoleSpec
 	Behavior       DropBehavior
 }
 
-// AlterTableStmt is ALTER TABLE with commands; on INDEX, SEQUENCE and VIEW those that
-// AlterSequenceStmt and its like do not have.
+// AlterTableStmt is ALTER TABLE with a list of subcommands. It also represents the forms of ALTER INDEX, SEQUENCE
+// and VIEW that have no node type of their own, such as AlterSequenceStmt.
 type AlterTableStmt struct {
 	Object   ObjectType
 	IfExists bool
@@ -180,7 +179,7 @@ type AlterTableStmt struct {
 
 // RenamePartStmt is ALTER TABLE RENAME COLUMN or RENAME CONSTRAINT.
 type RenamePartStmt struct {
-	Object   ObjectType // of the relation
+	Object   ObjectType // Kind of the relation.
 	Part     ObjectType // ObjectColumn or ObjectConstraint
 	IfExists bool
 	Relation RangeVar
@@ -196,7 +195,7 @@ type IndexElem struct {
 	Collation  []string // COLLATE; nil if not given
 	OpClass    []string // nil if not given
 	Desc       bool
-	NullsFirst bool // as given, or by default: with DESC
+	NullsFirst bool // As specified, or by default true for DESC.
 }
 
 // CreateIndexStmt is CREATE INDEX.
@@ -204,9 +203,9 @@ type CreateIndexStmt struct {
 	Unique           bool
 	Concurrently     bool
 	IfNotExists      bool
-	Name             string // "": made up
+	Name             string // "" if the name is to be generated.
 	Table            RangeVar
-	Method           string // "" is btree
+	Method           string // "" means btree.
 	Elements         []IndexElem
 	Include          []string
 	NullsNotDistinct bool

@@ -9,13 +9,13 @@ type CreateEnumStmt struct {
 	Labels []string
 }
 
-// AlterEnumStmt is ALTER TYPE … ADD VALUE, or RENAME VALUE if there is an old one.
+// AlterEnumStmt is ALTER TYPE … ADD VALUE, or ALTER TYPE … RENAME VALUE if Rename is set.
 type AlterEnumStmt struct {
 	Name        RangeVar
-	OldLabel    string // of RENAME VALUE
+	OldLabel    string // Old label, for RENAME VALUE.
 	Label       string
 	IfNotExists bool
-	Neighbor    string // of BEFORE and AFTER; "": at the end
+	Neighbor    string // Label named by BEFORE or AFTER; "" adds the value at the end.
 	Before      bool
 	Rename      bool
 }
@@ -29,7 +29,7 @@ type CreateDomainStmt struct {
 	Constraints []Constraint
 }
 
-// AlterDomainKind is what ALTER DOMAIN does.
+// AlterDomainKind identifies the action of ALTER DOMAIN.
 type AlterDomainKind byte
 
 // Kinds of ALTER DOMAIN.
@@ -44,14 +44,14 @@ const (
 	DomainRenameConstraint
 )
 
-// AlterDomainStmt is ALTER DOMAIN with what only domains have.
+// AlterDomainStmt represents the forms of ALTER DOMAIN that are specific to domains.
 type AlterDomainStmt struct {
 	Kind       AlterDomainKind
 	Name       RangeVar
-	Expr       Expr // of SET DEFAULT
+	Expr       Expr // Expression of SET DEFAULT.
 	Text       string
-	Constraint *Constraint // of ADD
-	Old, New   string      // names of constraints
+	Constraint *Constraint // Constraint to add.
+	Old, New   string      // Constraint names.
 	IfExists   bool
 	Behavior   DropBehavior
 }

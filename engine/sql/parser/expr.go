@@ -216,7 +216,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 	}
 }
 
-// inRestricted tells whether an operator may stand in b_expr.
+// inRestricted reports whether an operator may stand in b_expr.
 func (p *parser) inRestricted(prec int) bool {
 	switch prec {
 	case precIs:
@@ -227,7 +227,7 @@ func (p *parser) inRestricted(prec int) bool {
 	return false
 }
 
-// endsHere tells whether a word that could be an operator ends the expression.
+// endsHere reports whether a word that could be an operator ends the expression.
 func (p *parser) endsHere(mode exprMode) bool {
 	k := p.tok.kind
 	switch {
@@ -308,7 +308,7 @@ func (p *parser) qualOp() []string {
 	return op
 }
 
-// isOperator tells whether the token is an operator (all_Op).
+// isOperator reports whether the token is an operator (all_Op).
 func (k kind) isOperator() bool {
 	switch k {
 	case tokOp, '+', '-', '*', '/', '%', '^', '<', '>', '=', tokLessEquals, tokGreaterEquals, tokNotEquals:

@@ -22,7 +22,7 @@ func (p *parser) call(name []string, pos Pos) Expr {
 // callPos has the positions of the parts of a call that the modifiers of a type can't have.
 type callPos struct{ arg, sort Pos } // the first argument with a name, ORDER BY
 
-// application is func_application. plain tells whether the arguments could be the
+// application is func_application. plain reports whether the arguments could be the
 // modifiers of a type, but for what callPos says.
 func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, plain bool) {
 	f = &FuncCall{Name: name, Pos: pos}
@@ -129,7 +129,7 @@ func (p *parser) plainCall(name string, pos Pos, first Expr) Expr {
 	return f
 }
 
-// startsNamedArg tells whether an argument with a name comes, which makes
+// startsNamedArg reports whether an argument with a name comes, which makes
 // SUBSTRING and OVERLAY plain functions.
 func (p *parser) startsNamedArg() bool {
 	return p.tok.kind.isTypeFunctionName() && (p.peek() == tokColonEquals || p.peek() == tokEqualsGreater)

@@ -87,7 +87,7 @@ func (p *parser) keywordExpr(k kind, mode exprMode) Expr {
 	return p.nameExpr()
 }
 
-// startsTypedConst tells whether a type's key word starts a constant of that type
+// startsTypedConst reports whether a type's key word starts a constant of that type
 // (INTERVAL '1 day') rather than being a name.
 func (p *parser) startsTypedConst(k kind) bool {
 	switch k {

@@ -5,12 +5,11 @@ import "strings"
 // hidden stands in place of a password.
 const hidden = "'***'"
 
-// HidePasswords returns a message with the literals after the word PASSWORD replaced, as
-// others than its sender may see it. What can't be cut into tokens any more behind that
-// word is left out altogether.
+// HidePasswords redacts the literals that follow the word PASSWORD in a query message, so that the message can be
+// shown to other users. Any text after that word that cannot be tokenized is removed entirely.
 //
-// Whether a backslash goes with the quote behind it depends on the sender's settings. If that
-// matters, all behind the first PASSWORD is left out.
+// Whether a backslash escapes a following quote depends on the sender's settings. If that affects the result, all
+// text after the first PASSWORD is removed.
 func HidePasswords(src string) string {
 	at := indexFold(src, "password")
 	if at < 0 {

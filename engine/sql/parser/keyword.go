@@ -112,14 +112,14 @@ func (k kind) isKeyword() bool { return k >= firstKeyword }
 // word returns the entry of a key word's kind.
 func (k kind) word() *keyword { return &keywordTable[k-firstKeyword] }
 
-// Keyword is a key word as pg_get_keywords shows it.
+// Keyword describes a keyword as pg_get_keywords lists it.
 type Keyword struct {
 	Word      string
-	Class     byte // U, C, T or R
+	Class     byte // Category: U (unreserved), C (column name), T (type or function name) or R (reserved).
 	BareLabel bool
 }
 
-// Keywords returns all key words, in alphabetical order.
+// Keywords returns all keywords in alphabetical order.
 func Keywords() []Keyword {
 	list := make([]Keyword, len(keywordTable))
 	for i, k := range keywordTable {

@@ -6,13 +6,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Strings says how strings are read. The zero value is PostgreSQL's default.
+// Strings controls how string literals are parsed. The zero value matches PostgreSQL's defaults.
 type Strings struct {
-	// Escapes: '…' has backslash escapes, as E'…' has. standard_conforming_strings is off.
+	// Escapes enables backslash escapes in '…', as in E'…' (standard_conforming_strings = off).
 	Escapes bool
-	// Warns: the first escape in such a '…' gives a warning. escape_string_warning is on.
+	// Warns enables a warning for the first escape in such a literal (escape_string_warning = on).
 	Warns bool
-	// NoQuote: \' is refused, because of backslash_quote.
+	// NoQuote rejects the escape \' (see backslash_quote).
 	NoQuote bool
 }
 

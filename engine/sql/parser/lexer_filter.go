@@ -89,7 +89,7 @@ func (f *filter) finishUnicode(t *token) *sqlstate.Error {
 	return f.resolveUnicode(t, escape)
 }
 
-// isEscapeChar tells whether UESCAPE may name a character (check_uescapechar).
+// isEscapeChar reports whether UESCAPE may name a character (check_uescapechar).
 func isEscapeChar(c byte) bool {
 	return !isHex(c) && c != '+' && c != '\'' && c != '"' && !isSpace(c)
 }

@@ -53,9 +53,9 @@ func (l *lexer) truncate(s string) string {
 	return short
 }
 
-// QuoteIdent writes a name so that it reads back as the same identifier
-// (quote_identifier): in quotes unless it is lower-case letters, digits and
-// underscores, and no key word but an unreserved one.
+// QuoteIdent quotes an identifier if necessary (quote_identifier). An identifier needs no quotes if it consists of
+// lower-case letters, digits and underscores, does not start with a digit, and is either not a keyword or an
+// unreserved one.
 func QuoteIdent(s string) string {
 	safe := s != "" && (s[0] >= 'a' && s[0] <= 'z' || s[0] == '_')
 	for i := 1; safe && i < len(s); i++ {
@@ -73,8 +73,8 @@ func QuoteIdent(s string) string {
 	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 }
 
-// ParseNameList reads a possibly qualified name as the input of regclass and the
-// text arguments of nextval do (stringToQualifiedNameList): 42602 if it is not one.
+// ParseNameList parses a possibly qualified name, as in the input of regclass or the text argument of nextval
+// (stringToQualifiedNameList). It fails with 42602 (invalid_name) if the syntax is invalid.
 func ParseNameList(s string) ([]string, error) {
 	names, ok := splitNames(s, '.')
 	if !ok || len(names) == 0 {
@@ -83,8 +83,8 @@ func ParseNameList(s string) ([]string, error) {
 	return names, nil
 }
 
-// SplitIdentifierList reads a list of identifiers with commas, the form of
-// search_path (SplitIdentifierString). An empty string is an empty list.
+// SplitIdentifierList parses a comma-separated list of identifiers, such as search_path (SplitIdentifierString). An
+// empty string is an empty list.
 func SplitIdentifierList(s string) ([]string, error) {
 	names, ok := splitNames(s, ',')
 	if !ok {

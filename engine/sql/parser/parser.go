@@ -1,19 +1,17 @@
-// Package parser turns the text of a query message into statements: PostgreSQL
-// 15's lexical rules and grammar for what seqd serves, by hand. It knows no
-// catalog; what a name means is decided later.
+// Package parser converts the text of a query message to syntax trees. It is a hand-written implementation of
+// PostgreSQL 15's lexer and of its grammar for the statements that seqd supports. It does not access the catalog;
+// names are resolved later.
 //
-// Three things follow PostgreSQL closely because clients see them: the key words
-// and their classes, the SQLSTATE, text and position of every error, and the
-// shape of the tree (ast.go). A syntax error is reported at the first token that
-// no statement could go on with, as an LALR(1) parser does, so the functions here
-// decide by one token wherever gram.y does.
+// Three things follow PostgreSQL closely because they affect what clients see: the keywords and their categories;
+// the SQLSTATE, text and position of every error; and the shape of the tree (ast.go). As in an LALR(1) parser, a
+// syntax error is reported at the first token that cannot continue any statement, so the parser uses one token of
+// lookahead wherever gram.y does.
 //
-// The text comes from anybody, so nothing may grow faster than it: time and memory
-// are linear in its length, and no tree is higher than MaxDepth, so that a
-// recursive walk over a statement is safe.
+// The input is untrusted. Time and memory are linear in its length, and no tree is deeper than MaxDepth, so it is
+// safe to walk a statement recursively.
 //
-// Most functions read what one rule of PostgreSQL's grammar (gram.y) describes. Their comments
-// name the rule or show the statement, as in "limitCount is limit_clause".
+// Most functions parse one rule of PostgreSQL's grammar (gram.y). Their comments name the rule or show the
+// statement, as in "limitCount is limit_clause".
 package parser
 
 import (
@@ -21,33 +19,31 @@ import (
 )
 
 const (
-	// MaxDepth is the height of the highest tree: nesting (parentheses, CASE,
-	// subqueries, NOT NOT …) and chains (1+1+…, x::t::t …) alike. PostgreSQL's own
-	// limit is its stack: with max_stack_depth at 2 MB, sums and calls end at 4,052,
-	// CASE at 1,953, subqueries at 2,099, UNION at 7,226, casts at 13,085.
+	// MaxDepth is the maximum depth of a syntax tree. It limits both nesting (parentheses, CASE, subqueries, NOT
+	// NOT …) and chains (1+1+…, x::t::t …). PostgreSQL is limited only by its stack. With max_stack_depth at
+	// 2 MB, it reaches a depth of 4,052 for sums and function calls, 1,953 for CASE, 2,099 for subqueries, 7,226
+	// for UNION and 13,085 for casts.
 	MaxDepth = 5000
 
-	// maxRecursion bounds the parser's own stack on the way down, before there is a
-	// tree to measure. An operator's operand and the parentheses around it count
-	// apart, so it is twice MaxDepth.
+	// maxRecursion limits the parser's own recursion, which happens before there is a tree to measure. It is twice
+	// MaxDepth, because an operand and the parentheses around it each take one level.
 	maxRecursion = 2 * MaxDepth
 
-	// maxTokens bounds the memory that a message takes: a token makes at most some
-	// 200 bytes of tree.
+	// maxTokens limits the memory needed to parse a message. A token adds at most about 200 bytes to the tree.
 	maxTokens = 1 << 20
 )
 
-// Result is what Parse made of a message.
+// Result is the result of parsing a message.
 type Result struct {
 	Stmts   []RawStmt
-	Notices []*sqlstate.Error // in the order of the text; to be sent even if there is an error
+	Notices []*sqlstate.Error // Notices in source order. They must be sent even if parsing fails.
 }
 
-// Parse is ParseWith for strings by the standard.
+// Parse calls ParseWith with standard-conforming strings.
 func Parse(sql string) (Result, error) { return ParseWith(sql, Strings{}) }
 
-// ParseWith parses a whole message, which may hold any number of statements: none of
-// them runs if one is wrong. The error is a *sqlstate.Error.
+// ParseWith parses a whole message, which may contain any number of statements. If any of them has a syntax error,
+// none of them may run. The error is a *sqlstate.Error.
 func ParseWith(sql string, strings Strings) (Result, error) {
 	var r Result
 	p, err := newParser(sql)
@@ -63,9 +59,8 @@ func ParseWith(sql string, strings Strings) (Result, error) {
 	return r, nil
 }
 
-// ParseTypeName parses the name of a type as the input of regtype does
-// (parseTypeString). Its errors have no position: the text is a value, not part
-// of the message.
+// ParseTypeName parses a type name as the input function of regtype does (parseTypeString). Its errors have no
+// position, because the text is a value rather than part of the message.
 func ParseTypeName(s string) (TypeName, error) {
 	var t TypeName
 	p, err := newParser(s)

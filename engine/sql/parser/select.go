@@ -1,6 +1,6 @@
 package parser
 
-// startsSelect tells whether a query starts at the token in hand, where an
+// startsSelect reports whether a query starts at the token in hand, where an
 // expression may stand too: VALUES is also a column's name.
 func (p *parser) startsSelect() bool {
 	switch p.tok.kind {
@@ -12,7 +12,7 @@ func (p *parser) startsSelect() bool {
 	return false
 }
 
-// continuesSelect tells whether a query in parentheses goes on after them.
+// continuesSelect reports whether a query in parentheses goes on after them.
 func (p *parser) continuesSelect() bool {
 	switch p.tok.kind {
 	case kwUnion, kwIntersect, kwExcept, kwOrder, kwLimit, kwOffset, kwFetch, kwFor:

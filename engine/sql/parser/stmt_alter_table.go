@@ -88,7 +88,7 @@ func (p *parser) alterAdd() AlterTableCmd {
 	return c
 }
 
-// tableElementStart tells whether a constraint begins here and not a column.
+// tableElementStart reports whether a constraint begins here and not a column.
 func (p *parser) tableElementStart() bool {
 	switch p.tok.kind {
 	case kwConstraint, kwCheck, kwUnique, kwPrimary, kwForeign:

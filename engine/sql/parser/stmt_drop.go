@@ -236,7 +236,7 @@ func (p *parser) routineArgument() (t TypeName, input bool) {
 	return p.typeName(), input
 }
 
-// startsTypeWords tells whether the word in hand begins a type of several words.
+// startsTypeWords reports whether the word in hand begins a type of several words.
 func (p *parser) startsTypeWords() bool {
 	switch p.tok.kind {
 	case kwDouble, kwTime, kwTimestamp, kwInterval, kwCharacter, kwChar, kwNational, kwNchar, kwBit, kwVarchar, kwSetof:

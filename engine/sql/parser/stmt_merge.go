@@ -12,13 +12,13 @@ type MergeStmt struct {
 
 func (*MergeStmt) statement() {}
 
-// MergeWhenClause is WHEN [NOT] MATCHED. Without Set, Delete and Insert it is DO NOTHING.
+// MergeWhenClause is WHEN [NOT] MATCHED. If none of Set, Delete and Insert is set, the action is DO NOTHING.
 type MergeWhenClause struct {
 	Matched   bool
 	Condition Expr
 	Set       []SetClause
 	Delete    bool
-	Insert    *InsertStmt // without a Relation, and with one row of VALUES at most
+	Insert    *InsertStmt // Has no Relation, and at most one row of VALUES.
 }
 
 // mergeStmt is MergeStmt.

@@ -50,7 +50,7 @@ func (p *parser) overriding() (whose string) {
 	return whose
 }
 
-// startsInsertColumns tells whether the parenthesis in hand holds the names of columns, and not
+// startsInsertColumns reports whether the parenthesis in hand holds the names of columns, and not
 // the query.
 func (p *parser) startsInsertColumns() bool {
 	switch next := p.peek(); next {

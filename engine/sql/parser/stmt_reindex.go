@@ -10,7 +10,7 @@ type ReindexStmt struct {
 
 // ClusterStmt is CLUSTER.
 type ClusterStmt struct {
-	Relation *RangeVar // nil: all tables that were clustered before
+	Relation *RangeVar // nil means all previously clustered tables.
 	Index    string    // "" if not given
 	Options  []ExplainOption
 }

@@ -91,7 +91,7 @@ func (p *parser) setConstraints() Statement {
 	return s
 }
 
-// namesVariable tells whether the word in hand is a variable's name, though it
+// namesVariable reports whether the word in hand is a variable's name, though it
 // may be one that starts a special form: what follows a name decides.
 func (p *parser) namesVariable() bool {
 	if !p.tok.kind.isColID() {

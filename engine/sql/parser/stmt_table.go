@@ -41,7 +41,7 @@ func (p *parser) createTable(persistence Persistence) Statement {
 	return s
 }
 
-// isNameList tells whether the parenthesis in hand holds the column names of CREATE
+// isNameList reports whether the parenthesis in hand holds the column names of CREATE
 // TABLE AS and not definitions: a name that a comma or parenthesis follows. It looks
 // two tokens ahead, which only the text can tell.
 func (p *parser) isNameList() bool {

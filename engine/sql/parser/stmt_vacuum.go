@@ -2,15 +2,15 @@ package parser
 
 // VacuumStmt is VACUUM and ANALYZE.
 type VacuumStmt struct {
-	Analyze   bool            // the statement is ANALYZE
-	Options   []ExplainOption // those of the old syntax are written as in parentheses
+	Analyze   bool            // Whether the statement is ANALYZE rather than VACUUM.
+	Options   []ExplainOption // Options in the legacy syntax are converted to the parenthesized form.
 	Relations []VacuumRelation
 }
 
 // VacuumRelation is a relation that VACUUM or ANALYZE names.
 type VacuumRelation struct {
 	Name    RangeVar
-	Columns []string // nil: all
+	Columns []string // nil means all columns.
 }
 
 func (*VacuumStmt) statement() {}

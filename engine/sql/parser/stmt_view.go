@@ -12,11 +12,11 @@ type ViewStmt struct {
 	Persistence Persistence
 	Replace     bool
 	Name        RangeVar
-	Columns     []string    // nil: those of the query
-	Options     []RelOption // WITH CHECK OPTION is the last of them
-	// Query is the WITH RECURSIVE that the view stands for, if it is RECURSIVE.
+	Columns     []string    // nil to use the query's column names.
+	Options     []RelOption // WITH CHECK OPTION, if present, is the last option.
+	// Query is the view's query. For a RECURSIVE view, it is the equivalent WITH RECURSIVE query.
 	Query *SelectStmt
-	// Text is the source text of Query, and Escapes how it is to be read: see Strings.
+	// Text is the source text of Query. Escapes is the value of Strings.Escapes with which it must be parsed.
 	Text    string
 	Escapes bool
 }
@@ -27,10 +27,10 @@ func (*ViewStmt) statement() {}
 type RelOption struct {
 	Namespace, Name string
 	Value           string
-	Given           bool // it has a value
+	Given           bool // Whether the option has a value.
 }
 
-// startsView tells whether the words behind CREATE lead to VIEW.
+// startsView reports whether the words behind CREATE lead to VIEW.
 func (p *parser) startsView() bool {
 	saved := *p
 	defer func() { *p = saved }()
@@ -102,8 +102,8 @@ func (s *ViewStmt) makeRecursive() {
 	s.Text = fmt.Sprintf("WITH RECURSIVE %s(%s) AS (%s) SELECT %[2]s FROM %[1]s", QuoteIdent(item.Name), strings.Join(quoted, ", "), s.Text)
 }
 
-// ParseWithoutViews is ParseWith for a message whose views have syntax that seqd does not know, as those in the dump of
-// a newer PostgreSQL may. They come without their Query.
+// ParseWithoutViews is like ParseWith, but skips the queries of views and leaves ViewStmt.Query nil. It is used for
+// views whose syntax seqd does not support, such as those in a dump from a newer PostgreSQL.
 func ParseWithoutViews(sql string, literals Strings) (r Result, ok bool) {
 	p, err := newParser(sql)
 	if err == nil {

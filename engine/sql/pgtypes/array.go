@@ -7,10 +7,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// MaxDims is how many dimensions an array may have.
+// MaxDims is the maximum number of dimensions of an array.
 const MaxDims = 6
 
-// MaxArraySize is how many elements an array may have.
+// MaxArraySize is the maximum number of elements in an array.
 const MaxArraySize = 134217727
 
 func appendVector(dst []byte, a *Array) []byte {
@@ -130,7 +130,7 @@ type arrayReader struct {
 	lens  []int32 // length of each depth, -1 while unknown
 }
 
-// ParseArrayWith reads an array literal, with parse reading the elements.
+// ParseArrayWith parses an array literal, calling parse for each element.
 func ParseArrayWith(elem OID, s string, parse func(string) (Value, error)) (Value, error) {
 	r := &arrayReader{src: s, elem: elem, parse: parse}
 	lowers, err := r.bounds()

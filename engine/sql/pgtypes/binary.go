@@ -8,13 +8,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// AppendBinary is AppendBinaryIn for a client that speaks UTF-8.
+// AppendBinary calls AppendBinaryIn with the UTF-8 encoding.
 func AppendBinary(dst []byte, typ OID, v Value) ([]byte, error) {
 	return AppendBinaryIn(nil, dst, typ, v)
 }
 
-// AppendBinaryIn appends the value as the type's send function writes it, with texts in the
-// client's encoding; nil means UTF-8. A type without such a function is 42883, as PostgreSQL says.
+// AppendBinaryIn appends v in the binary format of the type's send function. Strings are converted to the client
+// encoding enc; nil means UTF-8. As in PostgreSQL, a type without a send function fails with 42883
+// (undefined_function).
 func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, error) {
 	be := binary.BigEndian
 	switch typ {
@@ -127,21 +128,20 @@ func appendRecordBinary(enc *charset.Encoding, dst []byte, r *RecordValue) ([]by
 	return dst, nil
 }
 
-// ErrBinaryLength says that a binary value has bytes left over: the session
-// reports it as "incorrect binary data format in bind parameter N".
+// ErrBinaryLength indicates that a binary value has trailing bytes. The session reports it as "incorrect binary
+// data format in bind parameter N".
 var ErrBinaryLength = sqlstate.New(sqlstate.InvalidBinaryRepresentation, "incorrect binary data format")
 
 func tooShort() error {
 	return sqlstate.New(sqlstate.ProtocolViolation, "insufficient data left in message")
 }
 
-// ParseBinary is ParseBinaryIn for a client that speaks UTF-8.
+// ParseBinary calls ParseBinaryIn with the UTF-8 encoding.
 func ParseBinary(typ OID, b []byte) (Value, error) { return ParseBinaryIn(nil, typ, b) }
 
-// ParseBinaryIn reads a value as the type's receive function does. Texts are in the client's
-// encoding; nil means UTF-8. The error is 08P01 if bytes are
-// missing, ErrBinaryLength if there are too many, and 22P03 or the type's own if they make no
-// sense.
+// ParseBinaryIn parses a value as the type's receive function does. Strings are in the client encoding enc; nil
+// means UTF-8. The error is 08P01 (protocol_violation) if the input is too short, ErrBinaryLength if it is too
+// long, and 22P03 (invalid_binary_representation) or a type-specific error if it is invalid.
 func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	be := binary.BigEndian
 	if n := fixedSize(typ); n > 0 {

@@ -33,10 +33,10 @@ var (
 	endTimestamp = DaysFromCivil(294277, 1, 1) * MicrosPerDay
 )
 
-// FromUnixMicros turns microseconds since 1970 into a timestamp value.
+// FromUnixMicros converts microseconds since the Unix epoch to a timestamp value.
 func FromUnixMicros(us int64) Value { return NewInt(us + UnixEpochDays*MicrosPerDay) }
 
-// DaysFromCivil returns the number of a day, which is 0 for 2000-01-01. Year 0 is 1 BC.
+// DaysFromCivil converts a calendar date to the number of days since 2000-01-01. Year 0 is 1 BC.
 func DaysFromCivil(y, m, d int64) int64 {
 	if m <= 2 {
 		y--
@@ -67,13 +67,13 @@ func CivilFromDays(days int64) (y, m, d int64) {
 	return y, m, d
 }
 
-// SplitTimestamp cuts a timestamp into days and microseconds of the day.
+// SplitTimestamp splits a timestamp into days and microseconds since midnight.
 func SplitTimestamp(us int64) (days, micros int64) {
 	days = floorDiv(us, MicrosPerDay)
 	return days, us - days*MicrosPerDay
 }
 
-// DaysInMonth returns the length of a month.
+// DaysInMonth returns the number of days in a month.
 func DaysInMonth(y, m int64) int64 {
 	return DaysFromCivil(y, m+1, 1) - DaysFromCivil(y, m, 1)
 }

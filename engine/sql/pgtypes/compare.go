@@ -8,9 +8,8 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// Compare orders two values of one type as its default B-tree operator class
-// does, with strings by their bytes (collation "C"). Both are not NULL. Types
-// without an ordering compare by their text.
+// Compare compares two non-NULL values of the same type as the type's default B-tree operator class does. Strings
+// are compared bytewise (collation "C"). Types without an ordering are compared by their text.
 func Compare(typ OID, a, b Value) int {
 	switch typ {
 	case Bool, Int2, Int4, Int8, Date, Timestamp, Timestamptz, Time, Oid, XID, CID, TID:
@@ -67,7 +66,7 @@ func compareFloat(a, b float64) int {
 	return 0
 }
 
-// CompareNumeric orders numerics. NaN is equal to itself, and above everything else.
+// CompareNumeric compares two numeric values. NaN is equal to itself and greater than all other values.
 func CompareNumeric(a, b *apd.Decimal) int {
 	an, bn := a.Form == apd.NaN, b.Form == apd.NaN
 	switch {
@@ -141,8 +140,8 @@ func compareRecord(a, b *RecordValue) int {
 	return cmp.Compare(len(a.Fields), len(b.Fields))
 }
 
-// AppendKey appends bytes that are equal exactly for values that Compare takes
-// for equal: a key for hashing and grouping. NULLs are equal to each other.
+// AppendKey appends a key for hashing and grouping. Two keys are equal if and only if Compare considers the values
+// equal. NULLs are equal to each other.
 func AppendKey(dst []byte, typ OID, v Value) []byte {
 	if v.IsNull() {
 		return append(dst, 0)
@@ -151,7 +150,7 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 	dst = append(dst, 1, 0, 0, 0, 0)
 	switch {
 	case typ == Float4 || typ == Float8:
-		dst = appendFloat(dst, v.Float()+0, 64) // -0 + 0 is 0: the zeros are equal
+		dst = appendFloat(dst, v.Float()+0, 64) // Adding 0 turns -0 into 0, so that both have the same key.
 	case typ == Numeric:
 		dst = appendNumeric(dst, trimNumeric(v.Numeric()))
 	case typ == BPChar:

@@ -108,8 +108,8 @@ func infinite(typ OID, word string) (Value, bool) {
 	return Null(), false
 }
 
-// TimestampInRange tells whether PostgreSQL can hold the timestamp.
+// TimestampInRange reports whether a timestamp is within PostgreSQL's range.
 func TimestampInRange(us int64) bool { return us >= minTimestamp && us < endTimestamp }
 
-// DateInRange tells whether PostgreSQL can hold the date.
+// DateInRange reports whether a date is within PostgreSQL's range.
 func DateInRange(days int64) bool { return days >= minDate && days <= maxDate }

@@ -76,13 +76,13 @@ func (s *Style) zoneAt(us int64) (east int64, name string) {
 // unixSeconds returns a timestamp in whole seconds since 1970.
 func unixSeconds(us int64) int64 { return floorDiv(us, MicrosPerSecond) - UnixEpochDays*86400 }
 
-// ToLocal turns a timestamptz into the local time, which is a timestamp.
+// ToLocal converts a timestamptz to a timestamp in the style's time zone.
 func (s *Style) ToLocal(us int64) int64 {
 	east, _ := s.zoneAt(us)
 	return us + east*MicrosPerSecond
 }
 
-// FromLocal turns a local time into a timestamptz.
+// FromLocal converts a timestamp in the style's time zone to a timestamptz.
 func (s *Style) FromLocal(us int64) int64 {
 	return us - timezone.LocalOffset(s.Zone, unixSeconds(us))*MicrosPerSecond
 }

@@ -122,7 +122,7 @@ func (d *dateDecoder) clockMicros() int64 {
 	return d.hour*MicrosPerHour + d.minute*MicrosPerMinute + d.second*MicrosPerSecond + d.micros
 }
 
-// timeOverflows tells whether the time is beyond a day (time_overflows). 24:00:00 is the last
+// timeOverflows reports whether the time is beyond a day (time_overflows). 24:00:00 is the last
 // moment of a day.
 func (d *dateDecoder) timeOverflows() bool {
 	return d.hour < 0 || d.hour > 24 || d.minute < 0 || d.minute > 59 || d.second < 0 || d.second > 60 ||

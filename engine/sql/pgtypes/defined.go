@@ -17,10 +17,10 @@ const (
 	arrayTypes  OID = 0x10000000 // from a type to the array of it
 )
 
-// IsEnum tells whether a type is an enum.
+// IsEnum reports whether a type is an enum.
 func IsEnum(oid OID) bool { return oid&^(arrayTypes-1) == enumTypes }
 
-// isDefined tells whether a user has made a type, or the type of its elements.
+// isDefined reports whether a user has made a type, or the type of its elements.
 func isDefined(oid OID) bool { return oid >= enumTypes && oid < domainTypes+2*arrayTypes }
 
 // defined returns the properties of such a type.
@@ -44,12 +44,12 @@ func defined(oid OID) *Type {
 // typeMark stands on both sides of a type's OID in a text. No text of a user has it.
 const typeMark = "\x03"
 
-// Mark returns what stands for the name of a type that a user has made, in messages and in the texts
-// of expressions. Whoever shows or parses the text puts the name there, by ReplaceMarks. So the name is
-// the one that the type has then, and is written as the reader's search path asks for.
+// Mark returns a placeholder for the name of a user-defined type, for use in messages and stored expressions. Code
+// that displays or parses the text calls ReplaceMarks first. The result therefore has the type's current name,
+// qualified as the reader's search path requires.
 func Mark(oid OID) string { return typeMark + strconv.FormatUint(uint64(oid), 10) + typeMark }
 
-// ReplaceMarks returns a text with the names of types in place of their marks.
+// ReplaceMarks replaces each placeholder in text (see Mark) with the result of name.
 func ReplaceMarks(text string, name func(OID) string) string {
 	if !strings.Contains(text, typeMark) {
 		return text
@@ -63,12 +63,12 @@ func ReplaceMarks(text string, name func(OID) string) string {
 	return strings.Join(parts, "")
 }
 
-// NewEnum makes a value of an enum. label is the OID of its label, and sort tells where the label stands
-// among the others.
+// NewEnum returns an enum value. label is the OID of its label, and sort is the label's sort order
+// (pg_enum.enumsortorder).
 func NewEnum(label OID, sort float32, name string) Value {
 	place := int32(math.Float32bits(sort))
 	if place < 0 {
-		place ^= math.MaxInt32 // so that integers have the order of the floats
+		place ^= math.MaxInt32 // Make the integers sort in the same order as the floats.
 	}
 	return Value{num: int64(place)<<32 | int64(label), str: name, valid: true}
 }

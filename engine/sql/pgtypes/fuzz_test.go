@@ -40,7 +40,7 @@ func FuzzParseText(f *testing.F) {
 	})
 }
 
-// isUTF8Type tells whether the text could have come from a client at all.
+// isUTF8Type reports whether the text could have come from a client at all.
 func isUTF8Type(_ OID, s string) bool {
 	_, err := validText(nil, []byte(s))
 	return err == nil

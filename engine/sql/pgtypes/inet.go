@@ -10,14 +10,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// InetValue is an inet or cidr: an address of 4 or 16 bytes, and the length of its netmask. A Value
-// holds the text that PostgreSQL shows of it, which is the same for equal addresses.
+// InetValue is an inet or cidr value: an address of 4 or 16 bytes and a netmask length. A Value stores it in
+// PostgreSQL's text format, which is the same for equal addresses.
 type InetValue struct {
 	Addr []byte
 	Bits int
 }
 
-// NewInet makes a value of type Inet or Cidr.
+// NewInet returns a value of type Inet or Cidr.
 func NewInet(typ OID, i InetValue) Value {
 	if typ == Cidr || i.Bits < 8*len(i.Addr) {
 		return NewText(i.Host() + "/" + strconv.Itoa(i.Bits))
@@ -46,8 +46,8 @@ func parseInet(typ OID, s string) (Value, error) {
 
 func (i InetValue) isNetwork() bool { return bytes.Equal(i.Addr, i.Masked(true)) }
 
-// Masked returns the address with the bits of the host (or, if network is false, those of the
-// network) cleared.
+// Masked returns the address with its host bits cleared if network is true, and with its network bits cleared
+// otherwise.
 func (i InetValue) Masked(network bool) []byte {
 	out := make([]byte, len(i.Addr))
 	for at, b := range i.Addr {
@@ -174,13 +174,13 @@ func parseGroups(s string) ([]byte, bool) {
 	return out, len(out) <= 16
 }
 
-// Host returns the address without its mask. The longest run of zeros in an IPv6 address is left
-// out, and one that holds an IPv4 address ends with it.
+// Host formats the address without its netmask. In an IPv6 address, the longest run of zero groups is abbreviated,
+// and an embedded IPv4 address is written in dotted notation.
 func (i InetValue) Host() string {
 	if len(i.Addr) == 4 {
 		return octetText(i.Addr)
 	}
-	start, length := -1, 1 // a single group of zeros is written
+	start, length := -1, 1 // A single zero group is not abbreviated.
 	for at := 0; at < 8; at++ {
 		run := 0
 		for at+run < 8 && i.group(at+run) == 0 {
@@ -222,7 +222,7 @@ func octetText(b []byte) string {
 	return strings.Join(parts, ".")
 }
 
-// Prefix returns how many of the first bits two addresses of one family share, up to limit.
+// Prefix returns the length in bits of the common prefix of two addresses of the same family, up to limit.
 func (i InetValue) Prefix(j InetValue, limit int) int {
 	for at := range i.Addr {
 		if x := i.Addr[at] ^ j.Addr[at]; x != 0 {
@@ -245,7 +245,7 @@ func compareInet(a, b InetValue) int {
 	return bytes.Compare(a.Addr, b.Addr)
 }
 
-// Family is how PostgreSQL numbers families of addresses in its storage and on the wire.
+// Family returns the address family number that PostgreSQL uses on disk and on the wire.
 func (i InetValue) Family() byte {
 	if len(i.Addr) == 4 {
 		return 2

@@ -35,7 +35,7 @@ var intervalUnits = func() map[string]intervalUnit {
 	return m
 }()
 
-// IntervalFullRange is a modifier's range of all fields.
+// IntervalFullRange is the field mask of an interval type modifier that includes all fields.
 const IntervalFullRange = 0x7fff
 
 // Fields of an interval's modifier (INTERVAL_MASK).
@@ -62,7 +62,8 @@ var rangeNames = []struct {
 	{minuteRange | secondRange, "minute to second"}, {fullRange, ""},
 }
 
-// IntervalRange tells whether a range of fields can be in a modifier, and its name.
+// IntervalRange returns the SQL name of an interval field mask, such as "day to second". ok is false if the mask is
+// not valid in a type modifier.
 func IntervalRange(mask int32) (name string, ok bool) {
 	for _, r := range rangeNames {
 		if r.mask == mask {
@@ -72,7 +73,7 @@ func IntervalRange(mask int32) (name string, ok bool) {
 	return "", false
 }
 
-// ParseInterval is interval_in: in PostgreSQL's form, the standard's, or ISO 8601's.
+// ParseInterval parses an interval in PostgreSQL, SQL standard or ISO 8601 format (interval_in).
 func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 	rng := int32(fullRange)
 	if typmod >= 0 {
@@ -348,7 +349,7 @@ func (a *intervalSum) clock(s string, rng int32, negate bool) dateProblem {
 	return noProblem
 }
 
-// FitInterval cuts an interval to a modifier's range and precision.
+// FitInterval adjusts an interval to the fields and precision of a type modifier.
 func FitInterval(v Value, typmod int32) (Value, error) {
 	if typmod < 0 {
 		return v, nil

@@ -23,23 +23,23 @@ const (
 
 var bigTen = big.NewInt(10)
 
-// Pow10 is 10^n.
+// Pow10 returns 10^n.
 func Pow10(n int) *big.Int { return new(big.Int).Exp(bigTen, big.NewInt(int64(n)), nil) }
 
-// NumericFromBig is coefficient × 10^-scale.
+// NumericFromBig returns coeff × 10^-scale.
 func NumericFromBig(coeff *big.Int, scale int) *apd.Decimal {
 	d := &apd.Decimal{Exponent: -int32(scale), Negative: coeff.Sign() < 0}
 	d.Coeff.SetMathBigInt(new(big.Int).Abs(coeff))
 	return d
 }
 
-// NumericFromInt returns the numeric of an integer, with scale 0.
+// NumericFromInt converts an integer to a numeric with scale 0.
 func NumericFromInt(n int64) *apd.Decimal { return apd.New(n, 0) }
 
-// NumericNaN is 'NaN'::numeric.
+// NumericNaN returns 'NaN'::numeric.
 func NumericNaN() *apd.Decimal { return &apd.Decimal{Form: apd.NaN} }
 
-// NumericInf returns an infinity.
+// NumericInf returns positive or negative infinity.
 func NumericInf(negative bool) *apd.Decimal {
 	return &apd.Decimal{Form: apd.Infinite, Negative: negative}
 }
@@ -56,13 +56,13 @@ func NumericBig(d *apd.Decimal) *big.Int {
 // NumericScale returns the display scale.
 func NumericScale(d *apd.Decimal) int { return int(-d.Exponent) }
 
-// NumericRound rounds a finite numeric to a scale, half away from zero, or pads
-// it with zeros; a negative scale rounds before the point.
+// NumericRound rounds a finite numeric to scale, half away from zero, or pads it with zeros. A negative scale
+// rounds to the left of the decimal point.
 func NumericRound(d *apd.Decimal, scale int) *apd.Decimal {
 	return numericTo(d, scale, true)
 }
 
-// NumericTrunc cuts a finite numeric to a scale.
+// NumericTrunc truncates a finite numeric to scale.
 func NumericTrunc(d *apd.Decimal, scale int) *apd.Decimal {
 	return numericTo(d, scale, false)
 }
@@ -99,7 +99,7 @@ func divRound(a, b *big.Int, round bool) *big.Int {
 	return q
 }
 
-// NumericCheck refuses a result that PostgreSQL's format can't hold.
+// NumericCheck returns d, or an error if d overflows PostgreSQL's numeric format.
 func NumericCheck(d *apd.Decimal) (*apd.Decimal, error) {
 	if d.Form == apd.Finite {
 		if d.NumDigits()+int64(d.Exponent) > maxNumericWeight || -d.Exponent > maxNumericScale {

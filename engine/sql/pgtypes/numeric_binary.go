@@ -50,8 +50,8 @@ func appendNumericBinary(dst []byte, d *apd.Decimal) []byte {
 	return dst
 }
 
-// NumericDigits returns the base-10000 digits without zeros at the ends, and the
-// weight of the first: PostgreSQL's own representation.
+// NumericDigits returns PostgreSQL's internal representation of d: its base-10000 digits without leading or
+// trailing zeros, and the weight of the first digit.
 func NumericDigits(d *apd.Decimal) (digits []uint16, weight int) {
 	if d.IsZero() {
 		return nil, 0

@@ -1,10 +1,10 @@
-// Package pgtypes is what seqd knows of PostgreSQL's types: their OIDs and
-// properties, one datum (Value), and the type's input, output, send and receive
-// functions with PostgreSQL's own errors. It knows no session and no catalog: a
-// name of a catalog object (regclass and kin) is resolved above.
+// Package pgtypes implements PostgreSQL's data types: their OIDs and properties, the representation of a datum
+// (Value), and each type's input, output, send and receive functions, with PostgreSQL's error messages. It does not
+// depend on a session or the catalog. Package namespace resolves the object names in regclass and the other reg…
+// types.
 package pgtypes
 
-// OID is a type's object identifier. Built-in ones are fixed by PostgreSQL.
+// OID is a type's object identifier. Built-in types have the same OIDs as in PostgreSQL.
 type OID = uint32
 
 // OIDs of built-in types, named as in pg_type_d.h.

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Snapshot is a pg_snapshot: transactions before Min have ended, those from Max on are
-// to come, those in Running were running.
+// Snapshot is a pg_snapshot value. Transactions below Min have finished, those at or above Max had not yet started,
+// and those in Running were in progress.
 type Snapshot struct {
 	Min, Max uint64
-	Running  []uint64 // in order
+	Running  []uint64 // Transaction IDs in ascending order.
 }
 
 // String returns the text form.
@@ -22,8 +22,8 @@ func (s Snapshot) String() string {
 	return strconv.FormatUint(s.Min, 10) + ":" + strconv.FormatUint(s.Max, 10) + ":" + strings.Join(running, ",")
 }
 
-// ParseSnapshot reads the text form (PostgreSQL's parse_snapshot): IDs are in order and
-// between the edges, one that comes twice counts once. typ names the type in the error.
+// ParseSnapshot parses the text form of a snapshot (parse_snapshot). The IDs must be in ascending order and between
+// the bounds; duplicates are ignored. typ is the type name for error messages.
 func ParseSnapshot(typ, text string) (Snapshot, error) {
 	var s Snapshot
 	bad := invalidSyntax(typ, text)
@@ -61,7 +61,7 @@ func snapshotID(s string) (uint64, bool) {
 	return id, err == nil && id <= math.MaxInt64
 }
 
-// Visible tells whether a transaction had ended when the snapshot was taken.
+// Visible reports whether a transaction had finished when the snapshot was taken.
 func (s Snapshot) Visible(id uint64) bool {
 	if id < s.Min {
 		return true

@@ -5,36 +5,36 @@ import (
 	"time"
 )
 
-// DateOrder is which of day, month and year a date begins with.
+// DateOrder is the order of day, month and year in a date.
 type DateOrder byte
 
-// The orders of DateStyle.
+// The field orders that the DateStyle setting accepts.
 const (
 	MDY DateOrder = iota
 	DMY
 	YMD
 )
 
-// Style is what a session's settings say of how values are read and written. The
-// package's functions without one use Default.
+// Style holds the session settings that control how values are parsed and formatted. Functions of this package that
+// take no Style use Default.
 type Style struct {
 	Dates     string // ISO, Postgres, SQL or German
 	Order     DateOrder
 	Intervals string // postgres, postgres_verbose, sql_standard or iso_8601
-	// FloatDigits is extra_float_digits: above 0 the shortest text that is exact.
+	// FloatDigits is extra_float_digits. A value above 0 selects the shortest exact representation.
 	FloatDigits int
-	// Escape writes bytea in the form of old.
+	// Escape selects the legacy escape format for bytea output.
 	Escape bool
 	Zone   *time.Location
-	// Now returns the start of the transaction in microseconds since 2000, for the words now and
-	// today. If it is nil, such words are not read.
+	// Now returns the transaction's start time in microseconds since 2000-01-01, for special inputs such as "now"
+	// and "today". If Now is nil, those inputs are not accepted.
 	Now func() int64
 }
 
-// Default is how PostgreSQL writes without any setting, in UTC.
+// Default is the Style of PostgreSQL's default settings, with UTC as the time zone.
 var Default = &Style{Dates: "ISO", Intervals: "postgres", FloatDigits: 1, Zone: time.UTC}
 
-// ParseDateStyle takes the setting DateStyle apart.
+// ParseDateStyle splits a value of the DateStyle setting into the output format and the field order.
 func ParseDateStyle(s string) (dates string, order DateOrder) {
 	dates, word, _ := strings.Cut(s, ", ")
 	switch word {
@@ -55,7 +55,7 @@ func TextOf(typ OID, v Value) string { return Default.TextOf(typ, v) }
 // ParseText is Style.ParseText in the default style.
 func ParseText(typ OID, s string) (Value, error) { return Default.ParseText(typ, s) }
 
-// XMLSchema writes a date or timestamp as JSON has them: 2020-07-01T12:00:00+02:00.
+// XMLSchema formats a date or timestamp in the XML Schema format that JSON output uses: 2020-07-01T12:00:00+02:00.
 func (s *Style) XMLSchema(typ OID, v Value) string {
 	iso := *s
 	iso.Dates = "ISO"

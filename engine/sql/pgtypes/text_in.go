@@ -15,8 +15,8 @@ import (
 // spaces are what C's isspace takes in the C locale.
 const spaces = " \t\n\v\f\r"
 
-// ParseText reads a value as the type's input function does. Of a reg… type it takes numbers and
-// "-" alone, because names need the catalog: see namespace.InputText.
+// ParseText parses a value as the type's input function does. For a reg… type it accepts only a number or "-",
+// because resolving a name requires the catalog (see namespace.InputText).
 func (st *Style) ParseText(typ OID, s string) (Value, error) {
 	switch typ {
 	case Int8:
@@ -220,7 +220,7 @@ func digit(c byte) uint64 {
 	return 99
 }
 
-// ParseReg reads a reg… value that needs no catalog: a number, or "-".
+// ParseReg parses a reg… value that does not require the catalog: a number or "-".
 func ParseReg(typ OID, s string) (Value, error) {
 	if s == "-" {
 		return NewReg(0, ""), nil
@@ -235,7 +235,7 @@ func ParseReg(typ OID, s string) (Value, error) {
 	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot convert a name to type %s without access to the catalog", Format(typ))
 }
 
-// IsRegNumber tells whether a reg… input is taken for an OID: digits only.
+// IsRegNumber reports whether the input of a reg… type is a numeric OID, that is, consists only of digits.
 func IsRegNumber(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if s[i] < '0' || s[i] > '9' {
@@ -245,7 +245,8 @@ func IsRegNumber(s string) bool {
 	return s != ""
 }
 
-// ParseBoolText is parse_bool: unique prefixes of true, false, yes, no, on, off, 1, 0.
+// ParseBoolText parses a boolean (parse_bool). It accepts 1, 0, and unique prefixes of true, false, yes, no, on and
+// off.
 func ParseBoolText(s string) (value, ok bool) {
 	t := strings.ToLower(s)
 	if t == "" {
@@ -303,7 +304,7 @@ func mantissa(s string) string {
 	return s
 }
 
-// ClipName cuts to the 63 bytes of a name, at a character's boundary.
+// ClipName truncates s to the maximum name length of 63 bytes, at a character boundary.
 func ClipName(s string) string {
 	if len(s) <= 63 {
 		return s

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// AppendText appends the value as the type's output function writes it. For a NULL it appends
-// nothing, since each caller shows NULL in its own way.
+// AppendText appends v as the type's output function formats it. It appends nothing for NULL, because each caller
+// represents NULL differently.
 func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	if v.IsNull() {
 		return dst
@@ -68,7 +68,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	return append(dst, v.str...)
 }
 
-// TextOf is AppendText as a string.
+// TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
 	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID {
 		return v.str
@@ -176,7 +176,7 @@ func shortest(buf []byte, f float64, bits int) []byte {
 	return e
 }
 
-// halfway tells whether text lies exactly between f and one of its neighbours.
+// halfway reports whether text lies exactly between f and one of its neighbours.
 func halfway(text string, f float64, bits int) bool {
 	const exact = 256
 	x, _, err := big.ParseFloat(text, 10, exact, big.ToNearestEven)

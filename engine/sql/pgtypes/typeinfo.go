@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Type is what pg_type says of a built-in type.
+// Type describes a built-in type, as pg_type does.
 type Type struct {
 	OID       OID
 	Name      string
@@ -15,18 +15,18 @@ type Type struct {
 	Kind      byte  // typtype: b base, c composite, d domain, p pseudo, r range, m multirange
 	Category  byte
 	Preferred bool
-	Elem      OID // element type of an array (or of a subscriptable type such as name)
-	Array     OID // its array type, 0 if it has none
+	Elem      OID // Element type of an array, or of a subscriptable type such as name.
+	Array     OID // Corresponding array type; 0 if there is none.
 	Delim     byte
 	ByVal     bool
 	Align     byte
 	Storage   byte
-	Format    string // what format_type prints
-	// IsArray tells a true array type from a type that merely has elements.
+	Format    string // Name as format_type prints it.
+	// IsArray distinguishes a true array type from a type that is merely subscriptable.
 	IsArray bool
 	Schema  string
-	// Base and BaseTypmod are the type that a domain is over. Relation is the relation to whose
-	// rows a composite type belongs.
+	// Base and BaseTypmod are the base type of a domain. Relation is the relation whose row type a composite type
+	// is.
 	Base       OID
 	BaseTypmod int32
 	Relation   OID
@@ -69,7 +69,8 @@ func atoi(s string) uint32 {
 	return uint32(n)
 }
 
-// TypeByOID returns a built-in type, or what is known of one that a user has made.
+// TypeByOID returns a built-in type. For a user-defined type, it returns the properties that can be derived from
+// the OID.
 func TypeByOID(oid OID) (*Type, bool) {
 	if isDefined(oid) {
 		return defined(oid), true
@@ -78,17 +79,16 @@ func TypeByOID(oid OID) (*Type, bool) {
 	return t, ok
 }
 
-// TypeByName returns the built-in type of that internal name (int4, _text …).
+// TypeByName returns the built-in type with the given internal name, such as int4 or _text.
 func TypeByName(name string) (*Type, bool) { return TypeIn("pg_catalog", name) }
 
-// TypeIn returns a built-in type of a schema.
+// TypeIn returns the built-in type with the given schema and name.
 func TypeIn(schema, name string) (*Type, bool) {
 	t, ok := typesOnce().byName[schema+"."+name]
 	return t, ok
 }
 
-// BaseOf returns the type that a domain is over, with the domain's modifier. It returns any other
-// type as it is.
+// BaseOf returns the base type and type modifier of a built-in domain. Any other type is returned unchanged.
 func BaseOf(oid OID) (base OID, typmod int32) {
 	if t, ok := TypeByOID(oid); ok && t.Base != 0 {
 		return t.Base, t.BaseTypmod
@@ -99,7 +99,7 @@ func BaseOf(oid OID) (base OID, typmod int32) {
 // Types returns all built-in types in OID order.
 func Types() []*Type { return typesOnce().all }
 
-// Format is format_type(oid, NULL): the SQL name that messages use.
+// Format returns the SQL name of a type for use in messages, as format_type(oid, NULL) does.
 func Format(oid OID) string {
 	if oid == 0 {
 		return "-"
@@ -110,7 +110,7 @@ func Format(oid OID) string {
 	return "???"
 }
 
-// ElemOf returns the element type if oid is an array type, else 0.
+// ElemOf returns the element type of an array type, or 0 if oid is not an array type.
 func ElemOf(oid OID) OID {
 	if isDefined(oid) {
 		if oid&arrayTypes == 0 {
@@ -124,7 +124,7 @@ func ElemOf(oid OID) OID {
 	return 0
 }
 
-// ArrayOf returns the array type over oid, 0 if there is none.
+// ArrayOf returns the array type whose elements have type oid, or 0 if there is none.
 func ArrayOf(oid OID) OID {
 	if t, ok := TypeByOID(oid); ok {
 		return t.Array
@@ -132,7 +132,7 @@ func ArrayOf(oid OID) OID {
 	return 0
 }
 
-// Size is typlen, for RowDescription.
+// Size returns a type's typlen, for RowDescription.
 func Size(oid OID) int16 {
 	if t, ok := TypeByOID(oid); ok {
 		return t.Len
@@ -140,7 +140,7 @@ func Size(oid OID) int16 {
 	return -1
 }
 
-// IsPolymorphic tells whether oid is one of the any… types that a call binds.
+// IsPolymorphic reports whether oid is a polymorphic type, such as anyelement.
 func IsPolymorphic(oid OID) bool {
 	switch oid {
 	case AnyElement, AnyArray, AnyNonArray, AnyEnum, AnyRange, AnyMultirange,
@@ -150,8 +150,7 @@ func IsPolymorphic(oid OID) bool {
 	return false
 }
 
-// IsReg tells whether oid is one of the reg… types, whose input and output look
-// into the catalog.
+// IsReg reports whether oid is one of the reg… types, whose input and output require the catalog.
 func IsReg(oid OID) bool {
 	switch oid {
 	case Regproc, Regprocedure, Regoper, Regoperator, Regclass, Regtype, Regrole, Regnamespace,
@@ -161,7 +160,7 @@ func IsReg(oid OID) bool {
 	return false
 }
 
-// FormatTypmod is format_type(oid, typmod).
+// FormatTypmod returns the SQL name of a type with its modifier, as format_type(oid, typmod) does.
 func FormatTypmod(oid OID, typmod int32) string {
 	base, suffix := oid, ""
 	if e := ElemOf(oid); e != 0 && oid != Int2Vector && oid != OidVector {
@@ -169,7 +168,7 @@ func FormatTypmod(oid OID, typmod int32) string {
 	}
 	name := Format(base)
 	if typmod < 0 {
-		// Without a length these names mean length 1 in SQL, so their other names show.
+		// In SQL, these types default to length 1, so use the alternative names that imply no length.
 		switch base {
 		case BPChar:
 			name = "bpchar"

@@ -7,13 +7,19 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// Value is one datum without its type: whoever holds it knows the type. The
-// zero Value is NULL. It is copied freely; what it points to is never changed.
+// Value is a datum. It does not record its type, so the holder must know the type. The zero Value is NULL. A Value
+// can be copied freely, because the data that it points to is immutable.
 //
-// Representation by type: integers, OIDs, bool, date (days since 2000-01-01),
-// time, timestamps (microseconds since 2000-01-01) in num; floats as bits in num;
-// strings and bytea in str; a reg… type has its OID in num and the name to show
-// in str; an enum has the same of its label, with the label's place in the upper half of num; numeric, interval, timetz, arrays and records hang on ref.
+// The representation depends on the type:
+//
+//   - Integers, OIDs, bool, date (days since 2000-01-01), time and timestamps (microseconds since 2000-01-01) are
+//     in num.
+//   - Floats are in num, as their bit pattern.
+//   - Strings and bytea are in str.
+//   - A reg… value has its OID in num and its display name in str.
+//   - An enum value has its label's OID in the lower half of num, the label's sort order in the upper half, and the
+//     label in str.
+//   - Numeric, interval, timetz, array and record values are in ref.
 type Value struct {
 	num   int64
 	str   string
@@ -31,14 +37,14 @@ type Array struct {
 // Dim is one dimension of an array.
 type Dim struct{ Len, Lower int32 }
 
-// RecordValue is a row value; only a record knows its fields' types.
+// RecordValue is a row value. Unlike other values, it records the types of its fields.
 type RecordValue struct {
 	Types  []OID
 	Fields []Value
-	Names  []string // nil: f1, f2 …
+	Names  []string // Field names; nil means f1, f2 and so on.
 }
 
-// IntervalValue is an interval as PostgreSQL keeps it.
+// IntervalValue is an interval in PostgreSQL's internal representation.
 type IntervalValue struct {
 	Micros       int64
 	Days, Months int32
@@ -50,13 +56,13 @@ type TimetzValue struct {
 	Zone   int32
 }
 
-// Null is SQL's NULL.
+// Null returns the SQL NULL value.
 func Null() Value { return Value{} }
 
-// NewInt makes an integer, OID or date/time value.
+// NewInt returns an integer, OID or date/time value.
 func NewInt(n int64) Value { return Value{num: n, valid: true} }
 
-// NewBool makes a boolean.
+// NewBool returns a boolean value.
 func NewBool(b bool) Value {
 	if b {
 		return Value{num: 1, valid: true}
@@ -64,46 +70,46 @@ func NewBool(b bool) Value {
 	return Value{valid: true}
 }
 
-// NewText makes a string of any string type.
+// NewText returns a value of any string type.
 func NewText(s string) Value { return Value{str: s, valid: true} }
 
-// NewBytes makes a bytea.
+// NewBytes returns a bytea value.
 func NewBytes(b []byte) Value { return Value{str: string(b), valid: true} }
 
-// NewFloat makes a float4 or float8.
+// NewFloat returns a float4 or float8 value.
 func NewFloat(f float64) Value {
-	if f != f { // C's NaN, which goes out in binary
+	if f != f { // Use C's bit pattern for NaN, which is visible in the binary format.
 		return Value{num: 0x7ff8 << 48, valid: true}
 	}
 	return Value{num: int64(math.Float64bits(f)), valid: true}
 }
 
-// NewNumeric makes a numeric. d must not be changed afterwards; its exponent is
-// at most 0 and is the display scale (see numeric.go).
+// NewNumeric returns a numeric value. The caller must not modify d afterward. The exponent of d must be at most 0,
+// and determines the display scale (see numeric.go).
 func NewNumeric(d *apd.Decimal) Value { return Value{ref: d, valid: true} }
 
-// NewReg makes a value of a reg… type with the name that its output shows; an
-// empty name shows the number.
+// NewReg returns a value of a reg… type that is displayed as display. If display is empty, the OID is displayed
+// instead.
 func NewReg(oid OID, display string) Value {
 	return Value{num: int64(oid), str: display, valid: true}
 }
 
-// WithText returns a value with a string beside its number, as reg… types and enums have one.
+// WithText returns v with its string set to s. reg… values and enums have a string in addition to their number.
 func (v Value) WithText(s string) Value { v.str = s; return v }
 
-// NewArray makes an array.
+// NewArray returns an array value.
 func NewArray(a *Array) Value { return Value{ref: a, valid: true} }
 
-// NewRecord makes a row value.
+// NewRecord returns a row value.
 func NewRecord(r *RecordValue) Value { return Value{ref: r, valid: true} }
 
-// NewInterval makes an interval.
+// NewInterval returns an interval value.
 func NewInterval(i IntervalValue) Value { return Value{ref: &i, valid: true} }
 
-// NewTimetz makes a time with time zone.
+// NewTimetz returns a value of type time with time zone.
 func NewTimetz(t TimetzValue) Value { return Value{ref: &t, valid: true} }
 
-// List makes a one-dimensional array that counts from 1.
+// List returns a one-dimensional array with lower bound 1.
 func List(elem OID, elems []Value) Value {
 	a := &Array{Elem: elem, Elems: elems}
 	if len(elems) > 0 {
@@ -112,10 +118,10 @@ func List(elem OID, elems []Value) Value {
 	return NewArray(a)
 }
 
-// IsNull tells whether v is NULL.
+// IsNull reports whether v is NULL.
 func (v Value) IsNull() bool { return !v.valid }
 
-// Refers tells whether there is more to v than a number and a string.
+// Refers reports whether v points to data other than its string, as an array or a numeric does.
 func (v Value) Refers() bool { return v.ref != nil }
 
 // Int returns the integer, OID, date or timestamp.
@@ -133,13 +139,13 @@ func (v Value) Text() string { return v.str }
 // Float returns the float.
 func (v Value) Float() float64 { return math.Float64frombits(uint64(v.num)) }
 
-// Numeric returns the numeric, nil if v is none.
+// Numeric returns the numeric, or nil if v is not a numeric.
 func (v Value) Numeric() *apd.Decimal { d, _ := v.ref.(*apd.Decimal); return d }
 
-// Array returns the array, nil if v is none.
+// Array returns the array, or nil if v is not an array.
 func (v Value) Array() *Array { a, _ := v.ref.(*Array); return a }
 
-// Record returns the row value, nil if v is none.
+// Record returns the row value, or nil if v is not a row value.
 func (v Value) Record() *RecordValue { r, _ := v.ref.(*RecordValue); return r }
 
 // Interval returns the interval.
@@ -158,8 +164,8 @@ func (v Value) Timetz() TimetzValue {
 	return TimetzValue{}
 }
 
-// Same tells whether two values of a type are the same datum, written the same way. Values
-// that differ may still be equal in SQL.
+// Same reports whether two values of one type have identical representations. Values for which it returns false may
+// still be equal in SQL.
 func (v Value) Same(w Value) bool {
 	if v.valid != w.valid || v.num != w.num || v.str != w.str {
 		return false

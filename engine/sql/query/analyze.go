@@ -179,7 +179,7 @@ func (q *query) postpone() {
 	}
 }
 
-// compares tells whether ORDER BY or DISTINCT need a target.
+// compares reports whether ORDER BY or DISTINCT need a target.
 func (q *query) compares(target int) bool {
 	return q.distinct && len(q.on) == 0 || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
 }
@@ -190,7 +190,7 @@ func (q *query) setSortTypes() {
 	}
 }
 
-// computeVolatile tells whether running the query again may give other rows.
+// computeVolatile reports whether running the query again may give other rows.
 func (q *query) computeVolatile() bool {
 	if q.left != nil && (q.left.volatile || q.right.volatile) {
 		return true

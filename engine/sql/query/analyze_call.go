@@ -190,7 +190,7 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	return args, filter, err
 }
 
-// isAggregateName tells whether a name is an aggregate's: its arguments may hold
+// isAggregateName reports whether a name is an aggregate's: its arguments may hold
 // no other aggregate of their level.
 func isAggregateName(c *parser.FuncCall) bool {
 	for _, fn := range builtin.Functions(c.Name[len(c.Name)-1]) {

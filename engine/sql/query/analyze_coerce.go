@@ -89,7 +89,7 @@ func preferred(t pgtypes.OID) bool {
 	return ok && typ.Preferred
 }
 
-// canCoerce tells whether each of the inputs converts to the target beside it, as far as ctx
+// canCoerce reports whether each of the inputs converts to the target beside it, as far as ctx
 // allows (can_coerce_type).
 func canCoerce(inputs, targets []pgtypes.OID, ctx coercion) bool {
 	generic := false

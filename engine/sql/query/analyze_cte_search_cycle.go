@@ -53,8 +53,8 @@ func (s *scope) newTrail(c *withItem) (*trail, error) {
 	return t, needEquality(typ, 0)
 }
 
-// attach adds the columns to the item's query. Its second part hands on those of the parent, as its
-// last targets.
+// attach adds the columns to the item's query. The recursive term passes the parent row's SEARCH and
+// CYCLE columns on as its last targets.
 func (t *trail) attach(c *cte) error {
 	q, n := c.q, len(c.q.cols)
 	switch {
@@ -89,7 +89,7 @@ func (t *trail) attach(c *cte) error {
 	return nil
 }
 
-// goesOnExpr tells whether a trail goes on from the parent row: always, unless that has closed a cycle.
+// goesOnExpr reports whether a trail goes on from the parent row: always, unless that has closed a cycle.
 // It has no text in SQL, so a view that has one is shown as it was written.
 type goesOnExpr struct {
 	info

@@ -132,7 +132,8 @@ func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 	return e, f.err
 }
 
-// DomainCheck analyses CHECK of a domain over a type, and returns the text that the catalog keeps.
+// DomainCheck analyzes the CHECK expression of a domain with base type typ, and returns the text to store in the
+// catalog.
 func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typmod int32) (string, error) {
 	a := &analyzer{s: s}
 	a.value = &cellExpr{info: info{t: typ, mod: typmod}, slot: a.newCell()}
@@ -169,8 +170,8 @@ func prettyCheck(s Session, text string, domain *engine.Domain) string {
 	return d.b.String()
 }
 
-// CheckDomain refuses a domain's new constraint if a column of a table has a value that violates it. t
-// has nothing but that constraint.
+// CheckDomain returns an error if a value in a table's column violates a new domain constraint. t must contain only
+// that constraint.
 func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) error {
 	a := &analyzer{s: s}
 	rel := newHeapRelation(s.Database(), table)

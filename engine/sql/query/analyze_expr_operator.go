@@ -185,7 +185,7 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 	return nil
 }
 
-// allReach tells whether all expressions convert to a type implicitly (verify_common_type).
+// allReach reports whether all expressions convert to a type implicitly (verify_common_type).
 func allReach(list []expr, t pgtypes.OID) bool {
 	for _, e := range list {
 		if !canCoerceOne(e.typ(), t) {
@@ -399,7 +399,7 @@ func (s *scope) rowOperator(op []string, left, right []expr, at parser.Pos) (exp
 	return &rowCompareExpr{info: inf, less: cmp, equal: equal, orEqual: first != name}, nil
 }
 
-// ordered tells whether a type has a default B-tree operator class.
+// ordered reports whether a type has a default B-tree operator class.
 func ordered(t pgtypes.OID) bool {
 	switch t {
 	case pgtypes.JSON, pgtypes.XML, pgtypes.XID, pgtypes.CID, pgtypes.AclItem, pgtypes.Unknown, pgtypes.Void,

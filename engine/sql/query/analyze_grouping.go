@@ -80,7 +80,7 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 	return nil
 }
 
-// writtenAs tells whether an argument is e, but for a cast that nobody wrote.
+// writtenAs reports whether an argument is e, but for a cast that nobody wrote.
 func writtenAs(arg, e expr) bool {
 	inner, implicit := castOf(arg)
 	return sameExpr(arg, e) || implicit && sameExpr(inner, e)
@@ -177,7 +177,7 @@ func (g *grouper) rewrite(e *expr) error {
 	return err
 }
 
-// determines tells whether every grouping set holds the primary key of a column's table
+// determines reports whether every grouping set holds the primary key of a column's table
 // (check_functional_grouping). Of a subquery's rows that key says nothing.
 func (g *grouper) determines(c *columnExpr) bool {
 	if c.rel == nil || c.rel.there != nil || c.tableOID == 0 || c.attnum <= 0 {

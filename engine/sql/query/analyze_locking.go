@@ -28,8 +28,8 @@ var lockStrengths = map[string]engine.LockModes{
 	"KEY SHARE": engine.ForKeyShare, "SHARE": engine.ForShare, "NO KEY UPDATE": engine.ForNoKeyUpdate, "UPDATE": engine.ForUpdate,
 }
 
-// Locks returns what a read-only transaction calls the statement if it locks rows that are not temporary,
-// else "".
+// Locks returns the statement's name for the error in a read-only transaction, such as "SELECT FOR UPDATE". It
+// returns "" if the statement locks no rows, or only rows of temporary tables.
 func (p *Plan) Locks() string {
 	for _, l := range p.locks {
 		if !engine.IsTemporary(l.table) {

@@ -134,7 +134,7 @@ func (e *aggExpr) newOrderedSet(f *frame, share *budget.Share) function.Accumula
 	return acc
 }
 
-// Add keeps a row. Only hypothetical rows are compared with NULLs.
+// Add stores a row. NULL inputs are ignored, except by hypothetical-set aggregates.
 func (s *orderedSetAcc) Add(args []value) error {
 	if args[0].IsNull() && !orderedSets[s.agg.fn.Name].hypothetical {
 		return nil

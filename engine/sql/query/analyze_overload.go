@@ -17,7 +17,7 @@ type candidate struct {
 	defaults int // arguments that the call leaves to their defaults
 }
 
-// exactly tells whether the first arguments have just these types.
+// exactly reports whether the first arguments have just these types.
 func exactly(args, inputs []pgtypes.OID) bool {
 	return len(args) >= len(inputs) && slices.Equal(args[:len(inputs)], inputs)
 }
@@ -80,7 +80,7 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	return byKnownType(list, inputs, unknowns)
 }
 
-// isPreferred tells whether a type is the preferred one of its category (IsPreferredType).
+// isPreferred reports whether a type is the preferred one of its category (IsPreferredType).
 func isPreferred(cat byte, t pgtypes.OID) bool { return category(t) == cat && preferred(t) }
 
 // best keeps the candidates with the highest score.

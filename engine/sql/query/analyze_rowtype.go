@@ -75,7 +75,7 @@ func compositeFields(typ pgtypes.OID) []rowField {
 	return out
 }
 
-// isRow tells whether a type's values are rows.
+// isRow reports whether a type's values are rows.
 func isRow(typ pgtypes.OID) bool {
 	if typ == pgtypes.Record {
 		return true

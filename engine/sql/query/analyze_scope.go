@@ -290,7 +290,7 @@ func (r *namespaceItem) bare(name string) *relColumn {
 	return c
 }
 
-// ambiguous tells whether a relation has two columns of that name.
+// ambiguous reports whether a relation has two columns of that name.
 func (r *namespaceItem) ambiguous(name string) bool {
 	n := 0
 	for i := range r.columns {

@@ -29,10 +29,11 @@ type viewSession struct {
 	items map[*parser.RangeVar]*namespaceItem
 }
 
-// Bindings tells package namespace what names mean.
+// Bindings returns the view's bindings, which package namespace uses to resolve names.
 func (v *viewSession) Bindings() *namespace.Bindings { return v.bound }
 
-// Style implements Session. The signs in an interval are read as they were when the view was made.
+// Style implements Session. It uses the IntervalStyle from when the view was created, because that setting affects
+// how signs in interval literals are parsed.
 func (v *viewSession) Style() *pgtypes.Style {
 	style := *v.Session.Style()
 	x := engine.Binding{Kind: engine.BindSetting, Written: "IntervalStyle", Value: style.Intervals}
@@ -96,7 +97,7 @@ func (v *viewSession) inspect() (*query, *analyzer, error) {
 	return q, a, err
 }
 
-// is tells whether a Boolean option of the view is on.
+// is reports whether a Boolean option of the view is on.
 func (v *viewSession) is(option string) bool {
 	on, _ := pgtypes.ParseBoolText(v.t.View.Option(option))
 	return on
@@ -270,8 +271,8 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 	return src, []*namespaceItem{r}, nil
 }
 
-// DefineView analyses the query of a new view, and records in view what its names mean and what it depends on.
-// It returns the view's columns.
+// DefineView analyzes the query of a new view and returns the view's columns. It records the resolved names and the
+// dependencies in view.
 func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine.Column, error) {
 	if stmt.Into != nil {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain SELECT INTO")

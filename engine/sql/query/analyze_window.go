@@ -52,7 +52,7 @@ func (w *windowSpec) exprs(visit func(*expr)) {
 	}
 }
 
-// sameOrder tells whether two windows order the rows alike.
+// sameOrder reports whether two windows order the rows alike.
 func (w *windowSpec) sameOrder(o *windowSpec) bool {
 	if len(w.partition) != len(o.partition) || len(w.order) != len(o.order) {
 		return false
@@ -287,9 +287,10 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal, pgtypes.Format(column)).At(int(offset.pos()))
 }
 
-// orderWindows puts the window functions in the order in which PostgreSQL computes them, since one
-// without an order of its own sees the rows as the one before has left them. Keys that the query
-// names late are sorted by first, and more keys before fewer.
+// orderWindows puts the window functions in the order in which PostgreSQL computes them, because a
+// window without ORDER BY sees the rows in the order that the previous window left. Windows whose sort
+// keys appear later in the query run first. If one key list is a prefix of another, the longer one runs
+// first.
 func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec) error {
 	if len(q.windows) < 2 {
 		return nil

@@ -9,12 +9,12 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// AlterRows makes the rows of a table fit its new definition, and refuses a definition that they can't
-// fit. The transaction has the new definition already. using has the expressions of ALTER COLUMN …
-// TYPE … USING, by column.
+// AlterRows converts the rows of a table from the definition was to the definition is, and returns an error if a
+// row violates the new definition. The transaction must already contain the new definition. using maps column
+// numbers to the expressions of ALTER COLUMN … TYPE … USING.
 func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) error {
 	mode := engine.AccessExclusive
-	if was == is { // a new index
+	if was == is { // Only an index is being added.
 		mode = engine.ShareRowExclusive
 	}
 	tx, err := s.LockTable(was.OID, mode)
@@ -208,7 +208,7 @@ func (a *alteration) fits(f *frame, was *engine.Table) error {
 	return nil
 }
 
-// Validated tells whether all rows of a table are known to fulfil a constraint.
+// Validated reports whether all rows of a table are known to satisfy a constraint.
 func Validated(t *engine.Table, constraint engine.OID) bool {
 	c := t.ConstraintByOID(constraint)
 	return c != nil && !c.NotValid
@@ -240,7 +240,7 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 	return nil
 }
 
-// CheckForeignKeys refuses foreign keys that rows of a table violate already.
+// CheckForeignKeys returns an error if an existing row of a table violates one of the given foreign keys.
 func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) error {
 	c := &changes{run: newRun(s), live: s, validating: true}
 	defer c.memory.Close()

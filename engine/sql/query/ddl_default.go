@@ -6,8 +6,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// CheckDefault analyses a column's DEFAULT as PostgreSQL's cookDefault does, and tells
-// whether it is nothing but NULL. It is not evaluated.
+// CheckDefault analyzes a column's DEFAULT expression as PostgreSQL's cookDefault does, and reports whether it is a
+// plain NULL. It does not evaluate the expression.
 func CheckDefault(x parser.Expr, s Session, column string, want pgtypes.OID, typmod int32) (null bool, err error) {
 	a := &analyzer{s: s}
 	sc := &scope{level: &level{}, a: a, kind: kindDefault}

@@ -11,7 +11,7 @@ import (
 // the array of enums that they are. It also finds quoted names, since they may have an apostrophe.
 var labelLiteral = regexp.MustCompile(`"(?:[^"]|"")*"|'((?:[^']|'')*)'(?:::(\x03[0-9]+\x03)(\[\])?)?`)
 
-// RenamedLabel returns an expression, as the catalog keeps it, after a label of an enum has got another name.
+// RenamedLabel returns the stored expression text, updated for the renaming of an enum label from old to name.
 func RenamedLabel(text string, enum pgtypes.OID, old, name string) string {
 	mark := pgtypes.Mark(enum)
 	if !strings.Contains(text, mark) {

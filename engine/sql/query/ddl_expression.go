@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// CheckConstraint returns the error of the expression of a table's CHECK.
+// CheckConstraint validates the expression of a table's CHECK constraint.
 func CheckConstraint(x parser.Expr, s Session, t *engine.Table) error {
 	return storable(x, s, t, kindCheck, func(a *analyzer, e expr) error {
 		_, err := a.toBoolean(e, "CHECK")
@@ -18,7 +18,7 @@ func CheckConstraint(x parser.Expr, s Session, t *engine.Table) error {
 	})
 }
 
-// CheckIndexPredicate returns the error of the WHERE of an index.
+// CheckIndexPredicate validates the WHERE clause of a partial index.
 func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table) error {
 	return storable(x, s, t, kindIndexWhere, func(a *analyzer, e expr) error {
 		e, err := a.toBoolean(e, "WHERE")
@@ -29,7 +29,7 @@ func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table) error {
 	})
 }
 
-// CheckIndexExpression returns the error of an expression in the key of an index.
+// CheckIndexExpression validates an expression in an index key.
 func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table) error {
 	return storable(x, s, t, kindIndex, func(_ *analyzer, e expr) error {
 		if anyExpr(e, isMutable) {
@@ -62,7 +62,7 @@ var withoutSubquery = map[exprKind]string{
 	kindIndex: "index expression", kindIndexWhere: "index predicate",
 }
 
-// isMutable tells whether a node may give another value for the same arguments, as the time or a setting
+// isMutable reports whether a node may give another value for the same arguments, as the time or a setting
 // is another (contain_mutable_functions).
 func isMutable(e expr) bool {
 	switch n := e.(type) {
@@ -83,7 +83,7 @@ func isMutable(e expr) bool {
 	return false
 }
 
-// mutableAsText tells whether the cast of a type to text is not immutable.
+// mutableAsText reports whether the cast of a type to text is not immutable.
 func mutableAsText(t pgtypes.OID) bool {
 	if c, ok := builtin.FindCast(t, pgtypes.Text); ok && c.Method != 'i' {
 		return c.Func != nil && c.Func.Volatility != 'i'
@@ -91,7 +91,7 @@ func mutableAsText(t pgtypes.OID) bool {
 	return t != pgtypes.Text && dependsOnSettings(t, "out")
 }
 
-// dependsOnSettings tells whether a type's function for output or input is not immutable.
+// dependsOnSettings reports whether a type's function for output or input is not immutable.
 func dependsOnSettings(t pgtypes.OID, direction string) bool {
 	known, ok := pgtypes.TypeByOID(t)
 	if !ok {

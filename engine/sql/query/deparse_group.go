@@ -30,7 +30,7 @@ func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	}
 }
 
-// groupsBy tells whether GROUP BY has an expression, or what it stands for.
+// groupsBy reports whether GROUP BY has an expression, or what it stands for.
 func (l *writtenLevel) groupsBy(e expr) bool {
 	if n, ok := e.(*groupExpr); ok {
 		e = n.orig

@@ -48,7 +48,7 @@ func (d *deparser) simple(e, parent expr) bool {
 
 func negates(parent expr) bool { _, ok := parent.(*notExpr); return ok }
 
-// separates tells whether a node's parts stand between key words or in parentheses of
+// separates reports whether a node's parts stand between key words or in parentheses of
 // its own.
 func separates(parent expr) bool {
 	switch p := parent.(type) {
@@ -60,7 +60,7 @@ func separates(parent expr) bool {
 	return false
 }
 
-// bindsTighter tells whether an operator needs no parentheses as an operand of another one. That
+// bindsTighter reports whether an operator needs no parentheses as an operand of another one. That
 // is known of + - and * / % alone.
 func bindsTighter(n, parent *callExpr) bool {
 	priority := func(c *callExpr) int {

@@ -67,7 +67,7 @@ func newViewWriter(v *viewSession, pretty bool, width int) *viewWriter {
 // ViewText implements function.Session.
 func (r *run) ViewText(t *engine.Table, pretty bool, width int) (string, error) {
 	text, err := viewText(r.Session, t, pretty, width, true)
-	if err != nil { // the mark of a collation can't stand everywhere
+	if err != nil { // A collation marker is not valid in every position.
 		text, err = viewText(r.Session, t, pretty, width, false)
 	}
 	return text, err
@@ -294,7 +294,7 @@ func (w *viewWriter) setOperation(stmt *parser.SelectStmt, q *query, h heading) 
 	}
 }
 
-// hasOuterClauses tells whether a query has clauses that would be those of a set operation, but for parentheses.
+// hasOuterClauses reports whether a query has clauses that would be those of a set operation, but for parentheses.
 func hasOuterClauses(stmt *parser.SelectStmt) bool {
 	return stmt.With != nil || stmt.OrderBy != nil || stmt.Limit != nil || stmt.Offset != nil || stmt.Locking != nil
 }

@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// AnalyzeChange is Analyze for a statement that changes rows.
+// AnalyzeChange is like Analyze, for a statement that modifies rows.
 func AnalyzeChange(stmt parser.Statement, s Session, declared []pgtypes.OID) (*Plan, error) {
 	a := newAnalyzer(s, declared)
 	defer a.memory.Close()
@@ -25,10 +25,10 @@ func AnalyzeChange(stmt parser.Statement, s Session, declared []pgtypes.OID) (*P
 	return plan, a.finish(plan, m.q)
 }
 
-// Changes tells whether a plan changes rows. Then it is run by Change, not by Open.
+// Changes reports whether the plan modifies rows. Such a plan must be run with Change instead of Open.
 func (p *Plan) Changes() bool { return len(p.modifications) > 0 }
 
-// Tag returns the command tag of a statement that changes rows, without the number of rows.
+// Tag returns the command tag of a statement that modifies rows, without the row count.
 func (p *Plan) Tag() string {
 	switch {
 	case p.change == nil:
@@ -39,8 +39,8 @@ func (p *Plan) Tag() string {
 	return p.change.verb.tag()
 }
 
-// Change runs a statement that changes rows, to its end. It returns how many there were, and the rows
-// that it gives.
+// Change runs a statement that modifies rows to completion. It returns the row count for the command tag, and the
+// statement's result rows.
 func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 	r, out, err := p.begin(s, args)
 	if err != nil {
@@ -83,15 +83,17 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*run, *returned, error) {
 	return r, out, err
 }
 
-// Loader inserts the rows of COPY FROM, one after the other.
+// Loader inserts the rows of COPY FROM one at a time.
 type Loader struct {
 	c *changer
 	p *Plan
-	// Column is the place of the value that Insert could not take, -1 if it was not about one.
+	// Column is the index of the value that caused Insert to fail, or -1 if the error was not caused by a single
+	// value.
 	Column int
 }
 
-// Load starts an INSERT of one row that is to run for many. Its parameters are the values of a row.
+// Load returns a Loader that runs a single-row INSERT plan repeatedly. The plan's parameters are the values of a
+// row.
 func (p *Plan) Load(s Session) (*Loader, error) {
 	r, out, err := p.begin(s, make([]value, len(p.Params)))
 	if err != nil {
@@ -101,7 +103,7 @@ func (p *Plan) Load(s Session) (*Loader, error) {
 	return &Loader{c, p, -1}, err
 }
 
-// Insert inserts a row, unless the WHERE of COPY leaves it out.
+// Insert inserts a row, unless the WHERE clause of COPY excludes it.
 func (l *Loader) Insert(values []pgtypes.Value) error {
 	l.c.args, l.Column = values, -1
 	for _, a := range l.c.modification.set {
@@ -133,7 +135,7 @@ func paramIn(e expr) (p *paramExpr) {
 	return p
 }
 
-// Finish checks what can be checked only now, and returns how many rows there were.
+// Finish runs the end-of-statement checks and returns the number of inserted rows.
 func (l *Loader) Finish() (int, error) {
 	defer l.c.out.Close()
 	return l.c.out.count, l.c.finish(l.p)

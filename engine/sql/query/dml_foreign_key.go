@@ -43,7 +43,7 @@ func foreignKeys(d *engine.Database, t *engine.Table) (out, in []*foreignKey) {
 	return out, in
 }
 
-// CanRefer tells whether a foreign key of one type can refer to a key of another
+// CanRefer reports whether a foreign key column of type foreign can reference a column of type key
 // (ATAddForeignKeyConstraint).
 func CanRefer(foreign, key pgtypes.OID) bool {
 	k := builtin.FindKeyOperators(key, foreign)
@@ -224,7 +224,7 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 	return list, nil
 }
 
-// referred tells whether the parent has a key, and sees to it that it keeps it.
+// referred reports whether the parent has a key, and sees to it that it keeps it.
 func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 	mode := engine.RowShare
 	if c.validating {

@@ -77,8 +77,8 @@ func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 	return err
 }
 
-// Generation analyses the expression of a generated column. It returns the text that the catalog keeps,
-// and the columns that it reads.
+// Generation analyzes the expression of a generated column. It returns the text to store in the catalog, and the
+// columns that the expression reads.
 func Generation(s Session, x parser.Expr, written string, t *engine.Table, column *engine.Column) (text string, from []int16, err error) {
 	a := &analyzer{s: s}
 	rel := newHeapRelation(s.Database(), t)
@@ -145,8 +145,7 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 
 var errNotImmutable error = sqlstate.New(sqlstate.InvalidObjectDefinition, "generation expression is not immutable")
 
-// RenamedColumn returns an expression over a table's columns, as the catalog keeps it, after a column has
-// got another name.
+// RenamedColumn returns the stored expression text, updated for the renaming of a table's column to name.
 func RenamedColumn(s Session, text string, t *engine.Table, number int16, name string) string {
 	a := &analyzer{s: s}
 	rel := newHeapRelation(s.Database(), t)

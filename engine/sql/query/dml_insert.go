@@ -428,7 +428,7 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 	return want, cmp.Or(s.computeColumns(&query{targets: want.exprs}), s.computeColumns(&query{targets: want.where}))
 }
 
-// infers tells whether an index has just the columns and expressions that ON CONFLICT names, and no
+// infers reports whether an index has just the columns and expressions that ON CONFLICT names, and no
 // condition that its WHERE lacks.
 func (s *scope) infers(k *indexKey, want inference) (bool, error) {
 	var columns []int16
@@ -477,7 +477,7 @@ func (s *scope) stored(text string) (e expr, err error) {
 	return e, err
 }
 
-// covers tells whether each of some expressions is in a list.
+// covers reports whether each of some expressions is in a list.
 func (s *scope) covers(list, some []expr) bool {
 	for _, e := range some {
 		text, written := deparse(e, s.a.s, false)

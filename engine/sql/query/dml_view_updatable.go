@@ -109,7 +109,7 @@ func errNotUpdatable(v verb, view, obstacle string) error {
 			[...]string{"inserting into", "updating", "deleting from"}[v], v.tag())
 }
 
-// CheckViewOption refuses WITH CHECK OPTION on a view through which no rows can be written.
+// CheckViewOption rejects WITH CHECK OPTION on a view that is not automatically updatable.
 func CheckViewOption(s Session, t *engine.Table) error {
 	if t.View.Option("check_option") == "" {
 		return nil

@@ -2,11 +2,11 @@
 // the constraints of tables, expands views, and converts query trees back to SQL text.
 //
 // Analyze turns a parsed query into an immutable Plan, and Plan.Open executes it for a Session,
-// returning one row at a time in bounded memory. AnalyzeChange and Plan.Change do the same for
-// statements that modify rows. Analysis reads literals, resolves names, and chooses types, operators
-// and functions as PostgreSQL does, so its errors have a position. Immutable expressions over
-// constants are evaluated before the first row. A volatile function is evaluated exactly when its row
-// is produced.
+// returning one row at a time in bounded memory. A statement that modifies rows is analyzed by
+// AnalyzeChange and run to completion by Plan.Change. Analysis parses literals, resolves names, and
+// chooses types, operators and functions as PostgreSQL does, so its errors have a position. Immutable
+// expressions over constants are evaluated before the first row. A volatile function is evaluated
+// exactly when its row is produced.
 //
 // Many functions correspond to one function of PostgreSQL. Their comments name it, as in
 // "(coerce_type)".

@@ -131,7 +131,7 @@ func (src *joinSource) open(f *frame) (tableIterator, error) {
 	return it, nil
 }
 
-// streams tells whether the right side is as quickly computed again for each left row as
+// streams reports whether the right side is as quickly computed again for each left row as
 // it could be kept.
 func (src *joinSource) streams() bool {
 	if src.keys != nil || src.kind == parser.JoinRight || src.kind == parser.JoinFull {

@@ -137,7 +137,7 @@ func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool
 	return newest, there
 }
 
-// sameKeys tells whether two versions of a row are equal in all that a foreign key could refer to.
+// sameKeys reports whether two versions of a row are equal in all that a foreign key could refer to.
 func (r *heapRelation) sameKeys(a, b engine.Row) bool {
 	x, y := make([]value, len(r.columns)), make([]value, len(r.columns))
 	return r.decode(a, x) == nil && r.decode(b, y) == nil && sameColumns(r, r.keyColumns, x, y)

@@ -15,7 +15,7 @@ import (
 // The memory of what functions make is counted here: after the call, and before it if a function
 // can make much of little. Arguments are not counted, because others hold them.
 
-// isLong tells whether a value is so long that its memory is counted by itself. A function of
+// isLong reports whether a value is so long that its memory is counted by itself. A function of
 // such values may take long, too.
 func isLong(v value) bool {
 	if len(v.Text()) >= budget.Long {
@@ -109,7 +109,7 @@ func (e *callExpr) admit(f *frame, args []value) (heavy bool, err error) {
 	return true, f.memory.Room(need)
 }
 
-// isAny tells whether a function has returned an argument as it was.
+// isAny reports whether a function has returned an argument as it was.
 func isAny(v value, args []value) bool {
 	for _, a := range args {
 		if v.Array() != nil && v.Array() == a.Array() || v.Text() != "" && budget.Same(v, a) {

@@ -55,7 +55,7 @@ func allowAs(s function.Session, role, relation engine.OID, p acl.Privileges) er
 	return function.AllowRelation(s, cmp.Or(role, function.CurrentRole(s)), relation, p)
 }
 
-// Allowed refuses a plan for which the current user lacks a privilege, and does not run it.
+// Allowed returns an error if the current user lacks a privilege that the plan requires. It does not run the plan.
 func (p *Plan) Allowed(s Session) error {
 	r := &run{Session: s}
 	if err := mayChange(r, p.changes); err != nil {
@@ -64,7 +64,8 @@ func (p *Plan) Allowed(s Session) error {
 	return p.mayStart(r)
 }
 
-// WaiveInsert lets a plan insert without the privilege: CREATE TABLE AS needs none for the table that it makes.
+// WaiveInsert exempts the plan from the INSERT privilege check. CREATE TABLE AS does not need that privilege on the
+// table that it creates.
 func (p *Plan) WaiveInsert() {
 	p.changes = slices.DeleteFunc(p.changes, func(c rowAccess) bool { return c.privilege == acl.Insert })
 }
@@ -83,7 +84,7 @@ func mayRead(s function.Session, reads []readRelation) error {
 	return nil
 }
 
-// mayReadColumns tells whether the reader may read all columns of a table that a
+// mayReadColumns reports whether the reader may read all columns of a table that a
 // statement uses; if it uses none, as count(*) does, any of them.
 func mayReadColumns(s function.Session, r readRelation) bool {
 	t, ok := s.Database().TableByOID(r.relation)
@@ -108,7 +109,7 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 	return len(use.columns) > 0 || slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
 }
 
-// readable tells whether an error may show the values of a key. They may be of columns that a view hides.
+// readable reports whether an error may show the values of a key. They may be of columns that a view hides.
 func (k *indexKey) readable(s function.Session) bool {
 	use := &columnUse{}
 	for _, c := range k.index.Columns {

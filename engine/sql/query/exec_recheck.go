@@ -7,7 +7,7 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// recheck tells whether the frame's row is still one of the query, now that it has newer versions of some
+// recheck reports whether the frame's row is still one of the query, now that it has newer versions of some
 // tables' rows (EvalPlanQual). It runs FROM and WHERE again, each item of FROM having just the row that it
 // has in the frame. The frame's row must be a copy, since the query's own iterators go on from theirs.
 func (q *query) recheck(f *frame) (bool, error) {

@@ -141,7 +141,7 @@ func (it *relationIterator) read() (bool, error) {
 	return true, nil
 }
 
-// passes tells whether all conditions are true.
+// passes reports whether all conditions are true.
 func passes(f *frame, conds []expr) (bool, error) {
 	for _, c := range conds {
 		if v, err := c.eval(f); err != nil || !v.Bool() {

@@ -8,10 +8,11 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Reads are what a serializable transaction has read of tables. A nil Reads notes nothing.
+// Reads is the read set of a serializable transaction: the tables and index keys that it has read. A nil Reads
+// records nothing.
 type Reads struct {
 	tables map[engine.OID]*tableReads
-	bytes  int // of all keys
+	bytes  int // Total size of all recorded keys.
 }
 
 // tableReads are the keys that were looked up in a table, found or not, by index.
@@ -58,7 +59,8 @@ func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 // Tables returns the tables that were read.
 func (r *Reads) Tables() []engine.OID { return slices.Sorted(maps.Keys(r.tables)) }
 
-// Check fails with 40001 if the committed rows of a table were then, are now, and differ in what was read.
+// Check compares two committed versions of a table's rows, then and now. It fails with 40001
+// (serialization_failure) if a row that changed between them is in the read set.
 func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error {
 	if r == nil || r.tables[table] == nil {
 		return nil
@@ -80,7 +82,7 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 		WithHint("The transaction might succeed if retried.")
 }
 
-// has tells whether a row may have one of the keys.
+// has reports whether a row may have one of the keys.
 func (x *keyReads) has(r *run, row engine.Row) bool {
 	rel := x.index.rel
 	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {

@@ -135,7 +135,7 @@ func (it *setOpRows) union() (bool, error) {
 	}
 }
 
-// seen tells whether a UNION has had the row already.
+// seen reports whether a UNION has had the row already.
 func (it *setOpRows) seen(row []value) (bool, error) {
 	if err := it.f.tick(); err != nil {
 		return false, err

@@ -19,8 +19,8 @@ func (s *snapshot) Rows(table engine.OID) *engine.Rows {
 	return s.Session.Rows(table)
 }
 
-// Indexes implements Session. These are about the rows of the snapshot, and those of the session about
-// rows that the statement may change.
+// Indexes implements Session. The returned indexes cover the rows of the snapshot, whereas the session's indexes
+// cover rows that the statement may modify.
 func (s *snapshot) Indexes() *Indexes { return s.indexes }
 
 // versionsOf returns the versions of the rows that the statement sees of one of its tables.

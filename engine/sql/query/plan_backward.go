@@ -2,8 +2,8 @@ package query
 
 import "seqd/engine/sql/parser"
 
-// ScansBackward tells whether PostgreSQL's plan could run backwards as it stands: if
-// not, a cursor is for going forward unless it is declared SCROLL.
+// ScansBackward reports whether PostgreSQL's plan for the query would support a backward scan. If not, a cursor can
+// only move forward unless it is declared SCROLL.
 func (p *Plan) ScansBackward() bool { return p.root.scansBackward() }
 
 func (q *query) scansBackward() bool {

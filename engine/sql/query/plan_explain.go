@@ -5,29 +5,30 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// PlanNode is a node of a plan as EXPLAIN shows it, with costs in the form of
-// PostgreSQL's for the simple cases.
+// PlanNode is a plan node as EXPLAIN displays it. For simple plans, its costs imitate PostgreSQL's.
 type PlanNode struct {
 	Type string
-	Text string // its line
-	// How it works, and what it is about: pairs of a key and a value.
+	Text string // The node's line in the text format.
+	// Strategy and About are key-value pairs for the structured formats. Strategy describes how the node works, and
+	// About identifies the object on which it operates.
 	Strategy, About [][2]string
 	Start, Total    float64
 	Rows            float64
 	Width           int
-	Output          []string // what VERBOSE shows, where it is known
-	Details         []Detail // further lines below its own
-	Relationship    string   // to its parent
+	Output          []string // Output expressions for VERBOSE, if known.
+	Details         []Detail // Additional lines below the node's own line.
+	Relationship    string   // The "Parent Relationship" property.
 	Children        []*PlanNode
 }
 
-// Detail is what a node says of itself beyond its line. Formats other than text show a List as one.
+// Detail is an additional property of a PlanNode, such as its sort key. Formats other than text display List, if it
+// is set, as a list.
 type Detail struct {
 	Key, Text string
 	List      []string
 }
 
-// Explain returns the plan as a tree. Values of the select list are shown for a plan of one node.
+// Explain returns the plan as a tree. It includes the output expressions only if the plan has a single node.
 func (p *Plan) Explain(s Session) *PlanNode {
 	if p.change != nil {
 		return p.change.explain()

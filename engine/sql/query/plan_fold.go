@@ -77,7 +77,7 @@ func (f *folder) expr(e *expr) {
 
 func isConst(e expr) bool { _, ok := e.(*constExpr); return ok }
 
-// foldable tells whether a node is immutable and all its inputs are constants.
+// foldable reports whether a node is immutable and all its inputs are constants.
 func (f *folder) foldable(e expr) bool {
 	switch n := e.(type) {
 	case *callExpr:
@@ -123,7 +123,7 @@ func constOr(list []expr, is func(expr) bool) bool {
 	return true
 }
 
-// immutableIO tells whether a type's text form depends on nothing but the value.
+// immutableIO reports whether a type's text form depends on nothing but the value.
 func immutableIO(t pgtypes.OID) bool {
 	switch t {
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:

@@ -9,7 +9,7 @@ import (
 // A queue in a table is asked for its first row again and again. So ORDER BY with LIMIT reads the rows in
 // the order of an index where it can, and sorts nothing.
 
-// keepsOrder tells whether the keys of an index have the order of its values.
+// keepsOrder reports whether the keys of an index have the order of its values.
 func keepsOrder(t pgtypes.OID) bool {
 	return isInteger(t) || t == pgtypes.Timestamp || t == pgtypes.Timestamptz
 }

@@ -171,7 +171,7 @@ const rowsByKey = 2
 // maxHashed is how many rows a hash table may hold where an index would do, too.
 const maxHashed = 4096
 
-// lookupPays tells whether the item is better looked up for each row on the left
+// lookupPays reports whether the item is better looked up for each row on the left
 // than read whole: where there are fewer rows on the left, or a relation is large.
 func lookupPays(src source, size, rows float64) bool {
 	if _, plain := src.(*relationSource); plain {
@@ -180,7 +180,7 @@ func lookupPays(src source, size, rows float64) bool {
 	return rows*4 < size
 }
 
-// looksUp tells whether the item is to be looked up for each row on the left.
+// looksUp reports whether the item is to be looked up for each row on the left.
 func (p *planner) looksUp(it *joinItem, conds []expr, have slotSet, rows float64) bool {
 	for _, c := range conds {
 		if isVolatile(c) || !slotsOf(c).meets(it.own) || !slotsOf(c).within(it.own.with(have)) {
@@ -193,7 +193,7 @@ func (p *planner) looksUp(it *joinItem, conds []expr, have slotSet, rows float64
 	return false
 }
 
-// servedByIndex tells whether a condition would end as a key of an index.
+// servedByIndex reports whether a condition would end as a key of an index.
 func (p *planner) servedByIndex(src source, c expr) bool {
 	switch n := src.(type) {
 	case *relationSource:

@@ -5,14 +5,14 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// NextvalSeries is a plan SELECT nextval('s') FROM generate_series(a, b). Of the series only the
-// number of its rows matters, so all values can be taken at once.
+// NextvalSeries is a plan of the form SELECT nextval('s') FROM generate_series(a, b). The result depends only on
+// the number of rows in the series, so all values can be allocated at once.
 type NextvalSeries struct {
 	Sequence engine.OID
-	bounds   []expr // the arguments of generate_series: constants and parameters
+	bounds   []expr // Arguments of generate_series; each is a constant or a parameter.
 }
 
-// NextvalSeries returns the plan as a series of nextval, or nil if it is anything else.
+// NextvalSeries returns the plan as a NextvalSeries, or nil if it has any other form.
 func (p *Plan) NextvalSeries() *NextvalSeries { return p.series }
 
 func nextvalSeriesOf(q *query) *NextvalSeries {
@@ -39,7 +39,7 @@ func nextvalSeriesOf(q *query) *NextvalSeries {
 	return s
 }
 
-// isSeries tells whether a call is generate_series of integers.
+// isSeries reports whether a call is generate_series of integers.
 func isSeries(call *callExpr) bool {
 	if call == nil {
 		return false
@@ -51,8 +51,8 @@ func isSeries(call *callExpr) bool {
 	return false
 }
 
-// Count returns how many rows the series has. ok is false if generate_series refuses its
-// arguments: then running the plan gives the error.
+// Count returns the number of rows in the series. ok is false if generate_series rejects its arguments; running the
+// plan then reports the error.
 func (n *NextvalSeries) Count(args []pgtypes.Value) (count uint64, ok bool) {
 	bounds := [3]int64{2: 1}
 	for i, e := range n.bounds {

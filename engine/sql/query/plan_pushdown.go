@@ -92,7 +92,7 @@ func translate(c expr, q *query, column func(*columnExpr) (int, bool)) expr {
 	return out
 }
 
-// takesConditions tells whether a condition on the result may be checked on the
+// takesConditions reports whether a condition on the result may be checked on the
 // rows that the result is made of.
 func (q *query) takesConditions() bool {
 	switch {

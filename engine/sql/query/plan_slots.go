@@ -32,10 +32,10 @@ func (s slotSet) without(t slotSet) slotSet {
 	return out
 }
 
-// within tells whether all slots of s are in t.
+// within reports whether all slots of s are in t.
 func (s slotSet) within(t slotSet) bool { return s.without(t).empty() }
 
-// meets tells whether the sets have a slot in common.
+// meets reports whether the sets have a slot in common.
 func (s slotSet) meets(t slotSet) bool {
 	for i := range min(len(s), len(t)) {
 		if s[i]&t[i] != 0 {

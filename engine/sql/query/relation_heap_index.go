@@ -54,7 +54,7 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 	return key, null && !k.index.NullsNotDistinct, false, nil
 }
 
-// same tells whether two keys are equal for every row, and both can read the rows of either.
+// same reports whether two keys are equal for every row, and both can read the rows of either.
 func (k *indexKey) same(x *indexKey) bool {
 	if k == x {
 		return true
@@ -68,20 +68,21 @@ func (k *indexKey) same(x *indexKey) bool {
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
 
-// Indexes are the indexes of tables. They are no part of the replicated state: an index is made when
-// somebody needs it, and then follows its table by what has changed in it.
+// Indexes is a cache of table indexes. Indexes are not part of the replicated state: an index is built on first
+// use, and is then updated incrementally from the changes to its table.
 //
-// They form a chain: a statement that changes rows has some of its own, and so have its transaction, its
-// session for temporary tables, and the server. Who needs an index that it does not have begins with
-// that of its parent. So whatever is about committed rows is made once, for all who come later.
+// The caches form a chain: a statement that modifies rows, its transaction, its session (for temporary tables) and
+// the server each have one. A cache that lacks an index derives it from its parent's. An index over committed rows
+// is therefore built once and shared by all later statements.
 type Indexes struct {
-	parent *Indexes // nil: these are the server's
+	parent *Indexes // nil for the server's cache.
 	level  indexLevel
 	mu     sync.Mutex
 	list   map[indexID]*tableIndex
-	// making is held while much of an index is made. Who needs it, too, waits instead of making a copy.
+	// making is held while a large part of an index is built, so that other sessions that need the index wait
+	// instead of building a copy.
 	making sync.Mutex
-	added  int64 // bytes of the rows that new indexes were made of, since sweep has looked
+	added  int64 // Bytes of rows that were added to new indexes since the last sweep.
 }
 
 // indexLevel tells whose Indexes are.
@@ -111,10 +112,10 @@ func (x *Indexes) below(level indexLevel) *Indexes {
 	return &Indexes{parent: x, level: level, list: map[indexID]*tableIndex{}}
 }
 
-// OfSession returns indexes for the temporary tables of a session.
+// OfSession returns a child cache for the temporary tables of a session.
 func (x *Indexes) OfSession() *Indexes { return x.below(ofSession) }
 
-// OfTransaction returns indexes for what a transaction has changed.
+// OfTransaction returns a child cache for the tables that a transaction has modified.
 func (x *Indexes) OfTransaction() *Indexes { return x.below(ofTransaction) }
 
 // above returns the index that x begins with if it has none itself, nil if there is none.
@@ -141,7 +142,7 @@ type tableIndex struct {
 // manyRows are so many that an index takes a millisecond to follow them.
 const manyRows = 1000
 
-// farBehind tells whether many rows were written since the index was made. t may be nil.
+// farBehind reports whether many rows were written since the index was made. t may be nil.
 func (t *tableIndex) farBehind(rows *engine.Rows) bool {
 	return rows.Len() > manyRows && (t == nil || int32(rows.NextNumber()-t.rows.NextNumber()) > manyRows)
 }

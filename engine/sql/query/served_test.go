@@ -71,7 +71,7 @@ func TestSetsAreServedAsSets(t *testing.T) {
 	}
 }
 
-// serves tells whether bind finds an implementation, but for those in SQL, which may call
+// serves reports whether bind finds an implementation, but for those in SQL, which may call
 // others.
 func serves(fn *builtin.Function) bool {
 	if fn.Body != "" {

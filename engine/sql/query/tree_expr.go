@@ -389,7 +389,7 @@ func visitAll(list []expr, visit func(*expr)) {
 	}
 }
 
-// anyExpr tells whether the predicate holds for e or for something in it.
+// anyExpr reports whether the predicate holds for e or for something in it.
 func anyExpr(e expr, is func(expr) bool) bool {
 	if is(e) {
 		return true
@@ -403,7 +403,7 @@ func anyExpr(e expr, is func(expr) bool) bool {
 	return found
 }
 
-// isVolatile tells whether an expression calls a volatile function, so that it may give another
+// isVolatile reports whether an expression calls a volatile function, so that it may give another
 // value each time (contain_volatile_functions).
 func isVolatile(e expr) bool {
 	return anyExpr(e, func(e expr) bool {

@@ -1,7 +1,7 @@
-// Package randomsql makes random statements for tests: out of all functions, operators and
-// types that the catalogs list, with each type's odd values, and out of pieces of other
-// statements. A seed always gives the same ones. Most fail, which is what they are for: no
-// statement may end in an internal error.
+// Package randomsql generates random SQL statements for tests. It combines all functions, operators and types in
+// the catalogs with edge-case values of each type, and with fragments of existing statements. The same seed always
+// produces the same statements. Most of them fail, which is intended: the tests check that no statement fails with
+// an internal error.
 package randomsql
 
 import (
@@ -15,15 +15,15 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// Maker makes statements.
+// Maker generates random statements.
 type Maker struct {
 	*rand.Rand
-	pieces [][]string // statements as tokens, to be taken apart
-	column []string   // names that expressions may use
-	wild   bool       // types and places are mixed up, too
+	pieces [][]string // Tokenized statements from which fragments are taken.
+	column []string   // Column names that expressions may refer to.
+	wild   bool       // Whether to also generate wrong types and misplaced constructs.
 }
 
-// New returns a Maker that also takes other statements apart.
+// New returns a Maker with the given seed. It also recombines fragments of the given statements.
 func New(seed uint64, statements []string) *Maker {
 	m := &Maker{Rand: rand.New(rand.NewPCG(seed, 0))}
 	for _, s := range statements {
@@ -46,7 +46,7 @@ func (m *Maker) Statement() string {
 
 func (m *Maker) oneIn(n int) bool { return m.IntN(n) == 0 }
 
-// mistake tells whether to make a mistake: seldom, and more often in a wild statement.
+// mistake reports whether to make a mistake: seldom, and more often in a wild statement.
 func (m *Maker) mistake() bool { return m.oneIn(200) || m.wild && m.oneIn(10) }
 
 // anyType chooses a type of the catalogs, mostly one that has literals.

@@ -5,7 +5,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Tests turn an order into a comparison's answer.
+// Tests maps the name of a comparison operator to a function that converts the result of a three-way comparison to
+// the operator's result.
 var Tests = map[string]func(c int) bool{
 	"eq": func(c int) bool { return c == 0 },
 	"ne": func(c int) bool { return c != 0 },
@@ -132,7 +133,7 @@ func mixed(test func(int) bool, leftDate, rightDate bool) Func {
 	}
 }
 
-// Midnight returns a date as a timestamp, one beyond the range as infinity.
+// Midnight converts a date to a timestamp. A date beyond the range of timestamps becomes infinity.
 func Midnight(d Value) Value {
 	switch n := d.Int(); {
 	case n == pgtypes.DateInfinity:

@@ -71,7 +71,7 @@ func init() {
 	})
 }
 
-// Infinite tells whether a timestamp is beyond all times.
+// Infinite reports whether a timestamp is infinity or -infinity.
 func Infinite(v Value) bool {
 	return v.Int() == pgtypes.TimestampInfinity || v.Int() == pgtypes.TimestampNegInfinity
 }
@@ -84,7 +84,7 @@ func dateInRange(v Value) (Value, error) {
 	return Value{}, sqlstate.New(sqlstate.DatetimeFieldOverflow, "date out of range for timestamp")
 }
 
-// InRange refuses a timestamp that PostgreSQL can't hold.
+// InRange returns v, or an error if v is a finite timestamp outside PostgreSQL's range.
 func InRange(v Value) (Value, error) {
 	if !Infinite(v) && !pgtypes.TimestampInRange(v.Int()) {
 		return Value{}, timestampOutOfRange
@@ -115,12 +115,12 @@ func dateDiff(a []Value) (Value, error) {
 	return pgtypes.NewInt(a[0].Int() - a[1].Int()), nil
 }
 
-// UnixSeconds returns a timestamp in whole seconds since 1970.
+// UnixSeconds converts a timestamp to whole seconds since the Unix epoch.
 func UnixSeconds(v Value) int64 {
 	return floorDiv(v.Int(), pgtypes.MicrosPerSecond) - pgtypes.UnixEpochDays*86400
 }
 
-// Zoned returns the timestamptz of a local time.
+// Zoned converts a timestamp in the time zone of st to a timestamptz.
 func Zoned(st *pgtypes.Style, v Value) (Value, error) {
 	if Infinite(v) {
 		return v, nil

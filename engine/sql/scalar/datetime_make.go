@@ -95,7 +95,7 @@ func seconds(f float64) string {
 	return s
 }
 
-// MakeTimestamp makes a timestamp of its first six arguments.
+// MakeTimestamp builds a timestamp from the first six arguments: year, month, day, hour, minute and second.
 func MakeTimestamp(a []Value) (Value, error) {
 	d, err := makeDate(a)
 	if err != nil {
@@ -221,7 +221,7 @@ func dateAndTimetz(a []Value) (Value, error) {
 	return InRange(pgtypes.NewInt(d.Int() + t.Micros + int64(t.Zone)*pgtypes.MicrosPerSecond))
 }
 
-// overlaps tells whether two periods, each given by its ends in any order, have a
+// overlaps reports whether two periods, each given by its ends in any order, have a
 // moment in common; an end that is NULL is not known.
 func overlaps(typ pgtypes.OID) Func {
 	return func(a []Value) (Value, error) {

@@ -107,7 +107,8 @@ func unitOf(unit, given string, typ pgtypes.OID, v Value) (*big.Int, int, error)
 	return nil, 0, unrecognized(given, typ)
 }
 
-// OffsetPart is timezone and its parts: an offset east of UTC in seconds.
+// OffsetPart extracts the field timezone, timezone_hour or timezone_minute from an offset in seconds east of UTC.
+// It returns false for any other unit.
 func OffsetPart(unit string, east int64, exact bool) (Value, bool) {
 	switch strings.ToLower(unit) {
 	case "timezone":
@@ -124,7 +125,7 @@ func OffsetPart(unit string, east int64, exact bool) (Value, bool) {
 	return pgtypes.NewFloat(float64(east)), true
 }
 
-// NamesType changes an error about one type into the same error about another.
+// NamesType returns a copy of err whose message names the type to instead of the type from.
 func NamesType(err error, from, to pgtypes.OID) error {
 	if err == nil {
 		return nil

@@ -244,8 +244,7 @@ func floatToInt(bits int) Func {
 	}
 }
 
-// formatG is C's %.*g.
-// FormatG is C's %.*g.
+// FormatG formats f as C's %.*g does.
 func FormatG(f float64, digits int) string { return formatG(f, digits) }
 
 func formatG(f float64, digits int) string { return strconv.FormatFloat(f, 'g', digits, 64) }

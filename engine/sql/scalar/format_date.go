@@ -40,7 +40,7 @@ type dateParts struct {
 	zone     string
 }
 
-// FormatTime is to_char of a local time, with its zone if it has one.
+// FormatTime implements to_char for a local time. If zoned is set, east and zone describe its time zone.
 func FormatTime(v Value, format string, east int64, zone string, zoned bool) (Value, error) {
 	if format == "" || Infinite(v) {
 		return Value{}, nil

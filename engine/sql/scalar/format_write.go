@@ -125,7 +125,7 @@ func (w *numberWriter) signAt(is bool, c byte) {
 	}
 }
 
-// leadingZero tells whether a number below 1 shows no 0 before its point, as 0.1 in the format
+// leadingZero reports whether a number below 1 shows no 0 before its point, as 0.1 in the format
 // 9.9 does not (IS_PREDEC_SPACE).
 func (w *numberWriter) leadingZero() bool {
 	return !w.f.zero && w.at == 0 && w.number[0] == '0' && w.f.post != 0

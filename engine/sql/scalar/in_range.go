@@ -10,8 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// RangeTests has, by prosrc, the functions in_range(value, base, offset, subtract, less). They tell on
-// which side of base ± offset a value lies. Frames of windows with RANGE are found by them.
+// RangeTests maps prosrc to the implementations of in_range(value, base, offset, subtract, less). These functions
+// report on which side of base ± offset a value lies, which determines the bounds of RANGE window frames.
 var RangeTests = map[string]Func{
 	"in_range_int8_int8":          inRangeInteger,
 	"in_range_int4_int8":          inRangeInteger,
@@ -30,7 +30,7 @@ var RangeTests = map[string]Func{
 	"in_range_interval_interval": func(a []Value) (Value, error) {
 		return InRangeByInterval(a, pgtypes.Interval, intervals(1), intervals(-1))
 	},
-	// A frame of times does not go round midnight, and days of the offset do not count.
+	// A frame of time values does not wrap around midnight, and the days in the offset are ignored.
 	"in_range_time_interval": func(a []Value) (Value, error) {
 		return inRangeInteger([]Value{a[0], a[1], pgtypes.NewInt(a[2].Interval().Micros), a[3], a[4]})
 	},
@@ -99,7 +99,7 @@ func inRangeTimestamp(a []Value) (Value, error) {
 	return InRangeByInterval(a, pgtypes.Timestamp, Functions["timestamp_pl_interval"], Functions["timestamp_mi_interval"])
 }
 
-// InRangeByInterval is in_range for a type to which intervals are added.
+// InRangeByInterval implements in_range for a type whose offsets are intervals.
 func InRangeByInterval(a []Value, typ pgtypes.OID, sum, difference Func) (Value, error) {
 	if pgtypes.Compare(pgtypes.Interval, a[2], pgtypes.NewInterval(pgtypes.IntervalValue{})) < 0 {
 		return badOffset()

@@ -92,7 +92,7 @@ func contains(test func(a, b inet) bool) Func {
 	}
 }
 
-// within tells whether an address lies in the network of another.
+// within reports whether an address lies in the network of another.
 func within(a, network inet) bool { return a.Prefix(network, network.Bits) == network.Bits }
 
 // hostMask has the bits set that an address's mask leaves to the host.

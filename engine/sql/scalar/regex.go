@@ -341,8 +341,8 @@ func regexMatch(a []Value, flags string) (Value, error) {
 	return groups(a[0].Text(), m), nil
 }
 
-// RegexMatches returns the results of regexp_matches: one row for each match, the
-// first only without flag g.
+// RegexMatches returns the rows of regexp_matches: one for each match with the flag g, and otherwise only the first
+// match.
 func RegexMatches(s, pattern, flags string) ([]Value, error) {
 	global, rest, err := regexFlags(flags, true)
 	if err != nil {
@@ -437,8 +437,8 @@ func similarPattern(p, esc string) (Value, error) {
 // matchSize is about what a match takes, with its place and as a value.
 const matchSize = 256
 
-// SizeOfMatches is about what a function takes that looks for the matches of a[1] in a[0],
-// and puts something in their place. Only where that may be much are they counted.
+// SizeOfMatches estimates the bytes needed to find the matches of the pattern a[1] in a[0] and replace each with
+// the string with. It counts the actual matches only if the worst case is large.
 func SizeOfMatches(a []Value, with, flags string) int64 {
 	s := a[0].Text()
 	each := int64(matchSize + len(with))

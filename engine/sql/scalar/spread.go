@@ -13,9 +13,9 @@ import (
 // the exact sums of the values and of their squares.
 type Variance struct {
 	n          int64
-	odd        bool // a value was NaN or infinite
+	odd        bool // Whether any value was NaN or infinite.
 	sum, power *big.Int
-	sumScale   int // of sum; power has twice as many decimal places
+	sumScale   int // Scale of sum. The scale of power is twice as large.
 }
 
 // Add adds a value that is not NULL.
@@ -42,7 +42,8 @@ func (v *Variance) Add(typ pgtypes.OID, x Value) {
 	v.power.Add(v.power, new(big.Int).Mul(n, n))
 }
 
-// Result returns NULL if there are too few values.
+// Result returns the sample or population variance, or the standard deviation if root is set. It returns NULL if
+// there are too few values.
 func (v *Variance) Result(sample, root bool) (Value, error) {
 	if v.n == 0 || sample && v.n == 1 {
 		return Value{}, nil
@@ -69,8 +70,8 @@ func (v *Variance) Result(sample, root bool) (Value, error) {
 	return numeric(q, nil)
 }
 
-// Moments sums up pairs of floats for the functions of regression, and single floats, as Y is then
-// left out, for those of variance (the algorithm of Youngs and Cramer).
+// Moments accumulates floats with the Youngs-Cramer algorithm: pairs for the regression aggregates, or single
+// values (with Y unused) for the variance aggregates.
 type Moments struct{ N, X, XX, Y, YY, XY float64 }
 
 // Add adds a pair.
@@ -96,7 +97,8 @@ func (m *Moments) Add(x, y float64) error {
 	return m.settle(&was, x, y)
 }
 
-// AddOne adds a single value, which PostgreSQL divides where it scales a pair.
+// AddOne adds a single value. It is separate from Add because PostgreSQL divides here, but multiplies by a
+// reciprocal for pairs.
 func (m *Moments) AddOne(x float64) error {
 	was := *m
 	m.N++

@@ -351,7 +351,7 @@ func overlay(s, with string, start, n int64) (Value, error) {
 	return text(before.Text() + with + after.Text())
 }
 
-// QuoteLiteral writes a string so that it reads back as the same literal.
+// QuoteLiteral quotes s as a SQL string literal.
 func QuoteLiteral(s string) string {
 	q := "'" + strings.ReplaceAll(s, "'", "''") + "'"
 	if strings.ContainsRune(s, '\\') {

@@ -11,10 +11,10 @@ import (
 
 // Sum adds up values of one type, exactly for integers and numerics.
 type Sum struct {
-	n     int64 // integers, while they fit
+	n     int64 // Sum of integers, until it overflows.
 	big   *big.Int
 	f     float64
-	f4    float32 // the same sum in single precision
+	f4    float32 // The same sum as f, in single precision.
 	dec   *apd.Decimal
 	inter pgtypes.IntervalValue
 }
@@ -60,7 +60,8 @@ func (s *Sum) addFloat(x float64) error {
 	return nil
 }
 
-// Result is sum(): bigint for smallint and integer, numeric for bigint.
+// Result returns the result of sum(). Its type is bigint for smallint and integer inputs, and numeric for bigint
+// inputs.
 func (s *Sum) Result(typ pgtypes.OID) (Value, error) {
 	switch typ {
 	case pgtypes.Int2, pgtypes.Int4:
@@ -87,7 +88,7 @@ func (s *Sum) integer() *apd.Decimal {
 	return pgtypes.NumericFromInt(s.n)
 }
 
-// Average is avg() over n values.
+// Average returns the result of avg() for n values.
 func (s *Sum) Average(typ pgtypes.OID, n int64) (Value, error) {
 	switch typ {
 	case pgtypes.Int2, pgtypes.Int4, pgtypes.Int8:
@@ -142,7 +143,8 @@ func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value,
 // toMicros rounds seconds (or days) to six decimal places, as TSROUND.
 func toMicros(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 }
 
-// BetweenIntervals returns what lies at a part of the way from one interval to another.
+// BetweenIntervals interpolates linearly between two intervals. part is the fraction of the distance between from
+// and to.
 func BetweenIntervals(from, to Value, part float64) (Value, error) {
 	a, b := from.Interval(), to.Interval()
 	way, err := addInterval(b, pgtypes.IntervalValue{Micros: -a.Micros, Days: -a.Days, Months: -a.Months})

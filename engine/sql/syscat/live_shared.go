@@ -9,7 +9,8 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// ACL returns a list as aclitem[], NULL for the default.
+// ACL converts an access control list to an aclitem[] value. A nil list, which means the default privileges,
+// becomes NULL.
 func ACL(c *engine.Catalog, list acl.ACL) value {
 	if list == nil {
 		return null

@@ -19,7 +19,7 @@ const (
 	typesOf    engine.OID = 1 << 29 // tables from here on have none
 )
 
-// RowType is pg_class.reltype of a declared table.
+// RowType returns the pg_class.reltype of a user table.
 func RowType(table engine.OID) engine.OID {
 	if table >= typesOf {
 		return 0
@@ -27,8 +27,8 @@ func RowType(table engine.OID) engine.OID {
 	return rowTypes + table
 }
 
-// TypedTable returns the table that a type belongs to, 0 if there is none, and tells whether
-// it is the array.
+// TypedTable returns the table whose row type is typ, or 0 if there is none. array is set if typ is the array type
+// of that row type.
 func TypedTable(typ engine.OID) (table engine.OID, array bool) {
 	switch {
 	case typ >= rowTypes && typ < arrayTypes:

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Offset returns the offset of a zone at a time, in seconds east of UTC. It also returns the
-// abbreviation that the zone uses then, and whether it has summer time. unix counts seconds since
-// 1970.
+// Offset returns a zone's offset in seconds east of UTC at the given Unix time. It also returns the zone's
+// abbreviation at that time, and whether daylight saving time is in effect.
 func Offset(z *time.Location, unix int64) (east int64, abbreviation string, dst bool) {
 	if z == time.UTC {
 		return 0, "UTC", false
@@ -22,9 +21,9 @@ func Offset(z *time.Location, unix int64) (east int64, abbreviation string, dst 
 
 const day = 86400
 
-// LocalOffset returns the offset of a zone at a local time, which is given as if it were UTC. As in
-// PostgreSQL (DetermineTimeZoneOffset), a time that a change of the clocks skips has the offset
-// before the change, and a time that comes twice has the one after it.
+// LocalOffset returns a zone's offset at a local time, which is given as if it were UTC. As in PostgreSQL
+// (DetermineTimeZoneOffset), a time that is skipped by a clock change gets the offset before the change, and an
+// ambiguous time gets the offset after it.
 func LocalOffset(z *time.Location, local int64) int64 {
 	if z == time.UTC {
 		return 0
@@ -50,7 +49,7 @@ func LocalOffset(z *time.Location, local int64) int64 {
 	return after
 }
 
-// Fixed tells whether a zone has the same offset at all times, and returns that.
+// Fixed returns a zone's offset, and reports whether the zone has that offset at all times.
 func Fixed(z *time.Location) (east int64, ok bool) {
 	t := time.Unix(0, 0).In(z)
 	start, end := t.ZoneBounds()
@@ -65,12 +64,12 @@ func Fixed(z *time.Location) (east int64, ok bool) {
 //go:embed abbreviations.txt
 var abbreviationsText string
 
-// Abbreviated is the meaning of an abbreviation.
+// Abbreviated is the definition of a time zone abbreviation.
 type Abbreviated struct {
-	Name string         // in upper case
-	East int64          // seconds east of UTC, if Zone is nil
-	DST  bool           // summer time, if Zone is nil
-	Zone *time.Location // the zone that decides about the meaning at a time
+	Name string         // The abbreviation, in upper case.
+	East int64          // Offset in seconds east of UTC, if Zone is nil.
+	DST  bool           // Whether it denotes daylight saving time, if Zone is nil.
+	Zone *time.Location // Zone that determines the offset, if the offset has varied over time.
 }
 
 // Abbreviations returns all known abbreviations, sorted by name.
@@ -97,15 +96,15 @@ var abbreviationsByName = sync.OnceValue(func() map[string]Abbreviated {
 	return m
 })
 
-// FindAbbreviation returns the meaning of an abbreviation, in upper or lower case.
+// FindAbbreviation looks up an abbreviation, ignoring case.
 func FindAbbreviation(name string) (Abbreviated, bool) {
 	a, ok := abbreviationsByName()[strings.ToUpper(name)]
 	return a, ok
 }
 
-// At returns the abbreviation's offset at a time. If it has a zone, the zone's latest use of the
-// abbreviation until then counts, or else the first one afterwards (pg_interpret_timezone_abbrev).
-// If the zone never uses the abbreviation, At returns the zone's offset at that time.
+// At returns the abbreviation's offset at the given Unix time. If a has a Zone, At uses the zone's latest use of
+// the abbreviation up to that time, or else its first use afterward (pg_interpret_timezone_abbrev). If the zone
+// never uses the abbreviation, At returns the zone's offset at that time.
 func (a Abbreviated) At(unix int64) (east int64, dst bool) {
 	if a.Zone == nil {
 		return a.East, a.DST
@@ -140,7 +139,7 @@ func (a Abbreviated) At(unix int64) (east int64, dst bool) {
 	return int64(e), t.IsDST()
 }
 
-// LocalAt does what At does for a local time, which is given as if it were UTC.
+// LocalAt is like At, for a local time that is given as if it were UTC.
 func (a Abbreviated) LocalAt(local int64) int64 {
 	if a.Zone == nil {
 		return a.East

@@ -1,5 +1,5 @@
-// Package timezone finds time zones by the values that PostgreSQL's setting TimeZone accepts: a
-// name of the zone database in any case, an offset in hours, or a POSIX specification.
+// Package timezone resolves the values that PostgreSQL's TimeZone setting accepts: a case-insensitive name from the
+// IANA time zone database, an offset in hours, or a POSIX time zone specification.
 package timezone
 
 import (
@@ -21,7 +21,7 @@ import (
 //go:embed names.txt
 var namesText string
 
-// Names returns the names of the zone database.
+// Names returns the names in the IANA time zone database.
 var Names = sync.OnceValue(func() []string { return strings.Fields(namesText) })
 
 var byLower = sync.OnceValue(func() map[string]string {
@@ -36,7 +36,8 @@ var byLower = sync.OnceValue(func() map[string]string {
 // database, because clients could fill the memory with specifications of their own.
 var loaded sync.Map
 
-// Find returns the zone for a value of TimeZone. SHOW prints the zone's String.
+// Find returns the zone for a value of the TimeZone setting. The zone's String method returns the text that SHOW
+// displays.
 func Find(spec string) (*time.Location, bool) {
 	if hours, err := strconv.ParseFloat(strings.TrimSpace(spec), 64); err == nil {
 		if math.IsNaN(hours) || math.Abs(hours) >= 168 {
@@ -48,8 +49,8 @@ func Find(spec string) (*time.Location, bool) {
 	return Lookup(spec)
 }
 
-// Lookup does what Find does, but treats a number as a POSIX specification (pg_tzset). So AT TIME
-// ZONE '+3' means three hours west of Greenwich, while SET TimeZone = 3 means east.
+// Lookup is like Find, but treats a number as a POSIX specification (pg_tzset). This is why AT TIME ZONE '+3' means
+// three hours west of Greenwich, while SET TimeZone = 3 means three hours east.
 func Lookup(spec string) (*time.Location, bool) {
 	if name, ok := byLower()[strings.ToLower(spec)]; ok {
 		if z, ok := loaded.Load(name); ok {

@@ -1,12 +1,12 @@
-// Package tuple turns the values of a table's row into the text that the engine keeps, and back.
+// Package tuple encodes and decodes table rows in the format that the engine stores.
 //
-// A row is written into logs, snapshots and backups, so its form never changes. It has, for each
-// column in the order of their numbers, dropped ones too:
+// Encoded rows are written to the Raft log, snapshots and backups, so the format must never change. A row has one
+// item for each column, including dropped columns, in order of column number:
 //
 //	0                        if the value is NULL
-//	length + 1 (uvarint)     and then the value as PostgreSQL's protocol sends it in binary
+//	length + 1 (uvarint)     followed by the value in PostgreSQL's binary wire format
 //
-// NULLs at the end are left out. So a row is still right when its table gets another column.
+// Trailing NULLs are omitted, so an encoded row stays valid when a column is added to its table.
 package tuple
 
 import (
@@ -16,10 +16,10 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// ErrDamaged says that a text is no row. It can't happen unless the text comes from elsewhere.
+// ErrDamaged indicates that the input is not an encoded row. It cannot occur for the output of Encode.
 var ErrDamaged = errors.New("stored row is corrupt")
 
-// Encode returns the text of a row. types are those of the columns, 0 for a dropped one.
+// Encode encodes a row. types lists the column types, with 0 for a dropped column.
 func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 	var b []byte
 	nulls := 0
@@ -51,8 +51,8 @@ func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 	return string(b), nil
 }
 
-// Decode reads a row into row, which has a place for each column. If used is not nil, it reads only
-// the columns that are set in it.
+// Decode decodes text into row, which must have one element per column. If used is not nil, Decode reads only the
+// columns for which it is true.
 func Decode(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) error {
 	for i := range types {
 		value, rest, null, err := next(text)
