@@ -184,6 +184,9 @@ func TestPagesNameFlagsAndTargetsThatAreThere(t *testing.T) {
 	collect := func(node kong.Visitable, next kong.Next) error {
 		if f, ok := node.(*kong.Flag); ok {
 			flags[f.Name] = true
+			for _, alias := range f.Aliases {
+				flags[alias] = true
+			}
 		}
 		return next(nil)
 	}

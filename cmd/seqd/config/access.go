@@ -7,65 +7,66 @@ import (
 	"strings"
 )
 
-// AccessFlags are the server's flags about who gets in, and how.
+// AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile           string `name:"hba-file" type:"path" placeholder:"FILE" help:"Rules for who may log in, in the format of PostgreSQL's pg_hba.conf. Without it everybody is believed, on loopback only. SIGHUP reads it again."`
-	IdentFile         string `name:"ident-file" type:"path" placeholder:"FILE" help:"Maps for certificate logins, in the format of PostgreSQL's pg_ident.conf."`
-	AllowUnauthorized bool   `name:"allow-unauthenticated" help:"Accept clients without a password on addresses other than loopback. Anyone who reaches the port is superuser."`
-	TLSCert           string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Certificate of the server for its clients, and those in between (PEM). Read again when it changes."`
-	TLSKey            string `name:"tls-key" type:"path" placeholder:"FILE" help:"Its private key (PEM), which nobody else may read."`
-	TLSClientCA       string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"Certificates of the authority that signs clients' certificates (PEM)."`
+	HBAFile           string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag, seqd requires no password, so it rejects non-loopback addresses in --listen. SIGHUP reloads the file."`
+	IdentFile         string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
+	AllowUnauthorized bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
+	TLSCert           string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
+	TLSKey            string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM). The file must not be readable by other users."`
+	TLSClientCA       string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying client certificates (PEM). Requires --tls-cert."`
 }
 
-// Cert makes certificates.
+// Cert holds the arguments of seqd cert.
 type Cert struct {
-	Hosts       []string `arg:"" optional:"" name:"host" help:"Names and addresses under which clients reach the server. localhost and this machine's name are added."`
-	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Folder of the set (${default}). If it has an authority, that one signs."`
-	Client      []string `placeholder:"USER" help:"Make certificates for these users too; the server's stays as it is unless HOST is given or there is none."`
-	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Make the certificate of a node of a cluster, for --cluster-cert, with its names and addresses; once for each node. They have an authority of their own, in the folder cluster of the set."`
-	Days        int      `default:"825" placeholder:"N" help:"How long certificates are good for (${default}); the authority is for ten years."`
+	Hosts       []string `arg:"" optional:"" name:"host" help:"Host names and IP addresses that clients use to reach the server. localhost and this machine's host name are always added."`
+	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Directory for the certificates and keys (default: ${default}). If it already contains a CA, that CA signs the new certificates."`
+	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. An existing server certificate is kept unless a host is given."`
+	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Create a certificate for one cluster node (for --cluster-cert), valid for these host names and addresses. Repeat the flag for each node. Node certificates have a separate CA and are written to the subdirectory cluster."`
+	Days        int      `default:"825" placeholder:"N" help:"Number of days for which the certificates are valid (default: ${default}). A new CA is valid for ten years."`
 }
 
 func (a *AccessFlags) validate(listen, host string) error {
 	switch {
 	case (a.TLSCert == "") != (a.TLSKey == ""):
-		return errors.New("--tls-cert and --tls-key: both are needed, or none")
+		return errors.New("--tls-cert and --tls-key must be given together")
 	case a.TLSClientCA != "" && a.TLSCert == "":
-		return errors.New("--tls-client-ca: needs --tls-cert and --tls-key")
+		return errors.New("--tls-client-ca: requires --tls-cert and --tls-key")
 	case a.IdentFile != "" && a.HBAFile == "":
-		return errors.New("--ident-file: needs --hba-file")
+		return errors.New("--ident-file: requires --hba-file")
 	case a.HBAFile != "" && a.AllowUnauthorized:
-		return errors.New("--allow-unauthenticated: the rules of --hba-file say who gets in without a password")
+		return errors.New("--allow-unauthenticated: cannot be combined with --hba-file; to allow logins without a password, add a trust rule to that file")
 	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthorized:
 		return firstSteps(listen, host)
 	}
 	return nil
 }
 
-// firstSteps refuses to be open to everybody, with the two lines that do it right.
+// firstSteps returns the error for listening on a network without authentication rules. The error includes the two
+// commands that set up a secure server.
 func firstSteps(listen, host string) error {
 	names := ""
 	if everyAddress(host) {
 		host = "db.example.org"
-		names = "\n\n(Instead of " + host + " give the names and addresses by which clients reach this machine.)"
+		names = "\n\nReplace " + host + " with the host names and addresses that clients use to reach this machine."
 	}
 	if strings.Contains(listen, "[") {
-		listen = "'" + listen + "'" // or zsh looks for files
+		listen = "'" + listen + "'" // zsh would treat the brackets as a glob.
 	}
-	return fmt.Errorf(`--listen %s: refusing to serve other machines without rules for who may log in. These two lines make certificates and rules, and serve with them:
+	return fmt.Errorf(`--listen %s: listening on a non-loopback address requires authentication rules. To create certificates and rules, and start seqd with them, run:
 
   seqd cert %s
   seqd --listen %s --hba-file ./seqd-tls/pg_hba.conf --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
 
-(If the network is yours alone: --allow-unauthenticated.)`, listen, host, listen, names)
+If you trust everyone on the network, you can pass --allow-unauthenticated instead.`, listen, host, listen, names)
 }
 
 func (c *Cert) validate() error {
 	if c.Days < 1 || c.Days > 36500 {
-		return fmt.Errorf("--days %d: want 1 to 36500", c.Days)
+		return fmt.Errorf("--days %d: must be between 1 and 36500", c.Days)
 	}
 	if len(c.ClusterNode) > 0 && len(c.Hosts)+len(c.Client) > 0 {
-		return errors.New("--cluster-node: nodes have another authority than clients; make their certificates by a command of their own")
+		return errors.New("--cluster-node: cannot be combined with host arguments or --client, because nodes have a separate CA; run seqd cert twice")
 	}
 	for i, node := range c.ClusterNode {
 		hosts := strings.Split(node, ",")
@@ -77,8 +78,8 @@ func (c *Cert) validate() error {
 	return validateHosts(c.Hosts)
 }
 
-// validateHosts takes addresses out of their brackets, which they have in --listen and in addresses
-// of the web.
+// validateHosts checks that each host is a name or an IP address. It strips, in place, the brackets that IPv6
+// addresses have in --listen and in URLs.
 func validateHosts(hosts []string) error {
 	for i, host := range hosts {
 		if inner, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(inner, "]") && net.ParseIP(inner[:len(inner)-1]) != nil {
@@ -86,7 +87,7 @@ func validateHosts(hosts []string) error {
 			hosts[i] = host
 		}
 		if _, _, err := net.SplitHostPort(host); err == nil || strings.ContainsAny(host, " /,[]") || host == "" {
-			return fmt.Errorf("host %q: want a name or an IP address, without a port", host)
+			return fmt.Errorf("host %q: expected a host name or an IP address, without a port", host)
 		}
 	}
 	return nil

@@ -7,49 +7,49 @@ import (
 	"time"
 )
 
-// Bench measures servers.
+// Bench holds the arguments of seqd bench.
 type Bench struct {
-	Targets []string `arg:"" optional:"" name:"target" help:"Servers to draw from: connection strings as for psql, each with NAME= before it if it shall have a name. Passwords are better left to PGPASSWORD or ~/.pgpass: other users of a machine can read its command lines. The word own: a server started for this, with data that is thrown away. Without any: own."`
+	Targets []string `arg:"" optional:"" name:"target" help:"Servers to benchmark, as psql connection strings. Prefix a string with NAME= to label it in the report. The target own is a temporary seqd server that the benchmark starts itself (default: own). Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
-	Preset   string   `default:"default" placeholder:"NAME" group:"What is measured:" help:"What to measure: default (CACHE, alone and under load), cache (the whole curve), clients (more and more of them), pooler (sessions that come and go), cluster (one node and three)."`
-	Cache    []int64  `placeholder:"N" group:"What is measured:" help:"CACHE of the sequence."`
-	Clients  []int    `placeholder:"N" group:"What is measured:" help:"Clients at a time."`
-	Protocol []string `placeholder:"NAME" group:"What is measured:" help:"How they ask: simple, extended, prepared, pipelined."`
-	Depth    []int    `placeholder:"N" group:"What is measured:" help:"Statements under way, if pipelined."`
-	Batch    []int    `placeholder:"N" group:"What is measured:" help:"Values a statement."`
-	Session  []string `placeholder:"STYLE" group:"What is measured:" help:"Sessions: long, reconnect:N or discard:N (DISCARD ALL), every N statements on average."`
-	Prelog   []uint64 `placeholder:"N" group:"What is measured:" help:"--prelog-max of own servers."`
-	Nodes    []int    `placeholder:"N" group:"What is measured:" help:"Nodes of own servers."`
+	Preset   string   `default:"default" placeholder:"NAME" group:"Workload:" help:"Predefined workload (default: ${default}). The presets are default (three CACHE sizes, with one client and under load), cache (CACHE from 1 to 1000), clients (1 to 64 clients), pooler (short-lived sessions) and cluster (one node and three nodes). The other workload flags override parts of the preset. Each takes a list, and every combination is measured."`
+	Cache    []int64  `placeholder:"N" group:"Workload:" help:"CACHE settings of the sequence."`
+	Clients  []int    `placeholder:"N" group:"Workload:" help:"Numbers of concurrent clients."`
+	Protocol []string `placeholder:"NAME" group:"Workload:" help:"Query protocols: simple, extended, prepared or pipelined."`
+	Depth    []int    `placeholder:"N" group:"Workload:" help:"Numbers of statements in flight for each pipelined client (default: 50)."`
+	Batch    []int    `placeholder:"N" group:"Workload:" help:"Numbers of values per statement (default: 1)."`
+	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles: long, reconnect:N or discard:N. A long session lasts for the whole measurement. The others reconnect or run DISCARD ALL every N statements on average."`
+	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the target own."`
+	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Cluster sizes for the target own."`
 
-	Rounds   int           `default:"15" placeholder:"N" group:"How:" help:"Rounds, each through all points and targets in turn (${default})."`
-	Duration time.Duration `placeholder:"TIME" group:"How:" help:"Time at each point in each round. Without it as much, up to 1s, as makes about 100s in all."`
-	Kill     bool          `group:"How:" help:"Also kill own servers (kill -9) under load, and count what that loses."`
-	OwnDir   string        `placeholder:"DIR" group:"How:" help:"Where own servers keep their data meanwhile: on the disk to be measured. Default: the system's folder for temporary files."`
-	Yes      bool          `group:"How:" help:"Put load on servers that are not on this machine."`
+	Rounds   int           `default:"15" placeholder:"N" group:"Measurement:" help:"Number of rounds (default: ${default}). Each round measures every workload once on every target."`
+	Duration time.Duration `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement. By default it is at most 1s, and chosen so that the whole run takes about 100s."`
+	Kill     bool          `group:"Measurement:" help:"Also kill the target own with SIGKILL under load, and count the values that the crash skips."`
+	OwnDir   string        `placeholder:"DIR" group:"Measurement:" help:"Directory in which the target own keeps its data (default: the system's temporary directory). Choose one on the disk that you want to measure."`
+	Yes      bool          `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
 
-	JSON      string `name:"json" placeholder:"FILE" group:"What is made of it:" help:"Save the run, to be shown again or compared with others."`
-	CSV       string `name:"csv" placeholder:"FILE" group:"What is made of it:" help:"Every sample, for a spreadsheet."`
-	Benchstat string `placeholder:"FILE" group:"What is made of it:" help:"The samples in the format of Go benchmarks, which benchstat reads."`
-	HTML      string `name:"html" placeholder:"FILE" group:"What is made of it:" help:"A page with plots, which needs nothing else."`
-	PNG       string `name:"png" placeholder:"DIR" group:"What is made of it:" help:"The plots as pictures, in a folder."`
-	SVG       string `name:"svg" placeholder:"DIR" group:"What is made of it:" help:"The plots as drawings for pages, light or dark as the reader has it."`
-	Show      bool   `group:"What is made of it:" help:"Measure nothing: report a saved run (--json), given in place of targets."`
-	Compare   bool   `group:"What is made of it:" help:"Measure nothing: set two saved runs (--json) side by side, given in place of targets."`
+	JSON      string `name:"json" placeholder:"FILE" group:"Output:" help:"Save the run as JSON, for --show and --compare."`
+	CSV       string `name:"csv" placeholder:"FILE" group:"Output:" help:"Write all samples as CSV."`
+	Benchstat string `placeholder:"FILE" group:"Output:" help:"Write all samples in the Go benchmark format, for benchstat."`
+	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with plots."`
+	PNG       string `name:"png" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as PNG images."`
+	SVG       string `name:"svg" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as SVG images that adapt to light and dark themes."`
+	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. Give the --json file in place of the targets."`
+	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. Give the two --json files in place of the targets."`
 }
 
-// OwnTarget is the target that stands for a server started for the benchmark.
+// OwnTarget is the target name for a temporary server that the benchmark starts itself.
 const OwnTarget = "own"
 
 func (b *Bench) validate() error {
 	switch {
 	case b.Compare && b.Show:
-		return errors.New("--compare and --show: want one of them")
+		return errors.New("--compare and --show cannot be combined")
 	case b.Compare && len(b.Targets) != 2:
-		return fmt.Errorf("--compare: want two files that --json has saved, not %d", len(b.Targets))
+		return fmt.Errorf("--compare: expected two files saved with --json, got %d", len(b.Targets))
 	case b.Compare && b.JSON+b.CSV+b.Benchstat+b.HTML+b.PNG+b.SVG != "":
-		return errors.New("--compare writes no files: it prints its tables")
+		return errors.New("--compare only prints tables and cannot be combined with flags that write files")
 	case b.Show && len(b.Targets) != 1:
-		return fmt.Errorf("--show: want one file that --json has saved, not %d", len(b.Targets))
+		return fmt.Errorf("--show: expected one file saved with --json, got %d", len(b.Targets))
 	case b.Compare:
 		return nil
 	case b.Show:
@@ -58,24 +58,24 @@ func (b *Bench) validate() error {
 	own := len(b.Targets) == 0
 	for _, t := range b.Targets {
 		if strings.TrimSpace(t) == "" {
-			return errors.New("target: want a connection string, or own")
+			return errors.New("empty target: expected a connection string or the word own")
 		}
 		own = own || t == OwnTarget
 	}
 	switch {
 	case b.Rounds < 1 || b.Rounds > 1000:
-		return fmt.Errorf("--rounds %d: want 1 to 1000", b.Rounds)
+		return fmt.Errorf("--rounds %d: must be between 1 and 1000", b.Rounds)
 	case b.Duration < 0 || (b.Duration > 0 && b.Duration < 10*time.Millisecond) || b.Duration > time.Hour:
-		return fmt.Errorf("--duration %v: want 10ms to 1h", b.Duration)
+		return fmt.Errorf("--duration %v: must be between 10ms and 1h", b.Duration)
 	case !own && b.Kill:
-		return errors.New("--kill: only own servers are killed; add the target own")
+		return errors.New("--kill: only servers that the benchmark starts can be killed; add the target own")
 	case !own && (len(b.Prelog) > 0 || len(b.Nodes) > 0 || b.OwnDir != ""):
-		return errors.New("--prelog, --nodes and --own-dir: they are for own servers; add the target own")
+		return errors.New("--prelog, --nodes and --own-dir apply only to servers that the benchmark starts; add the target own")
 	}
 	return b.validateFiles()
 }
 
-// validateFiles refuses two files on standard output.
+// validateFiles rejects writing more than one report to standard output.
 func (b *Bench) validateFiles() error {
 	n := 0
 	for _, name := range []string{b.JSON, b.CSV, b.Benchstat, b.HTML} {
@@ -84,21 +84,21 @@ func (b *Bench) validateFiles() error {
 		}
 	}
 	if n > 1 {
-		return errors.New("--json, --csv, --benchstat and --html: only one of them can go to standard output (-)")
+		return errors.New("only one of --json, --csv, --benchstat and --html can write to standard output (-)")
 	}
 	return nil
 }
 
-// Help is shown below the flags' summary.
+// Help returns the detailed description of the command.
 func (*Bench) Help() string {
-	return `The five minutes: seqd against a PostgreSQL on this machine, with a page to look at.
+	return `To compare seqd with a local PostgreSQL server and write an HTML report, run:
 
   seqd bench own pg=postgres://postgres@127.0.0.1:5432/postgres --html report.html
 
-Save a run (--json a.json), show it again later, and compare it with another:
+To show a run that was saved with --json, or to compare two saved runs, run:
 
   seqd bench --show a.json --html report.html
   seqd bench --compare a.json b.json
 
-Sequences are made in a schema of its own, which is removed at the end, after Ctrl-C too.`
+The benchmark creates its sequences in a separate schema and drops that schema when it exits, also after Ctrl-C.`
 }

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Bytes is a size, written as people who know PostgreSQL write it (64MB, 1GB), with the
-// names that say that a kilobyte has 1,024 bytes (64MiB), or as a bare number of bytes.
+// Bytes is a size in bytes. It can be written with PostgreSQL's units (64MB, 1GB), with IEC units (64MiB), or as a
+// plain number. In all forms, a kilobyte is 1,024 bytes.
 type Bytes int64
 
-// leastMemory is what no server of any use could do with less than.
-const leastMemory = 1 << 20
+// minMemory is the smallest value that --statement-memory and --query-memory accept.
+const minMemory = 1 << 20
 
 var units = []struct {
 	names []string
@@ -26,7 +26,7 @@ var units = []struct {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (b *Bytes) UnmarshalText(text []byte) error {
-	s, size := bare(string(text)), int64(1)
+	s, size := unquote(string(text)), int64(1)
 	if n, err := strconv.ParseInt(decimal(s), 0, 64); err == nil && n >= 0 && n < 1<<62 {
 		*b = Bytes(n)
 		return nil
@@ -42,13 +42,13 @@ find:
 	}
 	n, err := strconv.ParseFloat(s, 64)
 	if total := n * float64(size); err != nil || total != total || total < 0 || total >= 1<<62 {
-		return fmt.Errorf("%q: want a size, such as 128MiB or 1GB", text)
+		return fmt.Errorf("%q: expected a size, such as 128MiB or 1GB", text)
 	}
 	*b = Bytes(n * float64(size))
 	return nil
 }
 
-// String writes the size in the largest unit that leaves a whole number.
+// String formats the size in the largest unit that divides it evenly.
 func (b Bytes) String() string {
 	for _, u := range units {
 		if int64(b) >= u.size && int64(b)%u.size == 0 {

@@ -12,100 +12,100 @@ import (
 	"seqd/server/certs"
 )
 
-// ClusterFlags are the server's flags about the other nodes.
+// ClusterFlags are the server's flags for running in a cluster.
 type ClusterFlags struct {
-	NodeID           string   `name:"node-id" placeholder:"NAME" help:"Name of this node in its cluster; kept in the data folder. Without it a new node makes one up."`
-	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address for the other nodes; off: none, the node stays alone. Default: 127.0.0.1 and the port of --listen plus 100. Other than loopback needs --cluster-cert, --cluster-key and --cluster-ca."`
-	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address under which other nodes reach this one, if it is not that of --cluster-listen."`
-	Join             []string `placeholder:"HOST:PORT" help:"Cluster addresses of nodes whose cluster a new node joins. A node that is a member of one ignores it."`
-	BootstrapExpect  int      `placeholder:"N" help:"With --join: begin a cluster when N new nodes have found each other."`
-	NonVoter         bool     `help:"Join without a vote: to serve sessions, never to lead."`
+	NodeID           string   `name:"node-id" placeholder:"NAME" help:"Name of this node in the cluster (default: generated). It is stored in the data directory."`
+	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value off disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
+	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address that other nodes use to reach this node (default: the address of --cluster-listen)."`
+	Join             []string `placeholder:"HOST:PORT" help:"Cluster ports of the nodes to contact in order to join their cluster. A node that is already a member of a cluster ignores this flag."`
+	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Requires --join."`
+	NonVoter         bool     `help:"Join as a non-voter, which serves clients but never votes or becomes the leader. Requires --join."`
 	Certificates     `embed:""`
 }
 
-// Certificates are the files for talking to other nodes.
+// Certificates are the flags that name the TLS files for the cluster port.
 type Certificates struct {
-	ClusterCert string `type:"path" placeholder:"FILE" help:"Certificate of this node, or this administrator, for the other nodes (PEM)."`
-	ClusterKey  string `type:"path" placeholder:"FILE" help:"Its private key (PEM)."`
-	ClusterCA   string `name:"cluster-ca" type:"path" placeholder:"FILE" help:"Certificates of the authority that signs the nodes' certificates (PEM)."`
+	ClusterCert string `type:"path" placeholder:"FILE" help:"Certificate that identifies this node or administrator on the cluster port (PEM)."`
+	ClusterKey  string `type:"path" placeholder:"FILE" help:"Private key for --cluster-cert (PEM)."`
+	ClusterCA   string `name:"cluster-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying the certificates of cluster nodes (PEM)."`
 }
 
-// AnyNode says which node to ask.
+// AnyNode holds the flags of commands that connect to the cluster port of a running node.
 type AnyNode struct {
-	Node    string        `default:"127.0.0.1:5533" placeholder:"HOST:PORT" help:"Cluster address of any node (${default})."`
-	Timeout time.Duration `default:"15s" placeholder:"TIME" help:"Time that the answer may take (${default})."`
+	Node    string        `default:"127.0.0.1:5533" placeholder:"HOST:PORT" help:"Cluster port of the node to connect to (default: ${default})."`
+	Timeout time.Duration `default:"15s" placeholder:"TIME" help:"Maximum time to wait for a response (default: ${default})."`
 	Certificates
 }
 
-// Cluster is the commands about a running cluster.
+// Cluster holds the subcommands of seqd cluster and their shared flags.
 type Cluster struct {
 	AnyNode `embed:""`
 
-	Status   struct{} `cmd:"" help:"Show the nodes, who leads, and how far they are."`
-	Join     Join     `cmd:"" help:"Have the node at --node, which is alone and has nothing yet, join the cluster of another."`
-	Remove   Remove   `cmd:"" help:"Remove a node from the cluster for good. Its data folder is of no use afterwards."`
-	Transfer Transfer `cmd:"" help:"Hand the leadership to another node. No value is lost."`
-	Skip     Skip     `cmd:"" help:"Set every sequence ahead, so that values which may have been handed out do not come again."`
-	Recover  Recover  `cmd:"" help:"Make a new cluster of what one node has, when most of the others are lost for good."`
-	Snapshot struct{} `cmd:"" help:"Have the node at --node write a snapshot and compact its log."`
+	Status   struct{} `cmd:"" help:"Show the leader, and the role and replication lag of each node."`
+	Join     Join     `cmd:"" help:"Add the node at --node to another cluster. The node must be running alone, and no objects may ever have been created on it."`
+	Remove   Remove   `cmd:"" help:"Permanently remove a node from the cluster. Its data directory cannot be used again."`
+	Transfer Transfer `cmd:"" help:"Transfer leadership to another node. No values are skipped."`
+	Skip     Skip     `cmd:"" help:"Advance every sequence, so that values which may already have been returned are not returned again."`
+	Recover  Recover  `cmd:"" help:"Create a new cluster from one node's data after quorum is permanently lost."`
+	Snapshot struct{} `cmd:"" help:"Make the node at --node write a snapshot and compact its Raft log."`
 }
 
-// Remove names the node to be removed.
+// Remove holds the arguments of seqd cluster remove.
 type Remove struct {
-	ID string `arg:"" name:"id" help:"Node ID, as shown by status."`
+	ID string `arg:"" name:"id" help:"ID of the node to remove, as shown by seqd cluster status."`
 }
 
-// Transfer names the node that shall lead.
+// Transfer holds the arguments of seqd cluster transfer.
 type Transfer struct {
-	To string `arg:"" name:"to" optional:"" help:"Node ID; without it, any that is up to date."`
+	To string `arg:"" name:"to" optional:"" help:"ID of the new leader (default: any node that is up to date)."`
 }
 
-// Recover makes a new cluster of what one node has.
+// Recover holds the arguments of seqd cluster recover.
 type Recover struct {
-	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data folder of the surviving node, which must not run (${default})."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it (default: an estimate for each sequence, from its rate and the age of the data)."`
+	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates the number for each sequence from its rate and the age of the data."`
 	Yes     bool    `help:"Perform the recovery. Without this flag, the command only shows what it would do."`
 
-	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections, because a proxy or another program has the address. If the member is running, both clusters return the same values."`
+	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this only if a proxy or another program has taken the address: if the member is still running, the two clusters return duplicate values."`
 }
 
-// Backup writes a backup.
+// Backup holds the arguments of seqd backup.
 type Backup struct {
 	AnyNode `embed:""`
-	File    string `arg:"" help:"File to write; - for standard output."`
+	File    string `arg:"" help:"Backup file to write, or - for standard output."`
 }
 
-// Restore makes a data folder of a backup.
+// Restore holds the arguments of seqd restore.
 type Restore struct {
-	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Folder to make; it must be empty or not be there (${default})."`
-	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in its new cluster. Without it one is made up."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it (default: an estimate for each sequence, from its rate and the age of the backup)."`
-	File    string  `arg:"" help:"The backup; - for standard input."`
+	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory to create (default: ${default}). It must be empty or not exist."`
+	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in the new cluster (default: generated)."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates the number for each sequence from its rate and the age of the backup."`
+	File    string  `arg:"" help:"Backup file to read, or - for standard input."`
 }
 
-// Join names a node of the cluster to join.
+// Join holds the arguments of seqd cluster join.
 type Join struct {
-	Addr     string `arg:"" name:"address" help:"Cluster address of any node of the cluster to join."`
-	NonVoter bool   `help:"Join without a vote: to serve sessions, never to lead."`
+	Addr     string `arg:"" name:"address" help:"Cluster port (HOST:PORT) of any node in the cluster to join."`
+	NonVoter bool   `help:"Join as a non-voter, which serves clients but never votes or becomes the leader."`
 }
 
-// Skip says how far.
+// Skip holds the arguments of seqd cluster skip.
 type Skip struct {
-	Steps *uint64 `arg:"" optional:"" help:"How many values; without it, four times the largest reservation ever made."`
+	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest range of values that the cluster has ever reserved, and at least 4096. With the default, the command fails if it would exhaust a sequence."`
 }
 
-// Trial runs three nodes.
+// Trial holds the arguments of seqd trial.
 type Trial struct {
-	Port int `default:"5433" help:"SQL port of the first node."`
+	Port int `default:"5433" placeholder:"PORT" help:"Client port of the first node (default: ${default}). The other nodes use the next two ports, and each cluster port is 100 higher."`
 }
 
-// clusterOff is the --cluster-listen of a node that stays alone.
+// clusterOff is the value of --cluster-listen that disables the cluster port.
 const clusterOff = "off"
 
-// portsApart lies between a node's port for clients and its default cluster port.
-const portsApart = 100
+// clusterPortOffset is the distance between the client port and the default cluster port.
+const clusterPortOffset = 100
 
-// ClusterAddress is where to listen for other nodes; "": nowhere.
+// ClusterAddress returns the address on which to listen for other nodes, or "" if the cluster port is disabled.
 func (s *Serve) ClusterAddress() string {
 	switch s.ClusterListen {
 	case clusterOff:
@@ -114,14 +114,14 @@ func (s *Serve) ClusterAddress() string {
 	default:
 		return s.ClusterListen
 	}
-	_, text, _ := net.SplitHostPort(s.Listen[0]) // validated
+	_, text, _ := net.SplitHostPort(s.Listen[0]) // Validate has checked the address.
 	port, _ := strconv.Atoi(text)
 	switch {
 	case port == 0:
-	case port > 65535-portsApart:
-		port -= portsApart
+	case port > 65535-clusterPortOffset:
+		port -= clusterPortOffset
 	default:
-		port += portsApart
+		port += clusterPortOffset
 	}
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 }
@@ -132,7 +132,7 @@ func (c *ClusterFlags) validate(listen string) error {
 	}
 	if c.ClusterListen == clusterOff {
 		if len(c.Join) > 0 || c.BootstrapExpect > 0 || c.ClusterAdvertise != "" {
-			return errors.New("--cluster-listen off: a node that stays alone has no --join, --bootstrap-expect or --cluster-advertise")
+			return errors.New("--cluster-listen off: cannot be combined with --join, --bootstrap-expect or --cluster-advertise")
 		}
 		return nil
 	}
@@ -142,18 +142,18 @@ func (c *ClusterFlags) validate(listen string) error {
 		case err != nil:
 			return err
 		case c.ClusterListen == listen && portOf(listen) != "0":
-			return fmt.Errorf("--cluster-listen %q: that is the address for clients", c.ClusterListen)
+			return fmt.Errorf("--cluster-listen %q: must differ from the client address (--listen)", c.ClusterListen)
 		case !loopback(host) && c.ClusterCert == "":
-			return fmt.Errorf("--cluster-listen %q: refusing to talk unencrypted to other machines; "+
-				"give --cluster-cert, --cluster-key and --cluster-ca", c.ClusterListen)
+			return fmt.Errorf("--cluster-listen %q: a non-loopback address requires TLS; "+
+				"pass --cluster-cert, --cluster-key and --cluster-ca", c.ClusterListen)
 		case everyAddress(host) && c.ClusterAdvertise == "":
-			return fmt.Errorf("--cluster-listen %q: say with --cluster-advertise under which address other nodes reach this one", c.ClusterListen)
+			return fmt.Errorf("--cluster-listen %q: a wildcard address requires --cluster-advertise, the address that other nodes use to reach this node", c.ClusterListen)
 		}
 	}
 	if c.ClusterAdvertise != "" {
 		host, err := hostPort("--cluster-advertise", c.ClusterAdvertise)
 		if err == nil && (everyAddress(host) || portOf(c.ClusterAdvertise) == "0") {
-			err = fmt.Errorf("--cluster-advertise %q: want the address of one host, and its port", c.ClusterAdvertise)
+			err = fmt.Errorf("--cluster-advertise %q: expected a specific host and port, not a wildcard address or port 0", c.ClusterAdvertise)
 		}
 		if err != nil {
 			return err
@@ -166,13 +166,13 @@ func (c *ClusterFlags) validate(listen string) error {
 	}
 	switch {
 	case len(c.NodeID) > 64 || slices.ContainsFunc([]byte(c.NodeID), func(b byte) bool { return b <= ' ' || b >= 0x7f }):
-		return fmt.Errorf("--node-id %q: want at most 64 printable ASCII characters without blanks", c.NodeID)
+		return fmt.Errorf("--node-id %q: must be at most 64 printable ASCII characters, without spaces", c.NodeID)
 	case c.BootstrapExpect < 0:
-		return fmt.Errorf("--bootstrap-expect %d: want the number of nodes", c.BootstrapExpect)
+		return fmt.Errorf("--bootstrap-expect %d: must not be negative", c.BootstrapExpect)
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
-		return errors.New("--bootstrap-expect: needs --join, with the addresses of the nodes to expect")
+		return errors.New("--bootstrap-expect: requires --join, with the addresses of the expected nodes")
 	case c.NonVoter && len(c.Join) == 0:
-		return errors.New("--non-voter: needs --join: a cluster begins with a voter")
+		return errors.New("--non-voter: requires --join, because the first node of a cluster must be a voter")
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (c *AnyNode) validate() error {
 		return err
 	}
 	if c.Timeout <= 0 {
-		return fmt.Errorf("--timeout %s: must be above 0", c.Timeout)
+		return fmt.Errorf("--timeout %s: must be greater than 0", c.Timeout)
 	}
 	return c.Certificates.validate()
 }
@@ -195,12 +195,12 @@ func (c *Certificates) validate() error {
 		}
 	}
 	if set != 0 && set != 3 {
-		return errors.New("--cluster-cert, --cluster-key and --cluster-ca: all three are needed, or none")
+		return errors.New("--cluster-cert, --cluster-key and --cluster-ca: give all three or none")
 	}
 	return nil
 }
 
-// TLS reads the files; nil if there are none.
+// TLS loads the certificate files. It returns nil if none are configured.
 func (c *Certificates) TLS() (*tls.Config, error) {
 	if c.ClusterCert == "" {
 		return nil, nil
@@ -222,7 +222,7 @@ func (c *Certificates) TLS() (*tls.Config, error) {
 func hostPort(flag, addr string) (host string, err error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", fmt.Errorf("%s %q: want host:port, such as 127.0.0.1:5533", flag, addr)
+		return "", fmt.Errorf("%s %q: expected host:port, such as 127.0.0.1:5533", flag, addr)
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 0 || n > 65535 {
 		return "", fmt.Errorf("%s %q: the port must be a number from 0 to 65535", flag, addr)

@@ -56,7 +56,7 @@ func TestClusterFlagsRefused(t *testing.T) {
 	}{
 		{[]string{"--cluster-listen", "nonsense"}, "--cluster-listen"},
 		{[]string{"--cluster-listen", "127.0.0.1:x"}, "--cluster-listen"},
-		{[]string{"--cluster-listen", "127.0.0.1:5433"}, "address for clients"},
+		{[]string{"--cluster-listen", "127.0.0.1:5433"}, "client address"},
 		{[]string{"--cluster-listen", "192.0.2.1:5533"}, "--cluster-cert"},
 		{[]string{"--cluster-listen", ":5533"}, "--cluster-cert"},
 		{append([]string{"--cluster-listen", ":5533"}, all...), "--cluster-advertise"},

@@ -6,27 +6,32 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Command is what can be said about a command, or about seqd itself: manual pages, completion and the
-// example of a configuration file are made of it.
+// Command describes a command, or seqd itself. The man pages, the command reference, shell completion and the
+// sample configuration file are generated from it.
 type Command struct {
-	Name      string // as typed after seqd, such as cluster status; "" is seqd itself
-	Help      string
-	Arguments string // as in a usage line
-	Flags     []Flag
-	Commands  []Command
+	Name       string // The words after "seqd", such as "cluster status"; "" for seqd itself.
+	Help       string
+	Arguments  string // The positional arguments as shown in a usage line.
+	Details    string // Paragraphs that follow Help; an indented paragraph is an example.
+	Positional []Argument
+	Flags      []Flag
+	Commands   []Command
 }
 
-// Flag is a flag, or a key of the configuration file.
+// Argument describes a positional argument.
+type Argument struct{ Name, Help string }
+
+// Flag describes a flag, which is also a key of the configuration file.
 type Flag struct {
 	Name, Help  string
 	Group       string
-	Placeholder string // of its value; "": it takes none
+	Placeholder string // Name of the value, such as FILE; "" for a boolean flag.
 	Default     string
-	Variable    string   // of the environment
-	Values      []string // all that it may have; nil: any
+	Variable    string   // Name of the environment variable.
+	Values      []string // The allowed values; nil if the flag is not an enum.
 }
 
-// Describe returns seqd with all of its commands.
+// Describe returns the description of seqd and all its commands.
 func Describe() (Command, error) {
 	p, err := parser(&CLI{})
 	if err != nil {
@@ -36,10 +41,11 @@ func Describe() (Command, error) {
 }
 
 func describe(node *kong.Node, name string) Command {
-	c := Command{Name: name, Help: node.Help}
+	c := Command{Name: name, Help: node.Help, Details: node.Detail}
 	var arguments []string
 	for _, argument := range node.Positional {
 		arguments = append(arguments, argument.Summary())
+		c.Positional = append(c.Positional, Argument{Name: argument.Name, Help: argument.Help})
 	}
 	c.Arguments = strings.Join(arguments, " ")
 	for _, flag := range node.Flags {

@@ -6,91 +6,91 @@ import (
 	"time"
 )
 
-// Doctor looks for what is wrong with the sequences of databases.
+// Doctor holds the arguments of seqd doctor.
 type Doctor struct {
-	Databases []string `arg:"" optional:"" name:"database" help:"Connection strings as for psql. Without any, what PGHOST, PGDATABASE and their kin say. Passwords are better left to PGPASSWORD or ~/.pgpass: other users of a machine can read its command lines."`
+	Databases []string `arg:"" optional:"" name:"database" help:"Databases to check, as psql connection strings. Without any, the command uses PGHOST, PGDATABASE and the other libpq environment variables. Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
-	Fix  bool          `help:"Run the SQL that is printed, after a question for each finding."`
-	Yes  bool          `help:"With --fix: without the questions."`
-	JSON bool          `name:"json" help:"Print JSON."`
-	Skip []string      `enum:"behind,ends,denied,cycles,narrower,wider,shared,unowned" placeholder:"KIND,..." help:"Leave out findings of these kinds: ${enum}."`
-	Soon time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will end within this time, where their rate is known (${default}, a year). Where it is not: those of which 80% are used."`
-	Scan Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to read as a whole, where no index tells the greatest value (${default})."`
+	Fix  bool          `help:"Run the suggested SQL, asking for confirmation of each finding."`
+	Yes  bool          `help:"With --fix, do not ask for confirmation."`
+	JSON bool          `name:"json" help:"Print the findings as JSON."`
+	Skip []string      `enum:"behind,ends,denied,cycles,narrower,wider,shared,unowned" placeholder:"KIND,..." help:"Omit findings of these kinds: ${enum}."`
+	Soon time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). If the rate of a sequence is unknown, it is reported when 80% of its values are used."`
+	Scan Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 
-	Rights string `placeholder:"ROLE" help:"Print the SQL by which a superuser lets this role run the command, with --fix or without, and do nothing else."`
+	Rights string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
 }
 
-// Feed gives the sequences of databases their values from seqd.
+// Feed holds the arguments of seqd feed.
 type Feed struct {
-	From string   `placeholder:"DSN" help:"seqd: a connection string as for psql; name all nodes of a cluster as its hosts."`
-	To   []string `sep:"none" placeholder:"DSN" help:"A PostgreSQL database to feed, which must let this role change its sequences. Say it again for each one."`
+	From string   `placeholder:"DSN" help:"Connection string of the seqd server. For a cluster, list all nodes as hosts."`
+	To   []string `sep:"none" placeholder:"DSN" help:"Connection string of a PostgreSQL database to feed. The role must be allowed to alter the database's sequences. Repeat the flag for each database."`
 
-	Block   uint64        `placeholder:"N" help:"Least values that a database gets at a time (1,000,000, or 20,000 where the type is integer): as many as the busiest moments need while nobody looks, and more than the largest batch."`
-	Ahead   time.Duration `default:"24h" placeholder:"TIME" help:"Time that a block is to last, if that takes more (${default}): so long databases need neither seqd nor this command."`
-	Every   time.Duration `default:"10s" placeholder:"TIME" help:"How often the databases are looked at (${default})."`
-	Metrics string        `placeholder:"HOST:PORT" help:"Address for Prometheus: how long each block lasts."`
-	Once    bool          `help:"Look once, give blocks where they are needed, and end."`
-	Scan    Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to read as a whole at the first contact, where no index tells the greatest value (${default})."`
-	Rights  string        `placeholder:"ROLE" help:"Print the SQL by which a superuser lets this role feed, for each database of --from and --to, and do nothing else."`
+	Block   uint64        `placeholder:"N" help:"Minimum number of values in a block (default: 1000000, or 20000 for the type integer). It must cover the peak demand between two checks and exceed the largest batch insert."`
+	Ahead   time.Duration `default:"24h" placeholder:"TIME" help:"How long a block should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while seqd or this command is down."`
+	Every   time.Duration `default:"10s" placeholder:"TIME" help:"Interval between checks of the databases (default: ${default})."`
+	Metrics string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show how long each block will last."`
+	Once    bool          `help:"Check the databases once, assign blocks where needed, and exit."`
+	Scan    Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when a sequence is first fed and no index provides the column's maximum value (default: ${default})."`
+	Rights  string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
 }
 
 func (f *Feed) validate() error {
 	switch {
 	case f.Rights != "":
-		return someDatabase(f.From, f.To)
+		return requireDatabase(f.From, f.To)
 	case f.From == "" || len(f.To) == 0:
-		return errors.New("want --from, which is seqd, and --to, a database to feed")
+		return errors.New("both --from (the seqd server) and --to (a database to feed) are required")
 	case f.Block != 0 && f.Block < 10 || f.Block > 1<<40:
-		return fmt.Errorf("--block %d: want 10 to %d", f.Block, uint64(1)<<40)
+		return fmt.Errorf("--block %d: must be between 10 and %d", f.Block, uint64(1)<<40)
 	case f.Every < 10*time.Millisecond || f.Every > time.Hour:
-		return fmt.Errorf("--every %v: want 10ms to 1h", f.Every)
+		return fmt.Errorf("--every %v: must be between 10ms and 1h", f.Every)
 	case f.Ahead < 0:
-		return fmt.Errorf("--ahead %v: want a time", f.Ahead)
+		return fmt.Errorf("--ahead %v: must not be negative", f.Ahead)
 	}
 	return nil
 }
 
-// Return gives sequences back that were fed.
+// Return holds the arguments of seqd return.
 type Return struct {
-	From  string `placeholder:"DSN" help:"seqd, as for seqd feed. Only --shard needs it."`
-	To    string `placeholder:"DSN" help:"The PostgreSQL database whose sequences are to count for themselves again."`
-	Scan  Bytes  `default:"64MiB" placeholder:"SIZE" help:"Largest table to read as a whole, where no index tells the greatest value (${default})."`
-	Shard string `placeholder:"K/N" help:"Several databases have shared their values and go on having different ones: this is number K of N, and gets every Nth. seqd gives no more values then."`
+	From  string `placeholder:"DSN" help:"Connection string of the seqd server. It is required only with --shard."`
+	To    string `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach."`
+	Scan  Bytes  `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
+	Shard string `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Do not take further values of these sequences from seqd."`
 
-	Rights string `placeholder:"ROLE" help:"Print the SQL by which a superuser lets this role give sequences back, for each database of --from and --to, and do nothing else."`
+	Rights string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
 
-	Number int64 `kong:"-"` // K of --shard
-	Of     int64 `kong:"-"` // N
+	Number int64 `kong:"-"` // K in --shard K/N.
+	Of     int64 `kong:"-"` // N in --shard K/N.
 }
 
-// someDatabase checks what --rights is asked for.
-func someDatabase(from string, to []string) error {
+// requireDatabase checks that --print-grants was given at least one database.
+func requireDatabase(from string, to []string) error {
 	if from == "" && len(to) == 0 {
-		return errors.New("--rights: want the database, by --to or --from")
+		return errors.New("--print-grants: requires --to or --from")
 	}
 	return nil
 }
 
 func (r *Return) validate() error {
 	if r.Rights != "" {
-		return someDatabase(r.From, r.Databases())
+		return requireDatabase(r.From, r.Databases())
 	}
 	if r.To == "" {
-		return errors.New("want --to, the database whose sequences are to count for themselves again")
+		return errors.New("--to (the database to detach) is required")
 	}
 	if r.Shard == "" {
 		return nil
 	}
 	if n, err := fmt.Sscanf(r.Shard+" ", "%d/%d ", &r.Number, &r.Of); err != nil || n != 2 || r.Number < 1 || r.Number > r.Of || r.Of < 2 || r.Of > 1000 {
-		return fmt.Errorf("--shard %s: want 1/2 for the first of two databases", r.Shard)
+		return fmt.Errorf("--shard %s: expected K/N with N between 2 and 1000, such as 1/2 for the first of two databases", r.Shard)
 	}
 	if r.From == "" {
-		return errors.New("--shard: needs --from, since the first value depends on what seqd has given")
+		return errors.New("--shard: requires --from, because the first value depends on what seqd has already allocated")
 	}
 	return nil
 }
 
-// Databases are those of --to.
+// Databases returns --to as a list of zero or one connection strings.
 func (r *Return) Databases() []string {
 	if r.To == "" {
 		return nil
@@ -100,13 +100,13 @@ func (r *Return) Databases() []string {
 
 func (d *Doctor) validate() error {
 	if d.Yes && !d.Fix {
-		return errors.New("--yes: it answers the questions of --fix")
+		return errors.New("--yes: requires --fix")
 	}
 	if d.Fix && d.JSON {
-		return errors.New("--fix and --json: want one of them")
+		return errors.New("--fix and --json cannot be combined")
 	}
 	if d.Soon < 0 {
-		return fmt.Errorf("--soon %v: want a time from now on", d.Soon)
+		return fmt.Errorf("--soon %v: must not be negative", d.Soon)
 	}
 	return nil
 }

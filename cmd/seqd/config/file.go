@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,11 +20,11 @@ import (
 	"seqd/server/textfile"
 )
 
-// file is a configuration file: flag names and their values. JSON is YAML too.
+// file is a parsed configuration file. It is read as YAML, which includes JSON.
 type file struct {
 	name   string
-	values map[string]yaml.Node // by the names of flags
-	// used are the flags whose values came from here.
+	values map[string]yaml.Node // Keyed by flag name.
+	// used is the set of flags that took their value from this file.
 	used map[string]bool
 }
 
@@ -45,20 +46,20 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 	for _, key := range inOrder(written) {
 		name := flagName(key)
 		if before, twice := f.values[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: %s was already set in line %d", f.name, written[key].Line, key, before.Line)
+			return nil, fmt.Errorf("%s, line %d: %s was already set on line %d", f.name, written[key].Line, key, before.Line)
 		}
 		f.values[name] = written[key]
 	}
 	return f, nil
 }
 
-// decode returns the values by their keys.
+// decode parses a configuration file and returns its top-level values by key.
 func decode(text []byte) (map[string]yaml.Node, error) {
 	if json.Valid(text) {
 		text = plainEscapes(text)
 	}
 	if section := iniSection.FindIndex(text); section != nil && !json.Valid(text) {
-		return nil, fmt.Errorf("line %d: TOML and its like are not read; want lines with a key, a colon and a value, such as listen: 127.0.0.1:5433",
+		return nil, fmt.Errorf("line %d: TOML and INI files are not supported; expected \"key: value\" lines, such as listen: 127.0.0.1:5433",
 			1+bytes.Count(text[:section[0]], []byte("\n")))
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -70,7 +71,7 @@ func decode(text []byte) (map[string]yaml.Node, error) {
 		return nil, err
 	}
 	if err := decoder.Decode(&next); err == nil && next.Content[0].Tag != "!!null" {
-		return nil, fmt.Errorf("line %d: a second document begins here, after ---; all settings must be in one",
+		return nil, fmt.Errorf("line %d: a second YAML document starts here, after ---; put all settings in one document",
 			next.Content[0].Line)
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -80,12 +81,12 @@ func decode(text []byte) (map[string]yaml.Node, error) {
 		return nil, nil
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("line %d: want lines with a key, a colon and a value, such as listen: 127.0.0.1:5433",
+		return nil, fmt.Errorf("line %d: expected \"key: value\" lines, such as listen: 127.0.0.1:5433",
 			root.Line)
 	}
 	values := map[string]yaml.Node{}
 	err := root.Decode(&values)
-	for i := 0; i+1 < len(root.Content); i += 2 { // errors name the line of the key
+	for i := 0; i+1 < len(root.Content); i += 2 { // Give each value its key's position, for error messages.
 		if value, ok := values[root.Content[i].Value]; ok {
 			value.Line, value.Column = root.Content[i].Line, root.Content[i].Column
 			values[root.Content[i].Value] = value
@@ -98,12 +99,12 @@ func decode(text []byte) (map[string]yaml.Node, error) {
 	return values, err
 }
 
-// iniSection matches the line that begins a part of a TOML file.
+// iniSection matches a section header of a TOML or INI file.
 var iniSection = regexp.MustCompile(`(?m)^\[[\w. -]+\][ \t\r]*$`)
 
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
-// plainEscapes writes the strings of a JSON text with the escapes that YAML has, too.
+// plainEscapes rewrites the strings in a JSON text so that they use only escapes that YAML also accepts.
 func plainEscapes(text []byte) []byte {
 	return jsonString.ReplaceAllFunc(text, func(literal []byte) []byte {
 		var s string
@@ -114,9 +115,12 @@ func plainEscapes(text []byte) []byte {
 	})
 }
 
-// flagName is the flag that a key means. As in postgresql.conf, case does not matter, and words
-// may be joined by underscores.
-func flagName(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "-")) }
+// flagName returns the name of the flag that a key sets. As in postgresql.conf, keys are case-insensitive and may
+// use underscores.
+func flagName(key string) string {
+	name := strings.ToLower(strings.ReplaceAll(key, "_", "-"))
+	return cmp.Or(renamedFlags[name], name)
+}
 
 func inOrder(values map[string]yaml.Node) []string {
 	keys := make([]string, 0, len(values))
@@ -132,12 +136,11 @@ func inOrder(values map[string]yaml.Node) []string {
 	return keys
 }
 
-// Validate implements kong.Resolver: a key that is no flag is a mistake that
-// nobody would notice otherwise.
+// Validate implements kong.Resolver. It rejects unknown keys, so that a typo is not silently ignored.
 func (f *file) Validate(app *kong.Application) error {
 	var known []string
 	for _, n := range append([]*kong.Node{app.Node}, app.Children...) {
-		if n.Name == "trial" { // its flags are nothing that a server's file should be taken to say
+		if n.Name == "trial" { // Otherwise "port" in a server's file would be accepted as trial's --port.
 			continue
 		}
 		for _, flag := range n.Flags {
@@ -153,7 +156,7 @@ func (f *file) Validate(app *kong.Application) error {
 		}
 		text := fmt.Sprintf("line %d: unknown setting %s", f.values[key].Line, key)
 		if f.values[key].Kind == yaml.MappingNode {
-			text += " (settings stand at the front of their lines, not below another key)"
+			text += " (settings must be top-level keys, not nested under another key)"
 		} else if meant := nearest(key, known); meant != "" {
 			text += ", did you mean " + meant + "?"
 		}
@@ -165,22 +168,22 @@ func (f *file) Validate(app *kong.Application) error {
 	return fmt.Errorf("%s: %s", f.name, strings.Join(unknown, "; "))
 }
 
-// ofPostgres are settings of postgresql.conf that have another name here.
-var ofPostgres = map[string]string{
+// postgresNames maps postgresql.conf settings to the corresponding seqd flags, for suggestions.
+var postgresNames = map[string]string{
 	"listen-addresses": "listen", "port": "listen", "data-directory": "data-dir",
 	"authentication-timeout": "auth-timeout", "log-min-messages": "log-level",
 	"ssl-cert-file": "tls-cert", "ssl-key-file": "tls-key", "ssl-ca-file": "tls-client-ca",
 }
 
-// nearest is the known name that was most likely meant, or "".
+// nearest returns the known name that key is most likely a misspelling of, or "" if none is close.
 func nearest(key string, known []string) string {
-	if name := ofPostgres[key]; name != "" {
+	if name := postgresNames[key]; name != "" {
 		return name
 	}
 	key = strings.TrimPrefix(strings.TrimLeft(key, "-"), "seqd-")
 	best, least := "", max(2, len(key)/3)+1
 	for _, name := range known {
-		// Words that are joined in another way (dataDir) are no mistake.
+		// Ignore hyphens, so that dataDir matches data-dir exactly.
 		if d := levenshtein.ComputeDistance(strings.ReplaceAll(key, "-", ""), strings.ReplaceAll(name, "-", "")); d < least {
 			best, least = name, d
 		}
@@ -204,14 +207,15 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		err := node.Decode(&list)
 		return list, err
 	case node.Kind != yaml.ScalarNode:
-		return nil, errors.New("want a value, not more keys")
-	case node.Tag == "!!null": // as if the line were not there
-		if flag.Name == "data-dir" && isFolder(emptyKey) {
+		return nil, errors.New("expected a value, not nested keys")
+	case node.Tag == "!!null": // A key without a value counts as unset.
+		if flag.Name == "data-dir" && isDir(emptyKey) {
 			return emptyKey, nil
 		}
 		return nil, nil
 	case flag.Name == "node-id" || flag.Name == "data-dir":
-		// Data folders have, and are under, the names that release 0.1.0 read: 007 is 7.
+		// Release 0.1.0 parsed these values as YAML scalars (007 became 7). Existing node IDs and directory names
+		// depend on that.
 		var value any
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err
@@ -219,10 +223,10 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 	return node.Value, nil
 }
 
-// flagAtFront finds the flag that an error is about. The name of a command may stand before it.
+// flagAtFront matches the flag name at the start of an error message, after an optional command name.
 var flagAtFront = regexp.MustCompile(`^(?:[a-z]+: )?(--([a-z-]+)(?s:.*))`)
 
-// located says of an error about a flag in which line its value stands.
+// located adds the file name and line number to err if err is about a flag that was set in the file.
 func (f *file) located(err error) error {
 	flag := flagAtFront.FindStringSubmatch(err.Error())
 	if flag == nil || !f.used[flag[2]] {

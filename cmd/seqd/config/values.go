@@ -13,10 +13,10 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// asWritten are the options that have kong read values as people write them, whether they stand on
-// the command line, in a variable or in the configuration file: with units as in postgresql.conf,
-// blanks after commas, and quotes that no shell has taken away.
-func asWritten() []kong.Option {
+// valueMappers returns the kong options that parse values leniently, whether they come from the command line, the
+// environment or the configuration file. They accept postgresql.conf units, spaces after commas, and surrounding
+// quotes.
+func valueMappers() []kong.Option {
 	options := []kong.Option{
 		kong.KindMapper(reflect.Bool, boolMapper{}),
 		kong.KindMapper(reflect.String, kong.MapperFunc(decodeText)),
@@ -33,20 +33,20 @@ func asWritten() []kong.Option {
 	return append(options, kong.KindMapper(reflect.Slice, listMapper{elements, kong.NewRegistry().RegisterDefaults()}))
 }
 
-// pop takes the text of a value that is not a list.
+// pop consumes the next value and returns it as text. It rejects a list.
 func pop(ctx *kong.DecodeContext, what string) (string, error) {
 	token, err := ctx.Scan.PopValue(what)
 	if err != nil {
 		return "", err
 	}
 	if _, list := token.Value.([]string); list {
-		return "", errors.New("want one value, not a list")
+		return "", errors.New("expected one value, not a list")
 	}
 	return fmt.Sprint(token.Value), nil
 }
 
-// bare returns a text without the blanks around it and, if it stands in quotes, without them.
-func bare(text string) string {
+// unquote trims white space from text and removes one pair of surrounding quotes.
+func unquote(text string) string {
 	text = strings.TrimSpace(text)
 	if n := len(text); n > 1 && (text[0] == '"' || text[0] == '\'') && text[n-1] == text[0] {
 		return text[1 : n-1]
@@ -54,14 +54,14 @@ func bare(text string) string {
 	return text
 }
 
-// otherLevels are PostgreSQL's names for what seqd logs at another level.
+// otherLevels maps PostgreSQL's log levels to seqd's.
 var otherLevels = map[string]string{
 	"debug1": "debug", "debug2": "debug", "debug3": "debug", "debug4": "debug", "debug5": "debug",
 	"notice": "info", "warning": "warn",
 }
 
-// folders are the flags that name folders, but for --data-dir.
-var folders = []string{"dir", "own-dir", "socket-dir"}
+// dirFlags are the flags that name directories, except --data-dir.
+var dirFlags = []string{"dir", "own-dir", "socket-dir"}
 
 func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	text, err := pop(ctx, "text")
@@ -70,20 +70,20 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	switch value := ctx.Value; {
 	case value.Flag == nil && value.Name == "file":
-		text = ownPath(text)
-	case value.Flag == nil: // an argument: a shell has read it
-	case value.Name == "node-id": // data folders have the names that release 0.1.0 read: with their quotes
+		text = expandUnlessExists(text)
+	case value.Flag == nil: // The shell has already unquoted a positional argument.
+	case value.Name == "node-id": // Keep quotes: release 0.1.0 stored them as part of the node ID.
 	case value.Name == "data-dir":
-		text = dataFolder(text)
-	case slices.Contains(folders, value.Name):
-		text = ownPath(bare(text))
+		text = expandDataDir(text)
+	case slices.Contains(dirFlags, value.Name):
+		text = expandUnlessExists(unquote(text))
 	case value.Enum != "":
-		text = strings.ToLower(bare(text))
+		text = strings.ToLower(unquote(text))
 		if other := otherLevels[text]; other != "" && value.EnumMap()[other] {
 			text = other
 		}
 	default:
-		text = bare(text)
+		text = unquote(text)
 	}
 	target.SetString(text)
 	return nil
@@ -94,8 +94,8 @@ func decodePath(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	if text = bare(text); text != "" && text != "-" {
-		text = kong.ExpandPath(atHome(text))
+	if text = unquote(text); text != "" && text != "-" {
+		text = kong.ExpandPath(expandHome(text))
 	}
 	target.SetString(text)
 	return nil
@@ -106,9 +106,9 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	text := decimal(bare(written))
+	text := decimal(unquote(written))
 	if f, err := strconv.ParseFloat(text, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
-		text = strconv.FormatInt(int64(f), 10) // such as 1e6
+		text = strconv.FormatInt(int64(f), 10) // Accept forms such as 1e6.
 	}
 	if target.CanInt() {
 		var n int64
@@ -123,7 +123,7 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 		return fmt.Errorf("%s is too large", text)
 	}
 	if err != nil {
-		return fmt.Errorf("want a whole number, not %q", written)
+		return fmt.Errorf("expected a whole number, not %q", written)
 	}
 	return nil
 }
@@ -133,15 +133,15 @@ func decodePercent(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	n, err := strconv.ParseUint(decimal(strings.TrimSpace(strings.TrimSuffix(bare(written), "%"))), 10, 8)
+	n, err := strconv.ParseUint(decimal(strings.TrimSpace(strings.TrimSuffix(unquote(written), "%"))), 10, 8)
 	if err != nil || n > 100 {
-		return fmt.Errorf("want a percentage, 0 to 100, not %q", written)
+		return fmt.Errorf("expected a percentage from 0 to 100, not %q", written)
 	}
 	target.SetUint(n)
 	return nil
 }
 
-// decimal takes leading zeros away, which would make a number octal.
+// decimal strips leading zeros, which would make strconv parse the number as octal.
 func decimal(text string) string {
 	for len(text) > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9' {
 		text = text[1:]
@@ -150,24 +150,24 @@ func decimal(text string) string {
 }
 
 func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
-	text, err := pop(ctx, "time")
+	text, err := pop(ctx, "duration")
 	if err != nil {
 		return err
 	}
-	unit := "s" // as of authentication_timeout
+	unit := "s" // The unit of PostgreSQL's authentication_timeout.
 	if ctx.Value.Name == "max-staleness" {
-		unit = "ms" // as of seqd.max_staleness
+		unit = "ms" // The unit of the setting seqd.max_staleness.
 	}
-	d, err := parseDuration(bare(text), unit)
+	d, err := parseDuration(unquote(text), unit)
 	if err != nil {
-		return fmt.Errorf("want a time, such as 30s, 5min or 1m30s, not %q", text)
+		return fmt.Errorf("expected a duration, such as 30s, 5min or 1m30s, not %q", text)
 	}
 	target.SetInt(int64(d))
 	return nil
 }
 
-// parseDuration reads Go's durations and PostgreSQL's, which have other names for minutes and
-// days, and may have blanks. A number without a unit has the one given.
+// parseDuration parses a duration in Go's syntax or PostgreSQL's, which adds "min", "d" and spaces. A plain number
+// is taken to be in the given unit.
 func parseDuration(text, unit string) (time.Duration, error) {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, " ", ""), "min", "m")
 	if days, ok := strings.CutSuffix(text, "d"); ok {
@@ -183,7 +183,7 @@ func parseDuration(text, unit string) (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
-// boolMapper reads what PostgreSQL takes for a truth value. A flag without a value is true.
+// boolMapper parses PostgreSQL's spellings of booleans. A flag without a value is true.
 type boolMapper struct{}
 
 // IsBool implements kong.BoolMapper.
@@ -195,22 +195,22 @@ func (boolMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 		target.SetBool(true)
 		return nil
 	}
-	text, err := pop(ctx, "truth value")
+	text, err := pop(ctx, "boolean")
 	if err != nil {
 		return err
 	}
-	switch strings.ToLower(bare(text)) {
+	switch strings.ToLower(unquote(text)) {
 	case "on", "true", "yes", "1", "t", "y":
 		target.SetBool(true)
 	case "off", "false", "no", "0", "f", "n":
 		target.SetBool(false)
 	default:
-		return fmt.Errorf("want on or off, not %q", text)
+		return fmt.Errorf("expected on or off, not %q", text)
 	}
 	return nil
 }
 
-// listMapper reads lists: of a YAML file, or with commas.
+// listMapper parses a YAML list or a comma-separated list.
 type listMapper struct {
 	elements map[reflect.Kind]kong.MapperFunc
 	defaults *kong.Registry
@@ -218,7 +218,7 @@ type listMapper struct {
 
 // Decode implements kong.Mapper.
 func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
-	if ctx.Value.Flag == nil { // arguments: each is one element
+	if ctx.Value.Flag == nil { // Each positional argument is one element.
 		return m.defaults.ForType(target.Type()).Decode(ctx, target)
 	}
 	token, err := ctx.Scan.PopValue("list")
@@ -227,10 +227,10 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	}
 	texts, list := token.Value.([]string)
 	if !list {
-		texts = kong.SplitEscaped(bare(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
+		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
 	for _, text := range texts {
-		if text = bare(text); text == "" {
+		if text = unquote(text); text == "" {
 			continue
 		}
 		element := reflect.New(target.Type().Elem()).Elem()

@@ -18,12 +18,12 @@ func TestAtHome(t *testing.T) {
 		"~": "/somewhere", "~/a b": "/somewhere/a b", "a/~": "a/~", "/~/a": "/~/a", "": "",
 		"~" + self.Username + "/a": filepath.Join(self.HomeDir, "a"), "~no such user/a": "~no such user/a",
 	} {
-		if got := atHome(path); got != want {
+		if got := expandHome(path); got != want {
 			t.Errorf("%q is %q, want %q", path, got, want)
 		}
 	}
 	t.Setenv("HOME", "")
-	if got, want := atHome("~/a"), filepath.Join(self.HomeDir, "a"); got != want {
+	if got, want := expandHome("~/a"), filepath.Join(self.HomeDir, "a"); got != want {
 		t.Errorf("without HOME ~/a is %q, want %q", got, want)
 	}
 }

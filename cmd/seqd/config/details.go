@@ -1,0 +1,41 @@
+package config
+
+// The Help methods implement kong.HelpProvider. Their text follows the command's summary in --help, in
+// the man pages and in docs/commands.md.
+
+// Help returns the detailed description of the command.
+func (*Serve) Help() string {
+	return `SIGTERM or Ctrl-C shuts the server down cleanly. SIGHUP reloads the authentication rules and the certificates for client connections.
+
+Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min. A duration without a unit is in seconds, except for --max-staleness.`
+}
+
+// Help returns the detailed description of the command.
+func (*Cluster) Help() string {
+	return `All subcommands except recover connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass the three certificate flags or the node's --config file.`
+}
+
+// Help returns the detailed description of the command.
+func (*Restore) Help() string {
+	return `Stop all nodes of the old cluster first. The restore advances every sequence, because the old cluster kept returning values after the backup. Check the sequences and tables that the command lists before clients connect.`
+}
+
+// Help returns the detailed description of the command.
+func (*Recover) Help() string {
+	return `Stop all remaining nodes first, and make sure that the lost nodes cannot come back. The recovery advances every sequence. Changes that had not reached this node are lost.`
+}
+
+// Help returns the detailed description of the command.
+func (*Doctor) Help() string {
+	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if something could not be checked.`
+}
+
+// Help returns the detailed description of the command.
+func (*Feed) Help() string {
+	return `The command limits each sequence to a block of values that seqd has allocated to that database alone, and assigns the next block before the current one runs out. Sequences with the same name in different databases therefore never return the same value. Applications need no changes.`
+}
+
+// Help returns the detailed description of the command.
+func (*Return) Help() string {
+	return `Stop seqd feed first. Each sequence gets its original bounds back and continues after the values in its table.`
+}

@@ -1,0 +1,63 @@
+package config
+
+import (
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+)
+
+// emptyKey is the directory name that release 0.1.0 used when the key data-dir had no value.
+const emptyKey = "<nil>"
+
+// expandDataDir returns the path of the data directory. It expands ~ and removes quotes, because values from a
+// configuration file or an environment variable have not passed through a shell.
+//
+// Release 0.1.0 took such values literally. If a directory with the literal name exists, it is used: starting with
+// an empty directory instead would return every value again.
+func expandDataDir(written string) string {
+	path := expandHome(unquote(written))
+	if path != written && isDir(written) {
+		return written
+	}
+	return path
+}
+
+// expandUnlessExists is like expandHome, but it keeps a path that exists as written, because earlier releases
+// created files with a literal ~.
+func expandUnlessExists(written string) string {
+	if _, err := os.Lstat(written); err == nil {
+		return written
+	}
+	return expandHome(written)
+}
+
+// expandHome expands a leading ~ as a shell does: ~ is the current user's home directory, and ~joe is joe's. If the
+// user is unknown, the path is returned unchanged.
+func expandHome(path string) string {
+	rest, ok := strings.CutPrefix(path, "~")
+	if !ok {
+		return path
+	}
+	name, rest, _ := strings.Cut(rest, string(filepath.Separator))
+	home := ""
+	if name == "" {
+		home, _ = os.UserHomeDir() // System services often have no HOME.
+	}
+	if home == "" {
+		who, err := user.Current()
+		if name != "" {
+			who, err = user.Lookup(name)
+		}
+		if err != nil || who.HomeDir == "" {
+			return path
+		}
+		home = who.HomeDir
+	}
+	return filepath.Join(home, rest)
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
