@@ -7,16 +7,16 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-// takes says what a flag's value is: one of several words, a file, a folder, or something else that a
-// shell can't know.
+// takes describes how to complete a flag's value: from a list of words, as a file, or as a directory. If all
+// results are zero, the value cannot be completed.
 func takes(f config.Flag) (words string, file, dir bool) {
 	return strings.Join(f.Values, " "), f.Placeholder == "FILE", f.Placeholder == "DIR" || strings.HasPrefix(f.Placeholder, "DIR,")
 }
 
-// Bash returns what completes commands, flags and their values in bash.
+// Bash returns the bash completion script for commands, flags and flag values.
 func Bash(root config.Command) string {
 	var b strings.Builder
-	b.WriteString(`# Completion of seqd for bash.
+	b.WriteString(`# bash completion for seqd.
 _seqd() {
   local cur prev word command="" flags=""
   cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]}
@@ -87,10 +87,10 @@ func flagWords(flags []config.Flag) string {
 	return strings.Join(words, " ")
 }
 
-// Zsh returns the same for zsh, with a word on each.
+// Zsh returns the zsh completion script, which includes short descriptions.
 func Zsh(root config.Command) string {
 	var b strings.Builder
-	b.WriteString("#compdef seqd\n# Completion of seqd for zsh.\n_seqd() {\n  local -a commands\n  local command=${words[2]}\n")
+	b.WriteString("#compdef seqd\n# zsh completion for seqd.\n_seqd() {\n  local -a commands\n  local command=${words[2]}\n")
 	b.WriteString("  commands=(\n")
 	for _, c := range root.Commands {
 		fmt.Fprintf(&b, "    %s\n", quoted(c.Name+":"+brief(c.Help)))
@@ -134,7 +134,7 @@ func zshFlags(flags []config.Flag) string {
 		case file:
 			text += ":file:_files"
 		case dir:
-			text += ":folder:_files -/"
+			text += ":directory:_files -/"
 		default:
 			text += ":" + strings.ReplaceAll(strings.ToLower(f.Placeholder), ":", " ") + ": "
 		}
@@ -144,10 +144,10 @@ func zshFlags(flags []config.Flag) string {
 	return b.String()
 }
 
-// Fish returns the same for fish.
+// Fish returns the fish completion script.
 func Fish(root config.Command) string {
 	var b strings.Builder
-	b.WriteString("# Completion of seqd for fish.\n")
+	b.WriteString("# fish completion for seqd.\n")
 	var names []string
 	for _, c := range root.Commands {
 		names = append(names, c.Name)
@@ -193,10 +193,10 @@ func fishFlag(b *strings.Builder, when string, f config.Flag) {
 	b.WriteString("\n")
 }
 
-// quoted is a word for bash and zsh.
+// quoted quotes text as one word for bash and zsh.
 func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-// fishQuoted is a word for fish, which has escapes within its quotes.
+// fishQuoted quotes text as one word for fish, which interprets backslashes inside single quotes.
 func fishQuoted(text string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text) + "'"
 }

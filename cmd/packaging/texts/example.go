@@ -7,20 +7,22 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-// Example returns a configuration file that explains every setting of the server. It sets those of
-// values; all others stand there as comments, with their defaults.
+// Example returns a sample configuration file that documents every server setting. The settings in values are
+// active. All others are commented out and show their default or a placeholder.
 func Example(root config.Command, head string, values map[string]string) string {
 	var b strings.Builder
 	for line := range strings.Lines(head) {
 		b.WriteString(strings.TrimSuffix("# "+strings.TrimSpace(line), " ") + "\n")
 	}
 	for _, f := range serve(root).Flags {
-		fmt.Fprintf(&b, "\n%s", folded(f.Help, "# "))
+		fmt.Fprintf(&b, "\n%s", wrap(f.Help, "# "))
 		value, set := values[f.Name]
 		switch {
 		case set:
 			fmt.Fprintf(&b, "%s: %s\n", f.Name, value)
 			continue
+		case f.Placeholder == "" && f.Default == "true":
+			value = "on"
 		case f.Placeholder == "":
 			value = "off"
 		case f.Default != "":

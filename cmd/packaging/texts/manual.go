@@ -7,16 +7,16 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-// Edition says of what release, and of which day, the pages are.
+// Edition is the version and date shown in the footer of the man pages.
 type Edition struct{ Version, Date string }
 
-// Manual returns the manual pages: seqd(1) with the server's flags, and one for each other command,
-// such as seqd-cert(1).
-func Manual(root config.Command, e Edition) []Made {
-	pages := []Made{{"seqd.1", overview(root, e)}}
+// Manual returns the man pages: seqd(1), which has the server's flags, and one page for each other command, such as
+// seqd-cert(1).
+func Manual(root config.Command, e Edition) []File {
+	pages := []File{{"seqd.1", overview(root, e)}}
 	for _, c := range root.Commands {
 		if c.Name == "serve" || c.Name == "version" {
-			continue // in the overview
+			continue // These two are described in seqd(1).
 		}
 		name := "seqd-" + c.Name
 		p := begin(name, e, c.Help)
@@ -24,16 +24,16 @@ func Manual(root config.Command, e Edition) []Made {
 			p.usage(x, i > 0)
 		}
 		p.section("DESCRIPTION")
-		p.text(c.Help)
+		p.describe(c)
 		p.flags("OPTIONS", flagsOf(root, c.Name))
 		for _, x := range c.Commands {
 			p.section(strings.ToUpper(x.Name))
-			p.text(x.Help)
+			p.describe(x)
 			p.flags("", x.Flags)
 		}
 		p.section("SEE ALSO")
 		p.references("seqd")
-		pages = append(pages, Made{name + ".1", p.String()})
+		pages = append(pages, File{name + ".1", p.String()})
 	}
 	return pages
 }
@@ -46,7 +46,8 @@ func overview(root config.Command, e Edition) string {
 	p.WriteString(".br\n.B seqd\n.I command\n[\\fIoption\\fR ...]\n")
 	p.section("DESCRIPTION")
 	p.text(root.Help)
-	p.text("Without a command it serves until SIGTERM or Ctrl-C, and reads rules for logins and certificates again at SIGHUP.")
+	p.text("Without a command, seqd runs the server.")
+	p.details(server.Details)
 	p.section("COMMANDS")
 	see := []string{}
 	for _, c := range root.Commands {
@@ -58,15 +59,18 @@ func overview(root config.Command, e Edition) string {
 	}
 	p.flags("OPTIONS", append(root.Flags[:len(root.Flags):len(root.Flags)], server.Flags...))
 	p.section("ENVIRONMENT")
-	p.text("Each option has a variable, which is named at its end. The command line wins over the environment, the environment over the file of --config.")
+	p.text(precedence)
 	p.section("EXIT STATUS")
-	p.WriteString(".TP\n0\nClean stop.\n.TP\n1\nCould not start, or stopped by a failure.\n.TP\n2\nAn option, a variable or the file is wrong; nothing was touched.\n")
+	for status, meaning := range exitStatuses {
+		fmt.Fprintf(p, ".TP\n%d\n", status)
+		p.text(meaning)
+	}
 	p.section("SEE ALSO")
 	p.references(see...)
 	return p.String()
 }
 
-// page is a manual page under way, in the macros of man(7).
+// page builds a man page in the man(7) macro format.
 type page struct{ strings.Builder }
 
 func begin(name string, e Edition, what string) *page {
@@ -81,6 +85,28 @@ func (p *page) section(name string) { fmt.Fprintf(p, ".SH %s\n", roff(name)) }
 func (p *page) text(text string) {
 	if text != "" {
 		fmt.Fprintln(p, line(text))
+	}
+}
+
+// describe writes a command's summary, its details and its positional arguments.
+func (p *page) describe(c config.Command) {
+	p.text(c.Help)
+	p.details(c.Details)
+	for _, a := range c.Positional {
+		fmt.Fprintf(p, ".TP\n.I %s\n", roff(a.Name))
+		p.text(a.Help)
+	}
+}
+
+// details writes paragraphs. An indented paragraph is an example, which is not filled.
+func (p *page) details(text string) {
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		switch {
+		case strings.HasPrefix(paragraph, " "):
+			fmt.Fprintf(p, ".PP\n.nf\n%s\n.fi\n", roff(paragraph))
+		case paragraph != "":
+			fmt.Fprintf(p, ".PP\n%s\n", line(paragraph))
+		}
 	}
 }
 
@@ -119,12 +145,12 @@ func (p *page) references(names ...string) {
 	}
 }
 
-// roff writes a text so that it is shown as it is.
+// roff escapes text so that roff displays it literally.
 func roff(text string) string {
 	return strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "…", "...").Replace(text)
 }
 
-// line is roff for a text that begins a line, where a full stop would be a macro.
+// line is like roff, for text at the start of a line, where a period would begin a macro.
 func line(text string) string {
 	if text = roff(text); strings.HasPrefix(text, ".") {
 		return `\&` + text

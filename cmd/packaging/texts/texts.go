@@ -1,18 +1,19 @@
-// Package texts makes what is installed beside the program from its flags and their help: manual
-// pages, completion for shells, and a configuration file to begin with.
+// Package texts generates documentation from seqd's flags and their help: the man pages, docs/commands.md, shell
+// completion scripts and the sample configuration file.
 package texts
 
 import (
+	"regexp"
 	"strings"
 
 	"seqd/cmd/seqd/config"
 )
 
-// Made is a text with the name of its file.
-type Made struct{ Name, Text string }
+// File is a generated file.
+type File struct{ Name, Text string }
 
-// folded returns a text in lines of at most 98 columns, each behind a prefix.
-func folded(text, prefix string) string {
+// wrap wraps text to at most 98 columns and starts each line with prefix.
+func wrap(text, prefix string) string {
 	const columns = 98
 	var b strings.Builder
 	length := 0
@@ -34,15 +35,43 @@ func folded(text, prefix string) string {
 	return b.String() + "\n"
 }
 
-// brief is the first sentence of a help text, without its full stop.
+// defaultNote matches the "(default: 80)" in a help text.
+var defaultNote = regexp.MustCompile(` \(default: ([^()]*)\)`)
+
+// splitDefault returns a help text without its "(default: 80)", and the default, which is "" if the text
+// has none.
+func splitDefault(help string) (rest, value string) {
+	m := defaultNote.FindStringSubmatch(help)
+	if m == nil {
+		return help, ""
+	}
+	return strings.Replace(help, m[0], "", 1), m[1]
+}
+
+// precedence explains the three ways to set a flag.
+const precedence = "Every flag can also be set by an environment variable (--data-dir is SEQD_DATA_DIR) or by a key in the " +
+	"file that --config names. The command line overrides the environment, which overrides the file."
+
+// exitStatuses describes each exit status. The index is the status.
+var exitStatuses = []string{
+	"The command succeeded, or the server shut down cleanly.",
+	"The command failed, or the server could not start or stopped because of an error. Standard error gives the reason. " +
+		"seqd doctor exits with 1 if there are findings.",
+	"A flag, an environment variable or the configuration file is invalid, and nothing was changed. " +
+		"seqd doctor also exits with 2 if something could not be checked.",
+}
+
+// brief returns the first sentence or clause of a help text, without the default and the final period.
 func brief(help string) string {
+	help, _ = splitDefault(help)
 	for _, end := range []string{". ", ": ", "; "} {
 		help, _, _ = strings.Cut(help, end)
 	}
 	return strings.TrimSuffix(help, ".")
 }
 
-// all returns a command and those below it, but for groups of commands, which can't be typed alone.
+// all returns the runnable commands in the tree rooted at c. It omits groups such as cluster, which need a
+// subcommand.
 func all(c config.Command) (list []config.Command) {
 	for _, below := range c.Commands {
 		list = append(list, all(below)...)
@@ -53,7 +82,7 @@ func all(c config.Command) (list []config.Command) {
 	return list
 }
 
-// flagsOf returns the flags of a command that may be typed, those of the commands above it included.
+// flagsOf returns the flags of the named command, including those it inherits from its parents.
 func flagsOf(root config.Command, name string) []config.Flag {
 	flags := root.Flags
 	for c := root; c.Name != name; {
