@@ -3,22 +3,12 @@
 package textfile
 
 import (
-	"os"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
-
-// Read returns the text of a file.
-func Read(name string) ([]byte, error) {
-	content, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	return Decode(content), nil
-}
 
 // Decode converts content to UTF-8. It recognizes UTF-8 and UTF-16 by their byte order marks. Content without a
 // mark is treated as UTF-8 if it is valid UTF-8, and as Windows-1252 otherwise.
