@@ -45,7 +45,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		}
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
 		if failures.Due(struct{}{}, time.Now()) > 0 {
-			s.log.Warn("accept failed, trying again", "error", err, "delay", delay)
+			s.log.Warn("accept failed, retrying", "error", err, "delay", delay)
 		}
 		select {
 		case <-time.After(delay):
@@ -61,7 +61,7 @@ func (s *Server) Serve(ln net.Listener) error {
 // the process had run out of file descriptors.
 func (s *Server) roomForMore() error {
 	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
-		return fmt.Errorf("%w: clients may have %d", syscall.EMFILE, most)
+		return fmt.Errorf("%w: the limit of %d client sockets has been reached", syscall.EMFILE, most)
 	}
 	return nil
 }

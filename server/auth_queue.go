@@ -12,7 +12,7 @@ import (
 )
 
 // errQueueFull means that a client was refused because too many clients are already waiting.
-var errLineFull = errors.New("too many clients wait in line")
+var errLineFull = errors.New("too many clients are waiting to log in")
 
 // slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently. Computing a
 // SCRAM proof takes a client several milliseconds of CPU time, possibly on this machine. Without a limit, a burst

@@ -57,7 +57,7 @@ func (c *connection) begin(l *login) (err error) {
 	if c.client, err = c.welcome(l); c.client == nil || err != nil {
 		return err
 	}
-	c.log.Debug("session begins", "client", origin(c.conn), "pid", c.client.PID,
+	c.log.Debug("session started", "client", origin(c.conn), "pid", c.client.PID,
 		"user", c.client.Startup.User, "database", c.client.Startup.Database)
 	c.settling.count(1)
 	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
@@ -104,7 +104,7 @@ func (c *connection) over(err error) {
 func (s *Server) rescue(conn *wire.Conn, err *error) {
 	if p := recover(); p != nil {
 		s.log.Error("panic in a session", "client", origin(conn), "panic", p, "stack", string(debug.Stack()))
-		*err = sqlstate.Fatalf(sqlstate.InternalError, "the session ended by an internal error")
+		*err = sqlstate.Fatalf(sqlstate.InternalError, "terminating connection due to an internal error")
 	}
 }
 
@@ -118,7 +118,7 @@ func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
 		client.cancel()
 		return
 	}
-	s.log.Info("cancel request with a wrong process ID or key", "client", origin(conn), "pid", request.ProcessID)
+	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(conn), "pid", request.ProcessID)
 }
 
 // closeConn logs err and closes the connection. It first sends a *sqlstate.Error to the client as FATAL, unless the
@@ -153,6 +153,6 @@ func (s *Server) farewell(conn *wire.Conn, err error) {
 		s.log.Debug("connection failed", "client", origin(conn), "error", err)
 	}
 	if err := conn.Hangup(); err != nil && !errors.Is(err, net.ErrClosed) {
-		s.log.Debug("client left before its last message", "client", origin(conn), "error", err)
+		s.log.Debug("client disconnected before the final message was sent", "client", origin(conn), "error", err)
 	}
 }

@@ -102,7 +102,7 @@ func (p *pending) enlist(l *login) {
 		return
 	}
 	for range candidates {
-		if p.endOldest(s, "its client had said nothing for the longest time") {
+		if p.endOldest(s, "it had been idle the longest") {
 			return
 		}
 	}
@@ -157,7 +157,7 @@ func (p *pending) ended(l *login) bool {
 func (p *pending) refuse(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.end(l, "too many others were waiting to log in")
+	p.end(l, "too many other clients were waiting to log in")
 }
 
 // errCrowded returns the error for a client that is refused because too many others are logging in.
@@ -184,7 +184,7 @@ const noteEvery = 5 * time.Second
 func (p *pending) note(why string) {
 	if len(p.closes) == 0 {
 		time.AfterFunc(noteEvery, p.tell)
-		p.log.Warn("connections that have not logged in are being closed: there are too many", "because", why)
+		p.log.Warn("too many unauthenticated connections, closing some", "reason", why)
 	}
 	p.closes[why]++
 }
@@ -194,7 +194,7 @@ func (p *pending) tell() {
 	defer p.mu.Unlock()
 	for why, n := range p.closes {
 		if n > 1 {
-			p.log.Warn("connections that had not logged in were closed", "count", n, "because", why)
+			p.log.Warn("closed unauthenticated connections", "count", n, "reason", why)
 		}
 	}
 	clear(p.closes)

@@ -292,7 +292,7 @@ func TestSessionErrors(t *testing.T) {
 			return refusal
 		}, "57P05", "said by the session"},
 		{"an error of the network", func(*Client) error { return errors.New("reset") }, "", ""},
-		{"a panic", func(*Client) error { panic("boom") }, "XX000", "the session ended by an internal error"},
+		{"a panic", func(*Client) error { panic("boom") }, "XX000", "terminating connection due to an internal error"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -89,7 +89,7 @@ func takeLock(lock, socket string) error {
 			return err
 		}
 	}
-	return fmt.Errorf("lock file %q: another server is making it", lock)
+	return fmt.Errorf("cannot create lock file %q: another server is creating it at the same time", lock)
 }
 
 // A server creates its lock file shortly before it starts listening. startupGrace is the time allowed for that, and
@@ -128,7 +128,7 @@ func answers(socket string) error {
 	case errors.Is(err, syscall.EINVAL):
 		return nil // the path is too long; Listen will report that
 	}
-	return fmt.Errorf("another server listens on socket %q", socket)
+	return fmt.Errorf("another server is already listening on socket %q", socket)
 }
 
 // checkStale returns an error unless the process that created the lock file has exited. PIDs are reused, so a lock
@@ -145,9 +145,9 @@ func stale(lock string) error {
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	switch {
 	case err != nil || pid <= 0:
-		return fmt.Errorf("lock file %q names no process; remove it if no server is starting", lock)
+		return fmt.Errorf("lock file %q does not contain a process ID; remove it unless another server is starting", lock)
 	case pid == os.Getpid() || pid == os.Getppid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH):
 		return nil
 	}
-	return fmt.Errorf("lock file %q belongs to process %d, which is alive", lock, pid)
+	return fmt.Errorf("lock file %q is held by process %d, which is still running", lock, pid)
 }

@@ -70,7 +70,7 @@ func TestWaitingSessions(t *testing.T) {
 		}
 	}
 	first.send(&pgproto3.Query{String: "panic"})
-	first.expectFatal("XX000", "the session ended by an internal error")
+	first.expectFatal("XX000", "terminating connection due to an internal error")
 	gone, _ := s.login(v30)
 	gone.conn.Close()
 	eventually(t, "the end of who has left", func() bool { return s.Stats().Sessions == 0 })

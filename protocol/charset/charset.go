@@ -153,7 +153,7 @@ func Missing(from, to *Encoding) error {
 		return sqlstate.Errorf(sqlstate.UndefinedFunction,
 			`default conversion function for encoding "%s" to "%s" does not exist`, from.Name, to.Name)
 	}
-	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not convert from %s to %s", from.Name, to.Name)
+	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support conversion from %s to %s", from.Name, to.Name)
 }
 
 // untranslatable returns the error of PostgreSQL's report_untranslatable_char.
@@ -208,7 +208,7 @@ func InvalidUTF8(text []byte) error {
 		}
 		err := invalid(UTF8, text[i:min(i+announced, len(text))])
 		if i == 0 && isUTF16(text) {
-			return err.WithHint("The text is UTF-16, as PowerShell writes it for >. Let pg_dump write the file itself, by -f, or save it as UTF-8.")
+			return err.WithHint("The input is UTF-16, which PowerShell's > operator produces. Write the file with pg_dump -f instead, or convert it to UTF-8.")
 		}
 		return err
 	}

@@ -52,7 +52,7 @@ const (
 // errWouldBlock is the type of ErrWouldBlock. It is a temporary error, so crypto/tls allows further reads after it.
 type errNothing struct{}
 
-func (errNothing) Error() string   { return "nothing has arrived" }
+func (errNothing) Error() string   { return "read would block" }
 func (errNothing) Timeout() bool   { return false }
 func (errNothing) Temporary() bool { return true }
 

@@ -40,11 +40,11 @@ func (u User) String() string {
 type Stranger struct{ User User }
 
 func (s *Stranger) Error() string {
-	who := "user " + Self().String() + ", who runs the server, and root"
+	who := "root and the server's user (" + Self().String() + ")"
 	if Self() == Root {
-		who = "root, who runs the server"
+		who = "root, which runs the server"
 	}
-	return fmt.Sprintf("this is for %s, not for user %s", who, s.User)
+	return fmt.Sprintf("access is allowed only for %s, not for user %s", who, s.User)
 }
 
 // Trust returns nil if the peer of conn is root or the user running this process. Both can already read all of the
@@ -61,8 +61,8 @@ func Trust(ctx context.Context, conn net.Conn) error {
 // Reasons why the peer's user cannot be identified. Every error returned by Peer wraps one of them.
 var (
 	ErrElsewhere = errors.New("the connection comes from another machine")
-	ErrEnded     = errors.New("the connection has ended")
-	ErrUnknown   = errors.New("the system does not tell which user is at its other end")
+	ErrEnded     = errors.New("the connection was closed")
+	ErrUnknown   = errors.New("cannot identify the OS user at the other end of the connection")
 )
 
 // Peer returns the user who owns the other end of conn. If this process is the client, the other end has no owner

@@ -177,7 +177,7 @@ func isEnd(field string, end netip.AddrPort) bool {
 	return ok && a.Unmap() == end.Addr()
 }
 
-var errOutsider = errors.New("it is a user of another user namespace")
+var errOutsider = errors.New("the user belongs to another user namespace")
 
 // checkMapped returns an error if uid is ambiguous. The kernel reports every user that is not mapped into this user
 // namespace as the overflow UID, which is usually also the UID of "nobody". This happens, for example, to host

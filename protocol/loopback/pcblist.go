@@ -25,7 +25,7 @@ const (
 	familyIPv4      = 1 // family bit for IPv4; the address is then the last 4 of the 16 bytes
 )
 
-var errList = errors.New("the system's list of connections has an unknown form")
+var errList = errors.New("the kernel's connection list has an unrecognized format")
 
 // findInList returns the owner of the socket whose local address is end and whose remote address is other. It is
 // used only on macOS, but is compiled on all platforms so that its test runs everywhere.
@@ -46,7 +46,7 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 		case kind == recordSocket && size >= socketMin && found:
 			owner := User(binary.NativeEndian.Uint32(record[socketUID:]))
 			if known && owner != u {
-				return 0, false, errors.New("two users have the same connection")
+				return 0, false, errors.New("the connection is listed for two different users")
 			}
 			u, known, found = owner, true, false
 		}

@@ -105,7 +105,7 @@ func (e *Exchange) Final(message []byte) ([]byte, error) {
 
 // unexpected returns the error for a message that passed this package's checks but was rejected by the library.
 func unexpected(err error) *sqlstate.Error {
-	e := malformed("The message is not one of SCRAM.")
+	e := malformed("The message is not a valid SCRAM message.")
 	e.Cause = err
 	return e
 }

@@ -19,7 +19,7 @@ const (
 
 // ErrHangup is wrapped by startup errors that must not be sent to the client. In these cases PostgreSQL closes the
 // connection without a response, because the client may be using a different protocol.
-var ErrHangup = errors.New("connection closed without an answer")
+var ErrHangup = errors.New("connection closed without a response")
 
 // Startup holds the contents of a client's startup packet. As in PostgreSQL, its strings may contain any byte
 // except NUL, so they are not necessarily valid UTF-8.

@@ -68,7 +68,7 @@ func checkReplication(value string) error {
 	}
 	if on {
 		return sqlstate.Fatalf(sqlstate.FeatureNotSupported, "replication connections are not supported").
-			WithHint("seqd replicates among its own nodes; connect without the replication parameter.")
+			WithHint("seqd replicates only between its own nodes. Connect without the replication parameter.")
 	}
 	return nil
 }

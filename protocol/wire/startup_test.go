@@ -88,7 +88,7 @@ func TestStartup(t *testing.T) {
 		{name: "replication off", steps: [][]byte{packet(v30, "user\x00postgres\x00replication\x00of\x00\x00")}, want: []string{ok}},
 		{name: "replication on", steps: [][]byte{packet(v30, "user\x00postgres\x00replication\x00tru\x00\x00")},
 			want: []string{"FATAL 0A000 replication connections are not supported | " +
-				"seqd replicates among its own nodes; connect without the replication parameter.", "closed"},
+				"seqd replicates only between its own nodes. Connect without the replication parameter.", "closed"},
 			postgres: []string{ok}, why: "seqd has no WAL to stream"},
 		{name: "replication of nonsense", steps: [][]byte{packet(v30, "user\x00postgres\x00replication\x00Database\x00\x00")},
 			want: []string{`FATAL 22023 invalid value for parameter "replication": "Database" | ` +

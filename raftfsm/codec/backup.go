@@ -132,7 +132,7 @@ func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cl
 		return info, h, nil, nil, err
 	}
 	if h, s, c, err = ReadSnapshot(r); err != nil {
-		return info, h, nil, nil, fmt.Errorf("the backup's content: %w", err)
+		return info, h, nil, nil, fmt.Errorf("reading the backup: %w", err)
 	}
 	err = eachField([]byte(c.rates), func(x field) error {
 		if x.number != 1 {
@@ -141,7 +141,7 @@ func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cl
 		return another(x, &info.Rates, decodeRate)
 	})
 	if err != nil {
-		return info, h, nil, nil, fmt.Errorf("the backup's rates: %w", err)
+		return info, h, nil, nil, fmt.Errorf("reading the sequence rates in the backup: %w", err)
 	}
 	c.rates = ""
 	return info, h, s, c, nil
@@ -151,7 +151,7 @@ func readBackupInfo(in *bufio.Reader) (info BackupInfo, err error) {
 	r := &recordReader{in: in, sum: crc32.New(castagnoli)}
 	start := make([]byte, len(backupMagic)+1)
 	if err := r.full(start); err != nil || string(start[:len(backupMagic)]) != backupMagic {
-		return info, errors.New("not a backup of seqd")
+		return info, errors.New("not a seqd backup")
 	}
 	if v := start[len(backupMagic)]; v < 1 || v > BackupVersion {
 		return info, &VersionError{What: "the backup", Have: int(v), Know: BackupVersion}

@@ -8,7 +8,7 @@ import (
 
 // errNotBare means that a cluster at format 1 contains an object that snapshot version 2 cannot represent. This
 // indicates a bug, because a leader never proposes such an object at that format.
-var errNotBare = errors.New("the catalog holds what a snapshot of version 2 can't")
+var errNotBare = errors.New("the catalog contains objects that snapshot version 2 cannot represent")
 
 // bareCatalog writes the catalog for snapshot version 2, which holds only the sequences of database postgres and
 // the four built-in objects that they depend on.

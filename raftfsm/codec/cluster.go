@@ -36,7 +36,7 @@ func appendFormat(b []byte, c *Cluster) []byte {
 
 func (l *loader) format(b []byte) error {
 	if l.cluster.Format != 0 {
-		return errors.New("the format is there twice")
+		return errors.New("duplicate format record")
 	}
 	l.cluster.rates = encodedRates(b)
 	err := eachField(b, func(x field) error {
@@ -84,7 +84,7 @@ func appendRecord(b []byte, r lease.Record) []byte {
 func (l *loader) lease(b []byte) error {
 	r := &l.cluster.Lease
 	if *r != (lease.Record{}) {
-		return fmt.Errorf("the lease is there twice")
+		return fmt.Errorf("duplicate lease record")
 	}
 	err := eachField(b, func(x field) error {
 		switch x.number {
@@ -191,7 +191,7 @@ func (l *loader) outcome(b []byte) error {
 		l.filling++
 	}
 	if l.filling == len(list) || list[l.filling].ID != gateway {
-		return fmt.Errorf("result of gateway %d, which is not there", gateway)
+		return fmt.Errorf("result refers to unknown gateway %d", gateway)
 	}
 	g := &list[l.filling]
 	if n := len(g.Results); o.Counter < g.Below || (n > 0 && g.Results[n-1].Counter >= o.Counter) {

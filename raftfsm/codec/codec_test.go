@@ -169,13 +169,13 @@ func TestUnknownEntries(t *testing.T) {
 		b    []byte
 		want string // "": may be skipped
 	}{
-		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "is impossible"},
+		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid lease"},
 		{"lease that lacks one", seal(1, typeLease, 0x08, 0x03), "malformed"},
-		{"member without an ID", seal(1, typeMember, 0x08, 0x03), "without an ID"},
-		{"newer format", seal(EntryVersion+1, typeReserve), fmt.Sprintf("format version %d, this program knows up to %d", EntryVersion+1, EntryVersion)},
+		{"member without an ID", seal(1, typeMember, 0x08, 0x03), "has no ID"},
+		{"newer format", seal(EntryVersion+1, typeReserve), fmt.Sprintf("format version %d, but this release supports only up to version %d", EntryVersion+1, EntryVersion)},
 		{"newer type in an older format", seal(1, typeSkipAll, 0x08, 0x03), "malformed"},
 		{"newer format of the cluster", seal(2, typeFormat, 0x08, 0x03, 0x1a, 2, 0x08, EntryVersion+1),
-			fmt.Sprintf("the cluster has format version %d, this program knows up to %d", EntryVersion+1, EntryVersion)},
+			fmt.Sprintf("the cluster has format version %d, but this release supports only up to version %d", EntryVersion+1, EntryVersion)},
 		{"no format of the cluster", seal(2, typeFormat, 0x08, 0x03), "malformed"},
 		{"unknown type", seal(1, 0x70, 0x08, 0x03), "type 112: unknown type"},
 		{"unknown type that may be skipped", seal(1, 0xf0, 0x08, 0x03), ""},

@@ -62,7 +62,7 @@ func typeOf(e Entry) (byte, error) {
 	case e.Lease != nil:
 		return typeLease, nil
 	}
-	return 0, errors.New("an entry that says nothing")
+	return 0, errors.New("log entry is empty")
 }
 
 func appendCommand(b []byte, c engine.Command) []byte {
@@ -404,7 +404,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():
-		return fmt.Errorf("unknown move %d of a position", put.Move)
+		return fmt.Errorf("unknown type %d of position change", put.Move)
 	case put.Move != engine.MoveSeen && (put.Position == nil) != (put.Move == engine.MoveNone):
 		return errMalformed
 	}

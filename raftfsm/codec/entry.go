@@ -158,14 +158,14 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("%s has format version %d, this program knows up to %d", e.What, e.Have, e.Know)
+	return fmt.Sprintf("%s has format version %d, but this release supports only up to version %d", e.What, e.Have, e.Know)
 }
 
 // ErrOldFormat returns the error for an operation that requires a newer cluster format than f.
 func ErrOldFormat(f uint64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-		"the cluster can't do this yet: it writes format %d, as long as a node may be there that knows no newer one", f).
-		WithHint("Upgrade all nodes, and remove those that are gone for good; `seqd cluster status` shows them.")
+		"this operation requires a newer cluster format: the cluster stays at format %d until all nodes support a newer one", f).
+		WithHint("Upgrade all nodes, and remove any that are permanently down. Run `seqd cluster status` to list the nodes.")
 }
 
 // Request identifies a request from a gateway, which is a node that forwards its sessions' commands to the leader.
@@ -379,7 +379,7 @@ const maxLease = 24 * 60 * 60 * 1000
 
 func checkLease(r lease.Record) error {
 	if r.Holder == "" || r.Millis > maxLease {
-		return fmt.Errorf("a lease of %q over %d ms is impossible", r.Holder, r.Millis)
+		return fmt.Errorf("invalid lease: holder %q, duration %d ms", r.Holder, r.Millis)
 	}
 	return nil
 }
@@ -408,7 +408,7 @@ func decodeMember(b []byte, m *Member, gone *bool) error {
 		return errUnknownField
 	})
 	if err == nil && m.ID == "" {
-		err = errors.New("a member without an ID")
+		err = errors.New("member has no ID")
 	}
 	return err
 }

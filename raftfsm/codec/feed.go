@@ -34,7 +34,7 @@ const (
 )
 
 // errRestoreFailed stops decoding after the restoring goroutine has failed. pipeline.end returns the actual error.
-var errFed = errors.New("a record was not taken")
+var errFed = errors.New("a snapshot record could not be restored")
 
 // put queues one record for restoring. Between the first call to put and the call to end, only the pipeline may use
 // the Restore.

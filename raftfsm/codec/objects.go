@@ -77,9 +77,9 @@ func checkParams(p *sequence.Params) error {
 	case p.Type < sequence.SmallInt || p.Type > sequence.BigInt:
 		return fmt.Errorf("sequence type %d is unknown", p.Type)
 	case p.Increment == 0 || p.Cache < 1:
-		return fmt.Errorf("increment %d, cache %d is impossible", p.Increment, p.Cache)
+		return fmt.Errorf("invalid increment %d or cache size %d", p.Increment, p.Cache)
 	case p.Min >= p.Max || p.Start < p.Min || p.Start > p.Max || p.Min < p.Type.Min() || p.Max > p.Type.Max():
-		return fmt.Errorf("bounds %d to %d, start %d are impossible for %s", p.Min, p.Max, p.Start, p.Type)
+		return fmt.Errorf("invalid bounds %d to %d or start value %d for type %s", p.Min, p.Max, p.Start, p.Type)
 	}
 	return nil
 }

@@ -273,7 +273,7 @@ func decodeDefault(b []byte, d *engine.Default) error {
 		return errUnknownField
 	})
 	if err == nil && (len(d.Pieces) != len(d.Sequences)+1 || slices.Contains(d.Sequences, 0)) {
-		err = fmt.Errorf("a default of %d pieces with %d sequences is impossible", len(d.Pieces), len(d.Sequences))
+		err = fmt.Errorf("invalid column default: %d text pieces and %d sequence references", len(d.Pieces), len(d.Sequences))
 	}
 	return err
 }

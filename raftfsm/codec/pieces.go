@@ -65,7 +65,7 @@ func (l *loader) piece(b []byte) error {
 		return err
 	}
 	if list := l.cluster.Pieces; len(list) > 0 && list[0].ID != p.ID {
-		return errors.New("there are pieces of two transactions")
+		return errors.New("chunks belong to more than one transaction")
 	}
 	l.cluster.Pieces = append(l.cluster.Pieces, p)
 	return nil

@@ -76,14 +76,14 @@ func (l *loader) record(tag byte, body []byte) error {
 	}
 	l.last = rank
 	if has := tag == tagPart || tag == tagHolds; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
-		return fmt.Errorf("record of type %d, which snapshots of this version have not", tag)
+		return fmt.Errorf("record of type %d is not allowed in this snapshot version", tag)
 	}
 	switch tag {
 	case tagHeader:
 		return l.readHeader(body)
 	case tagRole, tagDatabase, tagSchema, tagSequence:
 		if !l.bare {
-			return fmt.Errorf("record of type %d, which only older snapshots have", tag)
+			return fmt.Errorf("record of type %d is allowed only in older snapshot versions", tag)
 		}
 		return l.bareObject(tag, body)
 	case tagShared:

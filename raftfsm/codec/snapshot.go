@@ -284,7 +284,7 @@ func newRecordReader(in io.Reader) (*recordReader, error) {
 	r := &recordReader{in: bufio.NewReader(in), sum: crc32.New(castagnoli)}
 	start := make([]byte, len(snapshotMagic)+1)
 	if err := r.full(start); err != nil || string(start[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, errors.New("not a snapshot of seqd")
+		return nil, errors.New("not a seqd snapshot")
 	}
 	r.version = int(start[len(snapshotMagic)])
 	if r.version < oldestSnapshot || r.version > SnapshotVersion {
@@ -373,7 +373,7 @@ func (r *recordReader) end(body []byte, count uint64) error {
 		return ErrDamaged
 	}
 	if _, err := r.in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.New("data follows the end of the snapshot")
+		return errors.New("unexpected data after the end of the snapshot")
 	}
 	return nil
 }

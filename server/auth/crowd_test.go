@@ -64,7 +64,7 @@ func TestManyAtOnce(t *testing.T) {
 	for range clients {
 		r.dial()
 	}
-	if e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute)); e.Code != "53300" || !strings.Contains(e.Detail, "said nothing") {
+	if e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute)); e.Code != "53300" || !strings.Contains(e.Detail, "idle the longest") {
 		t.Errorf("the oldest of the silent crowd hears %+v", e)
 	}
 	for _, p := range provers {

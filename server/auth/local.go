@@ -28,8 +28,8 @@ func (c *conversation) neighbour(ctx context.Context) error {
 		return nil
 	}
 	c.reason = err.Error()
-	return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "without rules for who may log in this socket is not for other containers").
-		WithHint("Start the server with --hba-file, and a line for local connections.")
+	return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "connections from other containers are not allowed on this socket without authentication rules").
+		WithHint("Start the server with --hba-file, and add a \"local\" rule to that file.")
 }
 
 // systemUser implements peer authentication, like PostgreSQL's auth_peer. The client's OS user name must match the

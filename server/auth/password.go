@@ -76,7 +76,7 @@ func (c *conversation) judge(ctx context.Context, check func() (bool, error)) er
 // refuses to do so over an unencrypted TCP connection.
 func (c *conversation) clear(ctx context.Context, verifier scram.Verifier) error {
 	if c.addr.IsValid() && c.client.Conn.TLS() == nil {
-		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication needs an encrypted connection").
+		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication requires an encrypted connection").
 			WithHint("Connect with sslmode=verify-full, or use scram-sha-256 in pg_hba.conf.")
 	}
 	answer, err := c.ask(&pgproto3.AuthenticationCleartextPassword{}, pgproto3.AuthTypeCleartextPassword)

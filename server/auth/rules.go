@@ -46,7 +46,7 @@ func (r *rules) err() error {
 	if b.Len() == 0 {
 		return nil
 	}
-	return errors.New("who may log in can't be read:" + b.String())
+	return errors.New("cannot load the authentication rules:" + b.String())
 }
 
 // Reload rereads the files, as requested by SIGHUP or pg_reload_conf(), and reports whether it succeeded. If either
@@ -67,11 +67,11 @@ func (a *Authenticator) Reload() bool {
 		a.log.Error(e.Message, attrs...)
 	}
 	if len(r.errors()) > 0 {
-		a.log.Error("rules for who may log in were not reloaded, the old ones stay in force", "file", a.cfg.HBAFile)
+		a.log.Error("authentication rules were not reloaded, keeping the previous rules", "file", a.cfg.HBAFile)
 		return false
 	}
 	a.rules.Store(r)
-	a.log.Info("rules for who may log in were reloaded", "file", a.cfg.HBAFile, "rules", len(r.hba.Rules))
+	a.log.Info("authentication rules were reloaded", "file", a.cfg.HBAFile, "rules", len(r.hba.Rules))
 	return true
 }
 

@@ -40,7 +40,7 @@ func (c *conversation) typed(ctx context.Context, password string) error {
 	if rule == nil || rule.ClientCert != hba.CertOff || !slices.Contains(byPassword, rule.Method) {
 		c.rule = rule
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
-			`the rules let nobody in by password from host "%s", user "%s", database "%s"`, c.host(), user, database)
+			`the authentication rules do not allow password login for host "%s", user "%s", database "%s"`, c.host(), user, database)
 	}
 	c.rule = &hba.Rule{Line: rule.Line, Method: hba.Password}
 	verifier := c.verifier()

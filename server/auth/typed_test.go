@@ -14,7 +14,7 @@ func TestTyped(t *testing.T) {
 		{"192.0.2.1", "joe", "wrong", `password authentication failed for user "joe"`},
 		{"192.0.2.1", "joe", "", `password authentication failed for user "joe"`},
 		{"192.0.2.1", "nobody", "secret", `password authentication failed for user "nobody"`},
-		{"192.0.2.8", "joe", "secret", "the rules let nobody in by password"},
+		{"192.0.2.8", "joe", "secret", "the authentication rules do not allow password login"},
 		{"192.0.2.9", "joe", "secret", ""},
 		{"192.0.2.9", "joe", "wrong", `password authentication failed for user "joe"`},
 	} {

@@ -38,7 +38,7 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 		one := pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(one, key.text); err == nil {
 			return tls.Certificate{}, fmt.Errorf("%s is in the wrong order: %s is the key of its certificate %d (%s), "+
-				"which must come first, and behind each certificate its issuer's", certFile, keyFile, i+1, c.Subject)
+				"which must come first; each certificate must be followed by its issuer", certFile, keyFile, i+1, c.Subject)
 		}
 	}
 	if strings.Contains(err.Error(), "does not match") {
@@ -110,13 +110,13 @@ func readPEMFile(name string) (*pemFile, error) {
 // explains how to convert it.
 func notPEM(name string, content []byte) error {
 	if certificates, err := x509.ParseCertificates(content); err == nil && len(certificates) > 0 {
-		return fmt.Errorf("%s is a certificate in DER, want PEM: openssl x509 -inform der -in %s -out NEW", name, name)
+		return fmt.Errorf("%s is a certificate in DER format; convert it to PEM with: openssl x509 -inform der -in %s -out NEW", name, name)
 	}
 	_, err8 := x509.ParsePKCS8PrivateKey(content)
 	_, err1 := x509.ParsePKCS1PrivateKey(content)
 	_, errEC := x509.ParseECPrivateKey(content)
 	if err8 == nil || err1 == nil || errEC == nil {
-		return fmt.Errorf("%s is a private key in DER, want PEM: openssl pkey -inform der -in %s -out NEW", name, name)
+		return fmt.Errorf("%s is a private key in DER format; convert it to PEM with: openssl pkey -inform der -in %s -out NEW", name, name)
 	}
 	var pfx struct {
 		Version  int
@@ -124,9 +124,9 @@ func notPEM(name string, content []byte) error {
 		MAC      asn1.RawValue `asn1:"optional"`
 	}
 	if _, err := asn1.Unmarshal(content, &pfx); err == nil && pfx.Version == 3 {
-		return fmt.Errorf("%s is a PKCS #12 file, want PEM: openssl pkcs12 -nodes -in %s -out NEW", name, name)
+		return fmt.Errorf("%s is a PKCS #12 file; convert it to PEM with: openssl pkcs12 -nodes -in %s -out NEW", name, name)
 	}
-	return fmt.Errorf("no certificate or key in %s: want PEM, which has lines such as -----BEGIN CERTIFICATE-----", name)
+	return fmt.Errorf("no certificate or key in %s: expected PEM format, with a line such as -----BEGIN CERTIFICATE-----", name)
 }
 
 // certificates returns the file's certificates in order. It returns an error if there are none.
@@ -143,7 +143,7 @@ func (f *pemFile) certificates() ([]*x509.Certificate, error) {
 		found = append(found, c)
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("no certificate in %s, but: %s", f.name, f.types())
+		return nil, fmt.Errorf("no certificate in %s; it contains only: %s", f.name, f.types())
 	}
 	return found, nil
 }
@@ -153,13 +153,13 @@ func (f *pemFile) holdsKey() error {
 	for _, b := range f.blocks {
 		switch {
 		case b.Type == encryptedKeyBlock || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED"):
-			return fmt.Errorf("%s is encrypted, and nobody is there to type its passphrase when the server starts; "+
-				"without one: openssl pkey -in %s -out NEW", f.name, f.name)
+			return fmt.Errorf("%s is encrypted, and the server cannot prompt for a passphrase; "+
+				"remove the passphrase with: openssl pkey -in %s -out NEW", f.name, f.name)
 		case strings.HasSuffix(b.Type, keyBlock):
 			return nil
 		}
 	}
-	return fmt.Errorf("no private key in %s, but: %s", f.name, f.types())
+	return fmt.Errorf("no private key in %s; it contains only: %s", f.name, f.types())
 }
 
 func (f *pemFile) types() string {

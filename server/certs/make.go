@@ -59,7 +59,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 	case 0:
 		return s, s.create()
 	case 1:
-		return nil, fmt.Errorf("%s and %s must both be in %s, or neither: another authority would be of no use to clients that know this one", CACert, CAKey, dir)
+		return nil, fmt.Errorf("only one of %s and %s is in %s; restore the missing file, because existing clients would not trust a new CA", CACert, CAKey, dir)
 	}
 	return s, s.load()
 }
@@ -74,7 +74,7 @@ func (s *Set) load() error {
 	}
 	var ok bool
 	if s.key, ok = pair.PrivateKey.(crypto.Signer); !ok {
-		return fmt.Errorf("%s can't sign", s.Path(CAKey))
+		return fmt.Errorf("the key in %s cannot be used for signing", s.Path(CAKey))
 	}
 	s.cert = pair.Leaf
 	return nil
@@ -113,7 +113,7 @@ func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile st
 	name := strings.ReplaceAll(hosts[0], ":", "_") // scp would parse the text before a colon as a host name
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
-		return nil, "", "", fmt.Errorf("node %q: %s is the authority's file; give another name or its address first", hosts[0], certFile)
+		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA; list another host name or the node's address first", hosts[0], certFile)
 	}
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
 	return cert, certFile, keyFile, err
@@ -135,11 +135,11 @@ func forHosts(hosts []string, usage ...x509.ExtKeyUsage) *x509.Certificate {
 // to <user>.pk8, in the PKCS #8 DER format that the JDBC driver requires.
 func (s *Set) Client(user string) (*x509.Certificate, error) {
 	if user == "" || user != filepath.Base(user) || user[0] == '.' {
-		return nil, fmt.Errorf("client %q: the name must also do as a file's", user)
+		return nil, fmt.Errorf("client %q: the name must be a valid file name that does not start with a dot", user)
 	}
 	for _, taken := range []string{CACert, ServerCert} {
 		if user+".pem" == taken {
-			return nil, fmt.Errorf("client %q: %s is another's file", user, taken)
+			return nil, fmt.Errorf("client %q: the file name %s is reserved for the CA or the server", user, taken)
 		}
 	}
 	cert, key, err := s.issue(&x509.Certificate{

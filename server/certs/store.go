@@ -76,7 +76,7 @@ func (s *Store) Reload() bool {
 func (s *Store) reload() bool {
 	config, err := s.load()
 	if err != nil {
-		s.log.Error("certificates were not reloaded, the old ones stay in use", "error", err)
+		s.log.Error("certificates were not reloaded, keeping the previous ones", "error", err)
 		return false
 	}
 	s.config = config
@@ -87,7 +87,7 @@ func (s *Store) reload() bool {
 
 func (s *Store) load() (*tls.Config, error) {
 	if Swapped(s.files.Cert, s.files.Key) {
-		return nil, fmt.Errorf("--tls-cert and --tls-key are swapped: %s is a private key, %s a certificate", s.files.Cert, s.files.Key)
+		return nil, fmt.Errorf("--tls-cert and --tls-key are swapped: %s is a private key and %s is a certificate", s.files.Cert, s.files.Key)
 	}
 	if err := Private(s.files.Key); err != nil {
 		return nil, fmt.Errorf("--tls-key: %w", err)

@@ -260,7 +260,7 @@ func (p *ruleParser) parse() {
 		}
 	}
 	if p.hostName != "" && p.err == nil {
-		p.fail(`host name "%s" is not supported`, p.hostName).Hint = "Give an IP address range."
+		p.fail(`host name "%s" is not supported`, p.hostName).Hint = "Specify an IP address range instead."
 	}
 	if r.Method == Cert {
 		r.ClientCert = VerifyFull // this method always implies verify-full

@@ -18,7 +18,7 @@ const Nobody loopback.User = 65534
 func Do(tb testing.TB, f func()) {
 	tb.Helper()
 	if os.Getuid() != 0 || !supported {
-		why := "only root can play another user, on Linux"
+		why := "switching to another user requires root on Linux"
 		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: %s ***\n\n", tb.Name(), why)
 		tb.Skip(why)
 	}
