@@ -27,14 +27,14 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	defer s.removeListener(ln)
 	var delay time.Duration
-	failures := logthrottle.Repeats[struct{}]{Every: noteEvery}
+	failures := logthrottle.Repeats[struct{}]{Every: logInterval}
 	for {
-		err := s.roomForMore()
+		err := s.checkSocketLimit()
 		if err == nil {
 			err = eventloop.AcceptAll(ln, func(conn net.Conn) error {
 				delay = 0
 				s.start(conn, nil)
-				return s.roomForMore()
+				return s.checkSocketLimit()
 			})
 		}
 		if s.isClosing() {
@@ -59,7 +59,7 @@ func (s *Server) Serve(ln net.Listener) error {
 
 // checkSocketLimit returns an error that wraps EMFILE if MaxSockets connections are open. Serve handles it as if
 // the process had run out of file descriptors.
-func (s *Server) roomForMore() error {
+func (s *Server) checkSocketLimit() error {
 	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
 		return fmt.Errorf("%w: the limit of %d client sockets has been reached", syscall.EMFILE, most)
 	}
@@ -77,13 +77,13 @@ func (s *Server) ServeConn(conn net.Conn) {
 // if the server is closing. Otherwise ended, if non-nil, is closed when the connection ends.
 func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
-	if !s.enter() {
+	if !s.trackConn() {
 		_ = c.conn.Hangup()
 		return false
 	}
 	l := s.pending.add(c.conn)
 	if l == nil {
-		c.over(net.ErrClosed)
+		c.finish(net.ErrClosed)
 		return true
 	}
 	l.deadline = time.Now().Add(s.cfg.AuthTimeout)
@@ -96,7 +96,7 @@ func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 }
 
 // trackConn counts a new connection. It returns false if the server is closing.
-func (s *Server) enter() bool {
+func (s *Server) trackConn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {

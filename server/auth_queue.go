@@ -12,13 +12,13 @@ import (
 )
 
 // errQueueFull means that a client was refused because too many clients are already waiting.
-var errLineFull = errors.New("too many clients are waiting to log in")
+var errQueueFull = errors.New("too many clients are waiting to log in")
 
 // slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently. Computing a
 // SCRAM proof takes a client several milliseconds of CPU time, possibly on this machine. Without a limit, a burst
 // of clients would compete for the CPU and all finish late. The limit must still be high, because a distant client
 // holds its slot mostly while it waits for the network.
-const perProcessor = 32
+const slotsPerCPU = 32
 
 // answerTime is the expected response time of a nearby client during a burst of logins, excluding the CPU time that
 // it needs to compute the response.
@@ -31,9 +31,9 @@ const answerTime = 100 * time.Millisecond
 // A client that holds its slot for too long is marked late. It may continue, but it no longer counts against the
 // capacity, so the next client is admitted. The allowed time grows with the number of late clients, because many
 // late clients suggest that the machine itself is slow.
-type line struct {
-	places  int // maximum number of active slots, excluding late ones
-	waitMax int // maximum number of waiting clients
+type authQueue struct {
+	capacity int // maximum number of active slots, excluding late ones
+	waitMax  int // maximum number of waiting clients
 
 	mu      sync.Mutex
 	busy    int // number of active slots that are not late
@@ -45,135 +45,135 @@ type line struct {
 
 // lane is the FIFO queue of the waiting clients from one network.
 type lane struct {
-	from  netip.Prefix
-	turns []*turn
-	place *list.Element // this lane's element in authQueue.next
+	from    netip.Prefix
+	slots   []*slot
+	element *list.Element // this lane's element in authQueue.next
 }
 
 // slot is one client's request to an authQueue. It is waiting until it is granted, and then active until it is
 // released.
-type turn struct {
-	line     *line
-	patience time.Duration
+type slot struct {
+	queue     *authQueue
+	lateAfter time.Duration
 
-	given chan struct{} // closed when the slot is granted or refused
+	decided chan struct{} // closed when the slot is granted or refused
 	// These fields are guarded by queue.mu.
-	refused bool
-	over    bool
-	timer   *time.Timer // marks the slot as late when it fires; nil until the slot is granted
-	late    bool
+	refused  bool
+	finished bool
+	timer    *time.Timer // marks the slot as late when it fires; nil until the slot is granted
+	late     bool
 }
 
-func newLine(waitMax int) *line {
-	return &line{
-		places: perProcessor * eventloop.Processors(), waitMax: waitMax,
+func newAuthQueue(waitMax int) *authQueue {
+	return &authQueue{
+		capacity: slotsPerCPU * eventloop.Processors(), waitMax: waitMax,
 		lanes: map[netip.Prefix]*lane{}, next: list.New(),
 	}
 }
 
 // acquire waits for a slot, which the caller must release. If the caller holds the slot for longer than about
 // lateAfter, the slot is marked late and the next client is admitted.
-func (l *line) enter(ctx context.Context, from netip.Prefix, patience time.Duration) (*turn, error) {
-	t := &turn{line: l, patience: patience, given: make(chan struct{})}
-	l.mu.Lock()
-	l.queue(t, from)
-	l.serve()
-	l.mu.Unlock()
+func (q *authQueue) acquire(ctx context.Context, from netip.Prefix, lateAfter time.Duration) (*slot, error) {
+	s := &slot{queue: q, lateAfter: lateAfter, decided: make(chan struct{})}
+	q.mu.Lock()
+	q.enqueue(s, from)
+	q.dispatch()
+	q.mu.Unlock()
 	select {
-	case <-t.given:
+	case <-s.decided:
 	case <-ctx.Done():
-		t.leave()
+		s.release()
 		return nil, ctx.Err()
 	}
-	if t.refused {
-		return nil, errLineFull
+	if s.refused {
+		return nil, errQueueFull
 	}
-	return t, nil
+	return s, nil
 }
 
 // enqueue appends a request to the lane of its network. If that exceeds waitMax, it refuses the newest request in
 // the longest lane. The caller must hold q.mu.
-func (l *line) queue(t *turn, from netip.Prefix) {
-	own := l.lanes[from]
+func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
+	own := q.lanes[from]
 	if own == nil {
 		own = &lane{from: from}
-		own.place = l.next.PushBack(own)
-		l.lanes[from] = own
+		own.element = q.next.PushBack(own)
+		q.lanes[from] = own
 	}
-	own.turns = append(own.turns, t)
-	if l.waiting++; l.waiting <= l.waitMax {
+	own.slots = append(own.slots, s)
+	if q.waiting++; q.waiting <= q.waitMax {
 		return
 	}
 	longest := own
-	for _, other := range l.lanes {
-		if len(other.turns) > len(longest.turns) {
+	for _, other := range q.lanes {
+		if len(other.slots) > len(longest.slots) {
 			longest = other
 		}
 	}
-	last := longest.turns[len(longest.turns)-1]
-	l.shorten(longest, longest.turns[:len(longest.turns)-1])
-	last.refused, last.over = true, true
-	close(last.given)
+	last := longest.slots[len(longest.slots)-1]
+	q.shorten(longest, longest.slots[:len(longest.slots)-1])
+	last.refused, last.finished = true, true
+	close(last.decided)
 }
 
 // shorten records that one request has left lane n, and deletes the lane if it is now empty. rest holds the
 // remaining requests.
-func (l *line) shorten(n *lane, rest []*turn) {
-	l.waiting--
-	if n.turns = rest; len(rest) == 0 {
-		l.next.Remove(n.place)
-		delete(l.lanes, n.from)
+func (q *authQueue) shorten(n *lane, rest []*slot) {
+	q.waiting--
+	if n.slots = rest; len(rest) == 0 {
+		q.next.Remove(n.element)
+		delete(q.lanes, n.from)
 	}
 }
 
 // dispatch grants slots to waiting clients while there is free capacity. The caller must hold q.mu.
-func (l *line) serve() {
-	for l.busy < l.places && l.next.Len() > 0 {
-		n := l.next.Front().Value.(*lane)
-		l.next.MoveToBack(n.place)
-		t := n.turns[0]
-		n.turns[0] = nil
-		l.shorten(n, n.turns[1:])
-		if t.over {
+func (q *authQueue) dispatch() {
+	for q.busy < q.capacity && q.next.Len() > 0 {
+		n := q.next.Front().Value.(*lane)
+		q.next.MoveToBack(n.element)
+		s := n.slots[0]
+		n.slots[0] = nil
+		q.shorten(n, n.slots[1:])
+		if s.finished {
 			continue
 		}
-		l.busy++
-		t.timer = time.AfterFunc(t.patience*time.Duration(l.places+l.late)/time.Duration(l.places), t.isLate)
-		close(t.given)
+		q.busy++
+		s.timer = time.AfterFunc(s.lateAfter*time.Duration(q.capacity+q.late)/time.Duration(q.capacity), s.markLate)
+		close(s.decided)
 	}
 }
 
 // markLate stops counting the slot against the capacity, and admits the next client.
-func (t *turn) isLate() {
-	l := t.line
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if t.over {
+func (s *slot) markLate() {
+	q := s.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if s.finished {
 		return
 	}
-	t.late = true
-	l.late++
-	l.busy--
-	l.serve()
+	s.late = true
+	q.late++
+	q.busy--
+	q.dispatch()
 }
 
 // release frees the slot, or cancels the request if it is still waiting. It is idempotent.
-func (t *turn) leave() {
-	l := t.line
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if t.over {
+func (s *slot) release() {
+	q := s.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if s.finished {
 		return
 	}
-	t.over = true
+	s.finished = true
 	switch {
-	case t.timer == nil:
+	case s.timer == nil:
 		return
-	case t.late:
-		l.late--
+	case s.late:
+		q.late--
 	default:
-		l.busy--
+		q.busy--
 	}
-	t.timer.Stop()
-	l.serve()
+	s.timer.Stop()
+	q.dispatch()
 }

@@ -12,10 +12,10 @@ import (
 var here, there = netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32")
 
 // comes has a client enter a line, and tells its turn when that begins.
-func comes(l *line, from netip.Prefix) chan *turn {
-	began := make(chan *turn, 1)
+func comes(l *authQueue, from netip.Prefix) chan *slot {
+	began := make(chan *slot, 1)
 	go func() {
-		if t, err := l.enter(context.Background(), from, time.Second); err == nil {
+		if t, err := l.acquire(context.Background(), from, time.Second); err == nil {
 			began <- t
 		} else {
 			close(began)
@@ -25,9 +25,9 @@ func comes(l *line, from netip.Prefix) chan *turn {
 	return began
 }
 
-func testLine(places, waiting int) *line {
-	l := newLine(waiting)
-	l.places = places
+func testLine(places, waiting int) *authQueue {
+	l := newAuthQueue(waiting)
+	l.capacity = places
 	return l
 }
 
@@ -37,19 +37,19 @@ func TestLineInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLine(1, 100)
 		first := <-comes(l, here)
-		var crowd []chan *turn
+		var crowd []chan *slot
 		for range 10 {
 			crowd = append(crowd, comes(l, here))
 		}
 		other := comes(l, there)
-		first.leave()
+		first.release()
 		synctest.Wait()
-		(<-crowd[0]).leave()
+		(<-crowd[0]).release()
 		synctest.Wait()
-		(<-other).leave()
+		(<-other).release()
 		for _, c := range crowd[1:] {
 			synctest.Wait()
-			(<-c).leave()
+			(<-c).release()
 		}
 		if l.busy != 0 || l.waiting != 0 || len(l.lanes) != 0 || l.next.Len() != 0 {
 			t.Errorf("left behind: %+v", l)
@@ -63,7 +63,7 @@ func TestLineOfTheLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLine(2, 100)
 		began := time.Now()
-		var turns []*turn
+		var turns []*slot
 		for _, want := range []int{0, 0, 1000, 1000, 2500, 3000, 5000} {
 			turn := <-comes(l, here)
 			if waited := time.Since(began); waited != time.Duration(want)*time.Millisecond {
@@ -72,7 +72,7 @@ func TestLineOfTheLate(t *testing.T) {
 			turns = append(turns, turn)
 		}
 		for _, turn := range turns {
-			turn.leave()
+			turn.release()
 		}
 		if l.late != 0 || l.busy != 0 {
 			t.Errorf("%d late, %d busy", l.late, l.busy)
@@ -88,7 +88,7 @@ func TestLineFull(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		left := make(chan error, 1)
 		go func() {
-			_, err := l.enter(ctx, here, time.Second)
+			_, err := l.acquire(ctx, here, time.Second)
 			left <- err
 		}()
 		synctest.Wait()
@@ -101,9 +101,9 @@ func TestLineFull(t *testing.T) {
 		if err := <-left; !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
-		first.leave()
-		(<-other).leave()
-		(<-second).leave()
+		first.release()
+		(<-other).release()
+		(<-second).release()
 		if l.busy != 0 || l.waiting != 0 {
 			t.Errorf("left behind: %+v", l)
 		}

@@ -19,8 +19,8 @@ type Client struct {
 	Secret []byte
 
 	// acquireSlot and displaced implement AcquireSlot and Displaced. They are non-nil only during authentication.
-	turn      func(cost time.Duration) (func(), error)
-	displaced func() bool
+	acquireSlot func(cost time.Duration) (func(), error)
+	displaced   func() bool
 
 	mu          sync.Mutex
 	onCancel    func()
@@ -37,7 +37,7 @@ func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 // AcquireSlot waits until the client may compute its authentication proof, which only a limited number of clients
 // may do concurrently (see slotsPerCPU). cost is an estimate of the CPU time that the client needs for the proof.
 // The caller must call done once the proof has arrived.
-func (c *Client) Turn(cost time.Duration) (done func(), err error) { return c.turn(cost) }
+func (c *Client) Turn(cost time.Duration) (done func(), err error) { return c.acquireSlot(cost) }
 
 // Displaced reports whether the server closed this connection during authentication to make room for others. The
 // server has already logged this, so the Authenticator does not need to.

@@ -27,7 +27,7 @@ type connection struct {
 // open authenticates the client, starts its session and serves its first requests.
 func (c *connection) open(l *login) {
 	if err := c.begin(l); c.session == nil {
-		c.over(err)
+		c.finish(err)
 		return
 	}
 	c.again = c.serve
@@ -38,12 +38,12 @@ func (c *connection) open(l *login) {
 
 // readBurst is the number of consecutive reads from one client after which its connection leaves the poller and
 // continues on its own goroutine. This prevents a client that never stops sending from starving others.
-const turnReads = 8
+const readBurst = 8
 
 // serve runs the session until it has no more input or has ended.
 func (c *connection) serve() {
 	for n := 0; c.conn.Next(c.again); n++ {
-		if n == turnReads {
+		if n == readBurst {
 			c.conn.PassOn()
 		}
 		if !c.run() {
@@ -53,13 +53,13 @@ func (c *connection) serve() {
 }
 
 func (c *connection) begin(l *login) (err error) {
-	defer c.rescue(c.conn, &err)
-	if c.client, err = c.welcome(l); c.client == nil || err != nil {
+	defer c.recoverPanic(c.conn, &err)
+	if c.client, err = c.handshake(l); c.client == nil || err != nil {
 		return err
 	}
 	c.log.Debug("session started", "client", origin(c.conn), "pid", c.client.PID,
 		"user", c.client.Startup.User, "database", c.client.Startup.Database)
-	c.settling.count(1)
+	c.idleGC.count(1)
 	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -76,22 +76,22 @@ func (c *connection) begin(l *login) (err error) {
 func (c *connection) run() bool {
 	waits, err := c.runSession()
 	if !waits {
-		c.over(err)
+		c.finish(err)
 	}
 	return waits
 }
 
 func (c *connection) runSession() (waits bool, err error) {
-	defer c.rescue(c.conn, &err)
+	defer c.recoverPanic(c.conn, &err)
 	return c.session.Run()
 }
 
-func (c *connection) over(err error) {
+func (c *connection) finish(err error) {
 	if c.client != nil {
 		c.log.Debug("session ended", "pid", c.client.PID, "error", err)
 		c.registry.remove(c.client)
 	}
-	c.farewell(c.conn, err)
+	c.closeConn(c.conn, err)
 	if c.ended != nil {
 		close(c.ended)
 	}
@@ -101,7 +101,7 @@ func (c *connection) over(err error) {
 
 // recoverPanic converts a panic to an error, so that a bug terminates one session rather than the whole server. It
 // must be deferred.
-func (s *Server) rescue(conn *wire.Conn, err *error) {
+func (s *Server) recoverPanic(conn *wire.Conn, err *error) {
 	if p := recover(); p != nil {
 		s.log.Error("panic in a session", "client", origin(conn), "panic", p, "stack", string(debug.Stack()))
 		*err = sqlstate.Fatalf(sqlstate.InternalError, "terminating connection due to an internal error")
@@ -123,7 +123,7 @@ func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
 
 // closeConn logs err and closes the connection. It first sends a *sqlstate.Error to the client as FATAL, unless the
 // session has already sent a FATAL error or err wraps wire.ErrHangup.
-func (s *Server) farewell(conn *wire.Conn, err error) {
+func (s *Server) closeConn(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):
@@ -137,7 +137,7 @@ func (s *Server) farewell(conn *wire.Conn, err error) {
 		times := 1
 		if hangup {
 			host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-			if times = s.strange.Due([2]string{host, e.Message}, time.Now()); times > 1 {
+			if times = s.badStartups.Due([2]string{host, e.Message}, time.Now()); times > 1 {
 				attrs = append(attrs, "times", times)
 			}
 		}

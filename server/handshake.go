@@ -10,7 +10,7 @@ import (
 
 // handshake reads the startup packets, authenticates the client and registers it. If the connection carried a
 // CancelRequest, handshake processes it and returns nil, nil.
-func (s *Server) welcome(l *login) (*Client, error) {
+func (s *Server) handshake(l *login) (*Client, error) {
 	client, err := s.identify(l)
 	if cause := s.pending.remove(l); cause != nil {
 		return nil, cause
@@ -35,7 +35,7 @@ func (s *Server) identify(l *login) (*Client, error) {
 	if err := l.conn.SetReadDeadline(l.deadline); err != nil {
 		return nil, err
 	}
-	l.conn.BeforeTLS(func() { s.pending.spoke(l) }, func() (func(), error) { return s.turn(l, s.handshakes, answerTime) })
+	l.conn.BeforeTLS(func() { s.pending.markWaiting(l) }, func() (func(), error) { return s.acquireSlot(l, s.handshakes, answerTime) })
 	startup, cancel, err := l.conn.Startup()
 	l.conn.BeforeTLS(nil, nil)
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *Server) identify(l *login) (*Client, error) {
 		s.cancelRequest(l.conn, cancel)
 		return nil, nil
 	}
-	s.pending.spoke(l)
+	s.pending.markWaiting(l)
 	client := newClient(l.conn, startup)
 	if err := s.authenticate(l, client); err != nil {
 		return nil, err
@@ -58,14 +58,14 @@ func (s *Server) authenticate(l *login, client *Client) error {
 	defer cancel(nil)
 	timeout := time.AfterFunc(s.cfg.AuthTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
-	defer func() { client.turn, client.displaced = nil, nil }()
-	client.displaced = func() bool { return s.pending.ended(l) }
-	client.turn = func(cost time.Duration) (func(), error) {
+	defer func() { client.acquireSlot, client.displaced = nil, nil }()
+	client.displaced = func() bool { return s.pending.evicted(l) }
+	client.acquireSlot = func(cost time.Duration) (func(), error) {
 		timeout.Stop()
 		defer timeout.Reset(s.cfg.AuthTimeout)
-		return s.turn(l, s.proofs, answerTime+min(perProcessor*cost, maxPatience))
+		return s.acquireSlot(l, s.proofs, answerTime+min(slotsPerCPU*cost, maxProofTime))
 	}
-	if err := s.cfg.Authenticator.Authenticate(&passing{Context: ctx, client: client}, client); err != nil {
+	if err := s.cfg.Authenticator.Authenticate(&handoffContext{Context: ctx, client: client}, client); err != nil {
 		return &refusal{err}
 	}
 	return nil
@@ -73,14 +73,14 @@ func (s *Server) authenticate(l *login, client *Client) error {
 
 // handoffContext is the context passed to Authenticate. A call to Done implies that the caller is about to block,
 // so the first call hands off the event loop (see wire.Conn.HandOff).
-type passing struct {
+type handoffContext struct {
 	context.Context
 	client *Client
 	once   sync.Once // derived contexts call Done again later, from other goroutines
 }
 
 // Done implements context.Context.
-func (p *passing) Done() <-chan struct{} {
+func (p *handoffContext) Done() <-chan struct{} {
 	p.once.Do(p.client.Conn.PassOn)
 	return p.Context.Done()
 }
@@ -88,7 +88,7 @@ func (p *passing) Done() <-chan struct{} {
 const (
 	// maxProofTime caps the extra time that a client is allowed for computing its proof before its slot is marked
 	// late.
-	maxPatience = 10 * time.Second
+	maxProofTime = 10 * time.Second
 	// crowdedDelay is how long the server waits before it refuses a client because the queue is full. The delay
 	// stops clients from retrying in a tight loop.
 	crowdedDelay = time.Second
@@ -96,13 +96,13 @@ const (
 
 // acquireSlot waits for a slot in a queue, and then resets the read deadline to a full AuthTimeout. A connection
 // that is waiting for a slot or holding one is never closed to make room for others.
-func (s *Server) turn(l *login, in *line, patience time.Duration) (done func(), err error) {
+func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration) (done func(), err error) {
 	l.conn.PassOn()
-	s.pending.works(l)
+	s.pending.markBusy(l)
 	from := Network(Address(l.conn.RemoteAddr()))
-	t, err := in.enter(s.ctx, from, patience)
-	if err == errLineFull {
-		s.pending.spoke(l)
+	slot, err := queue.acquire(s.ctx, from, lateAfter)
+	if err == errQueueFull {
+		s.pending.markWaiting(l)
 		select {
 		case <-time.After(crowdedDelay):
 		case <-s.ctx.Done():
@@ -113,7 +113,7 @@ func (s *Server) turn(l *login, in *line, patience time.Duration) (done func(), 
 		return nil, err
 	}
 	return func() {
-		t.leave()
-		s.pending.spoke(l)
+		slot.release()
+		s.pending.markWaiting(l)
 	}, l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout))
 }

@@ -11,13 +11,13 @@ import (
 // collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may be
 // minutes away.
 const (
-	settleCrowd = 100                    // minimum number of started or trimmed sessions that justifies a collection
-	settleQuiet = 500 * time.Millisecond // time that must pass with no further such session before collecting
+	idleGCMinSessions = 100                    // minimum number of started or trimmed sessions that justifies a collection
+	idleGCDelay       = 500 * time.Millisecond // time that must pass with no further such session before collecting
 )
 
 // idleGC runs a garbage collection and returns memory to the OS after many sessions have started or trimmed their
 // caches. It waits until the burst is over, because allocations during the burst trigger collections anyway.
-type settling struct {
+type idleGC struct {
 	quiet   time.Duration
 	collect func()
 
@@ -26,28 +26,28 @@ type settling struct {
 	timer   *time.Timer
 }
 
-func newSettling() *settling {
-	return &settling{quiet: settleQuiet, collect: func() {
+func newIdleGC() *idleGC {
+	return &idleGC{quiet: idleGCDelay, collect: func() {
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // stacks and sync.Pool entries take two collections to be freed
 	}}
 }
 
 // count records that the given number of sessions have started or trimmed their caches.
-func (s *settling) count(sessions int) {
+func (s *idleGC) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.counted += sessions; s.counted < settleCrowd {
+	if s.counted += sessions; s.counted < idleGCMinSessions {
 		return
 	}
 	if s.timer == nil {
-		s.timer = time.AfterFunc(s.quiet, s.settle)
+		s.timer = time.AfterFunc(s.quiet, s.run)
 	} else {
 		s.timer.Reset(s.quiet)
 	}
 }
 
-func (s *settling) settle() {
+func (s *idleGC) run() {
 	s.mu.Lock()
 	s.counted = 0
 	s.mu.Unlock()
@@ -55,7 +55,7 @@ func (s *settling) settle() {
 }
 
 // stop cancels any scheduled collection. It is called when the server closes.
-func (s *settling) stop() {
+func (s *idleGC) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer != nil {

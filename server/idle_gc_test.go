@@ -8,15 +8,15 @@ import (
 // TestSettling: a crowd is followed by a collection once it is in, a few sessions by none.
 func TestSettling(t *testing.T) {
 	collected := make(chan struct{}, 1000)
-	s := &settling{quiet: time.Hour, collect: func() { collected <- struct{}{} }}
+	s := &idleGC{quiet: time.Hour, collect: func() { collected <- struct{}{} }}
 	defer s.stop()
-	for range settleCrowd - 1 {
+	for range idleGCMinSessions - 1 {
 		s.count(1)
 	}
 	if s.timer != nil {
 		t.Error("a few sessions were taken for a crowd")
 	}
-	for range settleCrowd {
+	for range idleGCMinSessions {
 		s.count(1)
 	}
 	if s.timer == nil || len(collected) > 0 {

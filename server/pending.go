@@ -62,7 +62,7 @@ func (p *pending) add(c *wire.Conn) *login {
 }
 
 // markWaiting records that the client has sent something and that the connection is waiting for its next message.
-func (p *pending) spoke(l *login) {
+func (p *pending) markWaiting(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unlist(l)
@@ -71,7 +71,7 @@ func (p *pending) spoke(l *login) {
 }
 
 // markBusy records that the connection is not waiting for client input, which exempts it from eviction.
-func (p *pending) works(l *login) {
+func (p *pending) markBusy(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unlist(l)
@@ -102,7 +102,7 @@ func (p *pending) enlist(l *login) {
 		return
 	}
 	for range candidates {
-		if p.endOldest(s, "it had been idle the longest") {
+		if p.evictOldest(s, "it had been idle the longest") {
 			return
 		}
 	}
@@ -110,13 +110,13 @@ func (p *pending) enlist(l *login) {
 
 // evictOldest closes the first connection in a list and reports whether it did. If that connection has unread
 // input, the delay is the server's fault, so it is moved to the end of the list instead.
-func (p *pending) endOldest(silent *list.List, why string) bool {
+func (p *pending) evictOldest(silent *list.List, why string) bool {
 	oldest := silent.Front().Value.(*login)
 	if oldest.conn.PeerWaits() {
 		silent.MoveToBack(oldest.silent)
 		return false
 	}
-	p.end(oldest, why)
+	p.evict(oldest, why)
 	return true
 }
 
@@ -142,12 +142,12 @@ func (p *pending) makeRoom() {
 		if s.Len() == 0 {
 			s = p.silent[1]
 		}
-		p.endOldest(s, "the server ran out of file descriptors or memory")
+		p.evictOldest(s, "the server ran out of file descriptors or memory")
 	}
 }
 
 // evicted reports whether the connection was closed to make room for others.
-func (p *pending) ended(l *login) bool {
+func (p *pending) evicted(l *login) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return l.cause != nil
@@ -157,7 +157,7 @@ func (p *pending) ended(l *login) bool {
 func (p *pending) refuse(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.end(l, "too many other clients were waiting to log in")
+	p.evict(l, "too many other clients were waiting to log in")
 }
 
 // errCrowded returns the error for a client that is refused because too many others are logging in.
@@ -167,29 +167,29 @@ func errCrowded() *sqlstate.Error {
 
 // evict interrupts the connection's goroutine, which then sends the reason to the client and closes the connection.
 // The caller must hold p.mu.
-func (p *pending) end(l *login, why string) {
+func (p *pending) evict(l *login, why string) {
 	p.unlist(l)
 	if l.cause == nil {
 		l.cause = errCrowded().WithDetail("The connection was closed because %s.", why)
-		p.note(why)
+		p.countEviction(why)
 		l.conn.Interrupt()
 	}
 }
 
 // logInterval is the minimum time between repeated log messages about evictions or Accept errors.
-const noteEvery = 5 * time.Second
+const logInterval = 5 * time.Second
 
 // countEviction counts an evicted connection. The first eviction is logged immediately, and later ones are
 // summarized after logInterval.
-func (p *pending) note(why string) {
+func (p *pending) countEviction(why string) {
 	if len(p.closes) == 0 {
-		time.AfterFunc(noteEvery, p.tell)
+		time.AfterFunc(logInterval, p.logEvictions)
 		p.log.Warn("too many unauthenticated connections, closing some", "reason", why)
 	}
 	p.closes[why]++
 }
 
-func (p *pending) tell() {
+func (p *pending) logEvictions() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for why, n := range p.closes {

@@ -121,16 +121,16 @@ type Server struct {
 	log     *slog.Logger
 	pending *pending
 	// These queues limit the number of concurrent TLS handshakes and SCRAM proofs.
-	handshakes, proofs *line
+	handshakes, proofs *authQueue
 	registry           *registry
-	settling           *settling
+	idleGC             *idleGC
 	accepted           atomic.Uint64
 	sockets            atomic.Int64 // number of open connections
 	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. For
 	// example, a node that tries to join the cluster through the client port retries indefinitely.
-	strange logthrottle.Repeats[[2]string]
-	ctx     context.Context // canceled when the server starts to close
-	end     context.CancelFunc
+	badStartups logthrottle.Repeats[[2]string]
+	ctx         context.Context // canceled when the server starts to close
+	end         context.CancelFunc
 
 	mu        sync.Mutex
 	closing   bool
@@ -147,17 +147,17 @@ func New(cfg Config) *Server {
 	return &Server{
 		ctx: ctx, end: end, cfg: cfg, log: cfg.Logger,
 		pending:    newPending(cfg.MaxPending, cfg.Logger),
-		handshakes: newLine(cfg.MaxPending), proofs: newLine(cfg.MaxPending),
-		registry:  newRegistry(cfg.MaxConnections),
-		settling:  newSettling(),
-		listeners: map[net.Listener]struct{}{},
-		strange:   logthrottle.Repeats[[2]string]{Every: time.Hour},
+		handshakes: newAuthQueue(cfg.MaxPending), proofs: newAuthQueue(cfg.MaxPending),
+		registry:    newRegistry(cfg.MaxConnections),
+		idleGC:      newIdleGC(),
+		listeners:   map[net.Listener]struct{}{},
+		badStartups: logthrottle.Repeats[[2]string]{Every: time.Hour},
 	}
 }
 
 // SessionsTrimmed notifies the server that the given number of idle sessions have trimmed their caches. Once enough
 // have done so, the server returns the freed memory to the OS.
-func (s *Server) Shed(sessions int) { s.settling.count(sessions) }
+func (s *Server) Shed(sessions int) { s.idleGC.count(sessions) }
 
 // Stats holds connection counts.
 type Stats struct {
@@ -220,7 +220,7 @@ func (s *Server) stopAccepting() {
 	}
 	s.closing = true
 	s.end()
-	s.settling.stop()
+	s.idleGC.stop()
 	for ln := range s.listeners {
 		_ = ln.Close() // makes Serve return
 	}

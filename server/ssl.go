@@ -30,7 +30,7 @@ func (c *Client) SSL() (SSL, bool) {
 	}
 	if len(t.PeerCertificates) > 0 {
 		cert := t.PeerCertificates[0]
-		s.ClientDN, s.IssuerDN, s.ClientSerial = slashed(cert.RawSubject), slashed(cert.RawIssuer), cert.SerialNumber.String()
+		s.ClientDN, s.IssuerDN, s.ClientSerial = formatDN(cert.RawSubject), formatDN(cert.RawIssuer), cert.SerialNumber.String()
 	}
 	return s, true
 }
@@ -60,7 +60,7 @@ var shortNames = map[string]string{
 
 // formatDN formats a distinguished name in OpenSSL's legacy style, "/O=example/CN=joe", like PostgreSQL's
 // X509_NAME_to_cstring. The result is truncated to 63 bytes, the limit of the SQL type name.
-func slashed(raw []byte) string {
+func formatDN(raw []byte) string {
 	var rdns pkix.RDNSequence
 	if _, err := asn1.Unmarshal(raw, &rdns); err != nil {
 		return ""

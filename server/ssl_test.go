@@ -39,11 +39,11 @@ func TestSlashed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := slashed(raw); got != tt.want {
+		if got := formatDN(raw); got != tt.want {
 			t.Errorf("%q, want %q", got, tt.want)
 		}
 	}
-	if slashed([]byte("nonsense")) != "" {
+	if formatDN([]byte("nonsense")) != "" {
 		t.Error("a name of nonsense")
 	}
 }

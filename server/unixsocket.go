@@ -50,7 +50,7 @@ func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 // listenForAll creates a socket that any user may connect to. It sets the mode through the umask, because a later
 // chmod would be unsafe: in a world-writable directory, another user could replace the path in between.
 func listenForAll(path string) (*net.UnixListener, error) {
-	if err := answers(path); err != nil {
+	if err := checkUnused(path); err != nil {
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -79,10 +79,10 @@ func takeLock(lock, socket string) error {
 		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := stale(lock); err != nil && !abandoned(socket) {
+		if err := checkStale(lock); err != nil && !abandoned(socket) {
 			return err
 		}
-		if err := answers(socket); err != nil {
+		if err := checkUnused(socket); err != nil {
 			return err
 		}
 		if err := os.Remove(lock); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -95,14 +95,14 @@ func takeLock(lock, socket string) error {
 // A server creates its lock file shortly before it starts listening. startupGrace is the time allowed for that, and
 // probeInterval is how often the socket is probed in the meantime.
 const (
-	startingFor = 500 * time.Millisecond
-	lookAgain   = 50 * time.Millisecond
+	startupGrace  = 500 * time.Millisecond
+	probeInterval = 50 * time.Millisecond
 )
 
 // abandoned reports whether the socket exists but refuses connections for longer than startupGrace. The PID in the
 // lock file is not enough to decide this, because after a reboot it may belong to an unrelated process.
 func abandoned(socket string) bool {
-	for begun := time.Now(); ; time.Sleep(lookAgain) {
+	for begun := time.Now(); ; time.Sleep(probeInterval) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
 		if err == nil {
 			_ = conn.Close()
@@ -110,7 +110,7 @@ func abandoned(socket string) bool {
 		if !errors.Is(err, syscall.ECONNREFUSED) {
 			return false
 		}
-		if time.Since(begun) > startingFor {
+		if time.Since(begun) > startupGrace {
 			return true
 		}
 	}
@@ -118,7 +118,7 @@ func abandoned(socket string) bool {
 
 // checkUnused returns an error if a process is listening on the socket. This detects a server in another container,
 // whose PID is not visible here.
-func answers(socket string) error {
+func checkUnused(socket string) error {
 	conn, err := net.DialTimeout("unix", socket, time.Second)
 	switch {
 	case err == nil:
@@ -133,7 +133,7 @@ func answers(socket string) error {
 
 // checkStale returns an error unless the process that created the lock file has exited. PIDs are reused, so a lock
 // file that names this process or its parent also counts as stale.
-func stale(lock string) error {
+func checkStale(lock string) error {
 	text, err := os.ReadFile(lock)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

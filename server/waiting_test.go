@@ -119,8 +119,8 @@ func TestRoomIsMadeOfTheSilent(t *testing.T) {
 	eventually(t, "the packet has arrived", eager.conn.PeerWaits)
 	p.makeRoom()
 	p.makeRoom()
-	if p.ended(eager) || !p.ended(silent) {
-		t.Errorf("closed: who has spoken %v, who is silent %v", p.ended(eager), p.ended(silent))
+	if p.evicted(eager) || !p.evicted(silent) {
+		t.Errorf("closed: who has spoken %v, who is silent %v", p.evicted(eager), p.evicted(silent))
 	}
 }
 

@@ -159,7 +159,7 @@ func Missing(from, to *Encoding) error {
 // untranslatable returns the error of PostgreSQL's report_untranslatable_char.
 func untranslatable(from, to *Encoding, char []byte) error {
 	return sqlstate.Errorf(sqlstate.UntranslatableCharacter,
-		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`, shown(char), from.Name, to.Name)
+		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`, formatBytes(char), from.Name, to.Name)
 }
 
 // invalid returns the error of PostgreSQL's report_invalid_encoding. The message shows as many bytes as the
@@ -182,7 +182,7 @@ func (e *Encoding) invalid(text []byte) error {
 }
 
 func invalid(e *Encoding, sequence []byte) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "%s": %s`, e.Name, shown(sequence))
+	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "%s": %s`, e.Name, formatBytes(sequence))
 }
 
 // InvalidUTF8 returns an error if text is not valid UTF-8 or contains a zero byte, and nil otherwise. The message
@@ -221,7 +221,7 @@ func isUTF16(text []byte) bool {
 }
 
 // formatBytes formats b in hexadecimal for an error message, as in "0xc3 0x28".
-func shown(b []byte) string {
+func formatBytes(b []byte) string {
 	const digits = "0123456789abcdef"
 	var s strings.Builder
 	for i, c := range b {

@@ -60,10 +60,10 @@ var encodings = [...]Encoding{
 }
 
 // firstClientOnly is the ID of the first encoding that cannot be a server encoding.
-const firstOfClients = 35
+const firstClientOnly = 35
 
 // ClientOnly reports whether e can be a client encoding only, and not the encoding of a database.
-func (e *Encoding) OfClientsOnly() bool { return e.Number >= firstOfClients }
+func (e *Encoding) OfClientsOnly() bool { return e.Number >= firstClientOnly }
 
 func single(name string, text encoding.Encoding) Encoding {
 	return Encoding{Name: name, MaxLength: 1, text: text, length: singleLength}

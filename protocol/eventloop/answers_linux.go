@@ -6,10 +6,10 @@ package eventloop
 // first client to wake up cannot preempt the poller while the other responses are still unsent.
 
 // batchMax is the maximum number of response bytes that a poller buffers in one round.
-const answersMax = 64 << 10
+const batchMax = 64 << 10
 
 // response is output that a poller will send at the end of its round, after which it parks the connection.
-type answer struct {
+type response struct {
 	to    *Conn
 	bytes []byte // a slice of poller.output
 }
@@ -18,19 +18,19 @@ type answer struct {
 // happens and the caller still owns the connection. If it returns true, serve must call Unsent before it writes
 // anything.
 func (c *Conn) SendBack(b []byte, serve func()) bool {
-	l, turn := c.leads, c.turn
+	p, generation := c.poller, c.generation
 	// the swap prevents the poller from being replaced while it is modified below
-	if l == nil || !c.drained || !l.turn.CompareAndSwap(turn, turn+1) {
+	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
-	at := len(l.output)
-	taken := (l.next < l.n || at > 0) && at+len(b) <= answersMax // batching gains nothing if this is the only response of the round
+	at := len(p.output)
+	taken := (p.next < p.n || at > 0) && at+len(b) <= batchMax // batching gains nothing if this is the only response of the round
 	if taken {
-		c.serve, c.leads = serve, nil
-		l.output = append(l.output, b...)
-		l.answers = append(l.answers, answer{c, l.output[at:]})
+		c.serve, c.poller = serve, nil
+		p.output = append(p.output, b...)
+		p.responses = append(p.responses, response{c, p.output[at:]})
 	}
-	l.turn.Store(turn)
+	p.generation.Store(generation)
 	return taken
 }
 
@@ -47,13 +47,13 @@ func (c *Conn) Unsent() []byte {
 
 // send sends the batched responses and parks their connections. A connection that has unsent output or new input is
 // served in a new goroutine instead.
-func (l *leader) send() {
-	together := l.ring != nil && len(l.answers) > 1
+func (p *poller) send() {
+	together := p.ring != nil && len(p.responses) > 1
 	if together {
-		l.ring.send(l.answers)
+		p.ring.send(p.responses)
 	}
-	for _, a := range l.answers {
-		c, rest := a.to, a.bytes
+	for _, r := range p.responses {
+		c, rest := r.to, r.bytes
 		if !together {
 			rest, _ = c.Send(rest)
 		}
@@ -64,6 +64,6 @@ func (l *leader) send() {
 		}
 		go c.serve()
 	}
-	clear(l.answers)
-	l.answers, l.output = l.answers[:0], l.output[:0]
+	clear(p.responses)
+	p.responses, p.output = p.responses[:0], p.output[:0]
 }

@@ -12,7 +12,7 @@ import (
 // An answer that a leader has taken over arrives whole and in its place, even if the socket is full.
 func TestSendBackToAFullSocket(t *testing.T) {
 	client, c := pair(t)
-	l := &leader{n: 2} // in the middle of a round
+	l := &poller{n: 2} // in the middle of a round
 	var sent []byte
 	written := make(chan error, 1)
 	serve := func() {
@@ -21,13 +21,13 @@ func TestSendBackToAFullSocket(t *testing.T) {
 		written <- err
 	}
 	for i := 0; ; i++ {
-		answer := bytes.Repeat([]byte{byte(i)}, answersMax-1)
+		answer := bytes.Repeat([]byte{byte(i)}, batchMax-1)
 		sent = append(sent, answer...)
-		if c.leads = l; !c.SendBack(answer, serve) {
+		if c.poller = l; !c.SendBack(answer, serve) {
 			t.Fatal("the leader has not taken the answer")
 		}
 		clear(answer)
-		if l.send(); !c.stir() { // it was not given back: serve has the rest
+		if l.send(); !c.notify() { // it was not given back: serve has the rest
 			break
 		}
 		c.drained = true
@@ -42,13 +42,13 @@ func TestSendBackToAFullSocket(t *testing.T) {
 func TestSendBackIsRefused(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
-	replaced := &leader{n: 2}
-	replaced.turn.Store(2)
-	for why, l := range map[string]*leader{
+	replaced := &poller{n: 2}
+	replaced.generation.Store(2)
+	for why, l := range map[string]*poller{
 		"nobody leads": nil, "the leader was replaced": replaced, "the round is over": {},
-		"there is no room": {n: 2, output: make([]byte, answersMax)},
+		"there is no room": {n: 2, output: make([]byte, batchMax)},
 	} {
-		if c.leads = l; c.SendBack([]byte("x"), nil) {
+		if c.poller = l; c.SendBack([]byte("x"), nil) {
 			t.Error("taken although ", why)
 		}
 	}

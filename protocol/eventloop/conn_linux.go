@@ -22,42 +22,42 @@ type Conn struct {
 	state atomic.Int32
 	// peerClosed is set when the client has closed its side. A short read then no longer means that the socket is
 	// drained, because EOF must still be read.
-	ended    atomic.Bool
-	writable atomic.Bool // the socket may have become writable since a write last blocked
-	bounded  atomic.Bool // a read deadline is set, or the connection is closed
-	hurried  atomic.Bool // set by InterruptWrites
-	waiter   atomic.Pointer[chan struct{}]
+	peerClosed        atomic.Bool
+	writable          atomic.Bool // the socket may have become writable since a write last blocked
+	bounded           atomic.Bool // a read deadline is set, or the connection is closed
+	writesInterrupted atomic.Bool // set by InterruptWrites
+	waiter            atomic.Pointer[chan struct{}]
 
 	// Only the connection's owner may access these fields.
-	leads     *leader       // the poller serving this connection; nil if it has its own goroutine
-	turn      uint64        // the poller's generation when it began serving this connection
-	serve     func()        // the callback passed to Park
-	unsent    string        // output left over from SendAndPark; see Unsent
-	patience  time.Duration // set by SetPeerTimeout
-	drained   bool          // the last read emptied the socket's receive buffer
-	impatient bool          // set by SetNonblocking
+	poller      *poller       // the poller serving this connection; nil if it has its own goroutine
+	generation  uint64        // the poller's generation when it began serving this connection
+	serve       func()        // the callback passed to Park
+	unsent      string        // output left over from SendAndPark; see Unsent
+	peerTimeout time.Duration // set by SetPeerTimeout
+	drained     bool          // the last read emptied the socket's receive buffer
+	nonblocking bool          // set by SetNonblocking
 
-	mu                      sync.Mutex
-	closed, released        bool
-	readUntil, writtenUntil deadline
+	mu                          sync.Mutex
+	closed, released            bool
+	readDeadline, writeDeadline deadline
 }
 
 // Values of Conn.state.
 const (
 	owned    int32 = iota // a goroutine owns the connection
 	notified              // owned, and an event has arrived since the owner last checked
-	waiting               // not owned; the next event assigns an owner
+	parked                // not owned; the next event assigns an owner
 )
 
 // errWouldBlock is the type of ErrWouldBlock. It is a temporary error, so crypto/tls allows further reads after it.
-type errNothing struct{}
+type errWouldBlock struct{}
 
-func (errNothing) Error() string   { return "read would block" }
-func (errNothing) Timeout() bool   { return false }
-func (errNothing) Temporary() bool { return true }
+func (errWouldBlock) Error() string   { return "read would block" }
+func (errWouldBlock) Timeout() bool   { return false }
+func (errWouldBlock) Temporary() bool { return true }
 
 // ErrWouldBlock is returned by a nonblocking Read when no input is available. See SetNonblocking.
-var ErrNothing net.Error = errNothing{}
+var ErrNothing net.Error = errWouldBlock{}
 
 // Adopt moves conn to the event loop. The caller owns the returned Conn and must stop using conn. Adopt returns
 // nil, and leaves conn usable, if conn is not a socket or cannot be registered.
@@ -114,21 +114,21 @@ func (c *Conn) control(op int, events uint32) error {
 // owner and must serve it.
 func (c *Conn) event(events uint32) (mine bool) {
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
-		c.ended.Store(true)
+		c.peerClosed.Store(true)
 	}
 	if events&^unix.EPOLLIN != 0 {
 		c.writable.Store(true)
 	}
-	return c.stir()
+	return c.notify()
 }
 
 // notify signals an event to the owner, and wakes the owner if it is blocked. If the connection is parked, notify
 // makes the caller the owner and returns true.
-func (c *Conn) stir() (mine bool) {
+func (c *Conn) notify() (mine bool) {
 	for {
 		switch c.state.Load() {
-		case waiting:
-			if c.state.CompareAndSwap(waiting, owned) {
+		case parked:
+			if c.state.CompareAndSwap(parked, owned) {
 				c.drained = false
 				return true
 			}
@@ -152,7 +152,7 @@ func (c *Conn) stir() (mine bool) {
 // Wake causes the connection to be served as if input had arrived. It may be called from any goroutine and never
 // blocks.
 func (c *Conn) Wake() {
-	if c.stir() {
+	if c.notify() {
 		go c.serve()
 	}
 }
@@ -164,26 +164,26 @@ func (c *Conn) Back(serve func()) bool {
 	if !c.drained {
 		return false
 	}
-	c.serve, c.leads = serve, nil
+	c.serve, c.poller = serve, nil
 	if c.waiter.Load() != nil {
 		c.waiter.Store(nil)
 	}
-	if c.state.CompareAndSwap(owned, waiting) {
+	if c.state.CompareAndSwap(owned, parked) {
 		return true
 	}
-	c.look()
+	c.ackEvents()
 	return false
 }
 
 // Borrow runs f as the temporary owner of the connection if the connection is parked, and reports whether it ran f.
 // Events that arrive in the meantime are served after f returns.
 func (c *Conn) Borrow(f func()) bool {
-	if !c.state.CompareAndSwap(waiting, owned) {
+	if !c.state.CompareAndSwap(parked, owned) {
 		return false
 	}
 	f()
-	if !c.state.CompareAndSwap(owned, waiting) {
-		c.look()
+	if !c.state.CompareAndSwap(owned, parked) {
+		c.ackEvents()
 		go c.serve()
 	}
 	return true
@@ -191,7 +191,7 @@ func (c *Conn) Borrow(f func()) bool {
 
 // ackEvents clears a pending notification and marks the socket as possibly readable. The caller must check for any
 // other wake-up condition after this call, or it may miss a Wake.
-func (c *Conn) look() {
+func (c *Conn) ackEvents() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
 		c.drained = false
@@ -201,21 +201,21 @@ func (c *Conn) look() {
 // HandOff must be called before the owner blocks or starts a long computation. If the owner is running a poller,
 // another goroutine takes over the poller, and the caller continues as the connection's own goroutine.
 func (c *Conn) PassOn() {
-	if l := c.leads; l != nil {
-		c.leads = nil
-		l.replace(c.turn)
+	if p := c.poller; p != nil {
+		c.poller = nil
+		p.replace(c.generation)
 	}
 }
 
 // SetNonblocking sets whether Read returns ErrWouldBlock instead of blocking.
-func (c *Conn) Impatient(yes bool) { c.impatient = yes }
+func (c *Conn) Impatient(yes bool) { c.nonblocking = yes }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	for {
-		c.look()
+		c.ackEvents()
 		if c.bounded.Load() {
-			if err := c.over(&c.readUntil); err != nil {
+			if err := c.checkOpen(&c.readDeadline); err != nil {
 				return 0, err
 			}
 		}
@@ -228,11 +228,11 @@ func (c *Conn) Read(b []byte) (int, error) {
 			case n == 0 && len(b) > 0:
 				return 0, io.EOF
 			default:
-				c.drained = n < len(b) && !c.ended.Load()
+				c.drained = n < len(b) && !c.peerClosed.Load()
 				return n, nil
 			}
 		}
-		if c.impatient {
+		if c.nonblocking {
 			return 0, ErrNothing
 		}
 		if err := c.Await(); err != nil {
@@ -243,10 +243,10 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Await blocks until the socket may be readable or the read deadline expires.
 func (c *Conn) Await() error {
-	if c.look(); !c.drained {
+	if c.ackEvents(); !c.drained {
 		return nil
 	}
-	return c.await(&c.readUntil, func() bool { return c.state.Load() == notified })
+	return c.await(&c.readDeadline, func() bool { return c.state.Load() == notified })
 }
 
 // Send writes as much of b as the socket accepts without blocking, and returns the rest.
@@ -262,7 +262,7 @@ func (c *Conn) Send(b []byte) (rest []byte, err error) {
 func (c *Conn) Write(b []byte) (int, error) {
 	rest := b
 	for {
-		if err := c.over(&c.writtenUntil); err != nil {
+		if err := c.checkOpen(&c.writeDeadline); err != nil {
 			return len(b) - len(rest), err
 		}
 		var err error
@@ -278,7 +278,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 // InterruptWrites makes current and future writes fail instead of blocking. Writes that can complete immediately
 // still succeed. It may be called from any goroutine.
 func (c *Conn) Hurry() {
-	c.hurried.Store(true)
+	c.writesInterrupted.Store(true)
 	c.Wake()
 }
 
@@ -302,7 +302,7 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 
 // await blocks until ready returns true, the deadline expires or the connection is closed. It checks ready again
 // after each call to notify.
-func (c *Conn) await(until *deadline, there func() bool) error {
+func (c *Conn) await(until *deadline, ready func() bool) error {
 	c.PassOn()
 	w := c.waiter.Load()
 	if w == nil {
@@ -310,7 +310,7 @@ func (c *Conn) await(until *deadline, there func() bool) error {
 		w = &made
 		c.waiter.Store(w)
 	}
-	for !there() { // no wake-up is lost: await sets waiter before this check, and notify updates the state before it reads waiter
+	for !ready() { // no wake-up is lost: await sets waiter before this check, and notify updates the state before it reads waiter
 		c.mu.Lock()
 		closed, end := c.closed, *until
 		c.mu.Unlock()
@@ -336,7 +336,7 @@ func (c *Conn) await(until *deadline, there func() bool) error {
 }
 
 // checkOpen returns an error if the connection is closed or the given deadline has expired.
-func (c *Conn) over(until *deadline) error {
+func (c *Conn) checkOpen(until *deadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -352,7 +352,7 @@ func (c *Conn) over(until *deadline) error {
 // connection, so that an expired deadline takes effect immediately.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
-	c.readUntil = deadlineAt(t)
+	c.readDeadline = deadlineAt(t)
 	c.bounded.Store(!t.IsZero() || c.closed)
 	c.mu.Unlock()
 	if !t.IsZero() {
@@ -364,7 +364,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline implements net.Conn. Only the owner may call it.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
-	c.writtenUntil = deadlineAt(t)
+	c.writeDeadline = deadlineAt(t)
 	c.mu.Unlock()
 	return nil
 }
@@ -415,19 +415,19 @@ func (c *Conn) LocalAddr() net.Addr { return c.local }
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 // SyscallConn implements syscall.Conn. The result supports only Control, which may be called from any goroutine.
-func (c *Conn) SyscallConn() (syscall.RawConn, error) { return questions{c}, nil }
+func (c *Conn) SyscallConn() (syscall.RawConn, error) { return rawConn{c}, nil }
 
-type questions struct{ c *Conn }
+type rawConn struct{ c *Conn }
 
-func (q questions) Control(f func(fd uintptr)) error {
-	q.c.mu.Lock()
-	defer q.c.mu.Unlock()
-	if q.c.released {
+func (r rawConn) Control(f func(fd uintptr)) error {
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	if r.c.released {
 		return net.ErrClosed
 	}
-	f(uintptr(q.c.fd))
+	f(uintptr(r.c.fd))
 	return nil
 }
 
-func (questions) Read(func(uintptr) bool) error  { return syscall.EINVAL }
-func (questions) Write(func(uintptr) bool) error { return syscall.EINVAL }
+func (rawConn) Read(func(uintptr) bool) error  { return syscall.EINVAL }
+func (rawConn) Write(func(uintptr) bool) error { return syscall.EINVAL }

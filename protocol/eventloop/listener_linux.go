@@ -36,10 +36,10 @@ func Listen(l net.Listener) net.Listener {
 }
 
 // tryAccept accepts a connection without blocking. It returns ErrWouldBlock if none is pending.
-func (l *listener) take() (*Conn, error) {
+func (l *listener) tryAccept() (*Conn, error) {
 	s := l.socket
-	s.look()
-	if err := s.over(&s.readUntil); err != nil {
+	s.ackEvents()
+	if err := s.checkOpen(&s.readDeadline); err != nil {
 		return nil, err
 	}
 	fd, remote, err := syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
@@ -50,7 +50,7 @@ func (l *listener) take() (*Conn, error) {
 		return nil, ErrNothing
 	}
 	if err != nil {
-		return nil, cmp.Or(s.over(&s.readUntil), os.NewSyscallError("accept4", err))
+		return nil, cmp.Or(s.checkOpen(&s.readDeadline), os.NewSyscallError("accept4", err))
 	}
 	local := s.local
 	if local.(*net.TCPAddr).IP.IsUnspecified() {
@@ -81,7 +81,7 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 
 // acceptBurst is the number of consecutive connections that a poller accepts before it hands off polling to another
 // goroutine.
-const turnAccepts = 16
+const acceptBurst = 16
 
 // AcceptAll implements Acceptor.
 func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
@@ -91,17 +91,17 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 	var serve func()
 	serve = func() {
 		for n := 0; ; n++ {
-			if n == turnAccepts {
+			if n == acceptBurst {
 				l.socket.PassOn()
 			}
-			c, err := l.take()
+			c, err := l.tryAccept()
 			if err == nil {
 				err = accepted(c)
 			}
 			switch {
 			case err == nil:
 			case err != ErrNothing:
-				l.socket.leads = nil // ownership of the socket returns to the caller of AcceptAll
+				l.socket.poller = nil // ownership of the socket returns to the caller of AcceptAll
 				failed <- err
 				return
 			case l.socket.Back(serve):
@@ -118,7 +118,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	l.busy.Lock()
 	defer l.busy.Unlock()
 	for {
-		c, err := l.take()
+		c, err := l.tryAccept()
 		if err == nil {
 			return c, nil
 		}

@@ -20,7 +20,7 @@ func TestListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := Listen(plain).(*listener)
-	const early = 3 * turnAccepts
+	const early = 3 * acceptBurst
 	accepted, ended := make(chan net.Conn, early+1), make(chan error)
 	clients := map[string]bool{}
 	dial := func() {

@@ -14,7 +14,7 @@ import (
 // event, so connections never need to be rebalanced.
 var (
 	epoll   int
-	leaders []*leader // one for each CPU; only some of them are running
+	pollers []*poller // one for each CPU; only some of them are running
 	begin   sync.Once
 	begun   bool
 )
@@ -33,9 +33,9 @@ func start() bool {
 		// next event, which was measured at 10% of total CPU time.
 		runtime.GOMAXPROCS(Processors() + 1)
 		for range Processors() {
-			leaders = append(leaders, new(leader))
+			pollers = append(pollers, new(poller))
 		}
-		leaders[0].call()
+		pollers[0].activate()
 		begun = true
 	})
 	return begun
@@ -47,99 +47,99 @@ const eventsMax = 64
 
 // poller holds the state of one polling loop. One goroutine runs it at a time, and another goroutine can take it
 // over.
-type leader struct {
+type poller struct {
 	// generation is incremented before and after the poller serves a connection, so it is odd while a connection is
 	// being served. The poller's goroutine, HandOff and the watchdog all advance an odd value with
 	// compare-and-swap. The winner decides which goroutine runs the poller next.
-	turn    atomic.Uint64
-	idle    atomic.Bool // the poller is blocked in epoll_wait
-	wanted  atomic.Bool // if false, the poller stops at the end of its round
-	running atomic.Bool
-	yield   atomic.Bool // set by the watchdog to request runtime.Gosched; see wait
+	generation atomic.Uint64
+	idle       atomic.Bool // the poller is blocked in epoll_wait
+	wanted     atomic.Bool // if false, the poller stops at the end of its round
+	running    atomic.Bool
+	yield      atomic.Bool // set by the watchdog to request runtime.Gosched; see wait
 
 	// Only the goroutine that runs the poller may access these fields.
-	events  [eventsMax]unix.EpollEvent
-	next, n int      // events[next:n] have not been processed yet
-	crowded bool     // the last poll returned more than one event
-	answers []answer // batched responses; see SendAndPark
-	output  []byte
-	ring    *ring // nil without io_uring; each response then needs its own system call
+	events    [eventsMax]unix.EpollEvent
+	next, n   int        // events[next:n] have not been processed yet
+	crowded   bool       // the last poll returned more than one event
+	responses []response // batched responses; see SendAndPark
+	output    []byte
+	ring      *ring // nil without io_uring; each response then needs its own system call
 }
 
 // run serves connections until another goroutine takes over the poller or the poller is no longer wanted.
-func (l *leader) lead() {
-	turn := l.turn.Load()
+func (p *poller) run() {
+	generation := p.generation.Load()
 	for {
-		for l.next < l.n {
-			e := &l.events[l.next]
-			l.next++
+		for p.next < p.n {
+			e := &p.events[p.next]
+			p.next++
 			c := conns.get(e.Fd)
 			if c == nil || !c.event(e.Events) {
 				continue
 			}
-			turn++
-			l.turn.Store(turn)
-			c.leads, c.turn = l, turn
+			generation++
+			p.generation.Store(generation)
+			c.poller, c.generation = p, generation
 			c.serve() // another goroutine may own c after this call
-			if !l.turn.CompareAndSwap(turn, turn+1) {
+			if !p.generation.CompareAndSwap(generation, generation+1) {
 				return
 			}
-			turn++
+			generation++
 		}
-		l.send()
-		if !l.wanted.Load() && l.rest() {
+		p.send()
+		if !p.wanted.Load() && p.stop() {
 			return
 		}
-		l.next, l.n = 0, l.wait()
+		p.next, p.n = 0, p.wait()
 	}
 }
 
 // replace moves the poller to another goroutine, unless the poller has already advanced past the given generation.
-func (l *leader) replace(turn uint64) {
-	if l.turn.CompareAndSwap(turn, turn+1) {
-		l.fill()
+func (p *poller) replace(generation uint64) {
+	if p.generation.CompareAndSwap(generation, generation+1) {
+		p.spawn()
 	}
 }
 
 // stop marks an unwanted poller as stopped. It returns false if the poller was reactivated concurrently and the
 // caller must keep running it.
-func (l *leader) rest() bool {
-	l.running.Store(false)
-	return !l.wanted.Load() || !l.running.CompareAndSwap(false, true)
+func (p *poller) stop() bool {
+	p.running.Store(false)
+	return !p.wanted.Load() || !p.running.CompareAndSwap(false, true)
 }
 
 // activate marks the poller as wanted, and starts it if it is not running.
-func (l *leader) call() {
-	l.wanted.Store(true)
-	if l.running.CompareAndSwap(false, true) {
-		if l.ring == nil && !ringless.Load() {
-			l.ring = newRing()
+func (p *poller) activate() {
+	p.wanted.Store(true)
+	if p.running.CompareAndSwap(false, true) {
+		if p.ring == nil && !ringDisabled.Load() {
+			p.ring = newRing()
 		}
-		l.fill()
+		p.spawn()
 	}
 }
 
 // wait fetches the next batch of events and returns their number. Under load it first tries a nonblocking poll,
 // which is cheaper than a blocking wait and usually finds events.
-func (l *leader) wait() int {
+func (p *poller) wait() int {
 	// The Go runtime's sysmon thread preempts a goroutine that has run for 10 ms, and then wakes up every 20 µs
 	// for a while. Yielding voluntarily before that is much cheaper.
-	if l.yield.Load() {
-		l.yield.Store(false)
+	if p.yield.Load() {
+		p.yield.Store(false)
 		runtime.Gosched()
 	}
-	if l.crowded {
-		n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&l.events[0])), eventsMax, 0, 0, 0)
+	if p.crowded {
+		n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&p.events[0])), eventsMax, 0, 0, 0)
 		if errno == 0 && n > 0 {
-			l.crowded = n > 1
+			p.crowded = n > 1
 			return int(n)
 		}
 	}
-	l.idle.Store(true)
-	n, _ := unix.EpollWait(epoll, l.events[:], -1) // the only possible error is EINTR
-	l.idle.Store(false)
-	watch()
-	l.crowded = n > 1
+	p.idle.Store(true)
+	n, _ := unix.EpollWait(epoll, p.events[:], -1) // the only possible error is EINTR
+	p.idle.Store(false)
+	startWatchdog()
+	p.crowded = n > 1
 	return max(n, 0)
 }
 

@@ -12,7 +12,7 @@ import (
 // SetPeerTimeout sets how long a write blocks when the client's host is unreachable. As in PostgreSQL, there is no
 // limit if the host responds but the client application is not reading. Zero leaves both cases to the kernel's TCP
 // timeouts.
-func (c *Conn) SetPatience(d time.Duration) { c.patience = d }
+func (c *Conn) SetPatience(d time.Duration) { c.peerTimeout = d }
 
 // awaitOutput blocks until the socket is writable.
 func (c *Conn) awaitOutput() error {
@@ -22,12 +22,12 @@ func (c *Conn) awaitOutput() error {
 		return os.NewSyscallError("epoll_ctl", err)
 	}
 	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the first call succeeded
-	there := func() bool { return c.writable.Load() || c.hurried.Load() }
+	ready := func() bool { return c.writable.Load() || c.writesInterrupted.Load() }
 	var err error
-	if c.patience > 0 && c.writtenUntil == 0 {
-		err = c.awaitReader(there)
+	if c.peerTimeout > 0 && c.writeDeadline == 0 {
+		err = c.awaitReader(ready)
 	} else {
-		err = c.await(&c.writtenUntil, there)
+		err = c.await(&c.writeDeadline, ready)
 	}
 	if err == nil && !c.writable.Load() {
 		err = os.ErrDeadlineExceeded
@@ -38,7 +38,7 @@ func (c *Conn) awaitOutput() error {
 // awaitReader blocks until ready returns true, for as long as the client's host stays reachable. It disables
 // TCP_USER_TIMEOUT while it waits, because with that option Linux also drops a reachable client that is not
 // reading.
-func (c *Conn) awaitReader(there func() bool) error {
+func (c *Conn) awaitReader(ready func() bool) error {
 	if _, tcp := c.remote.(*net.TCPAddr); tcp {
 		if set, err := unix.GetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err == nil && set > 0 {
 			_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 0)
@@ -46,8 +46,8 @@ func (c *Conn) awaitReader(there func() bool) error {
 		}
 	}
 	for {
-		until := deadlineAt(time.Now().Add(c.patience / 4))
-		if err := c.await(&until, there); !errors.Is(err, os.ErrDeadlineExceeded) || c.vanished() {
+		until := deadlineAt(time.Now().Add(c.peerTimeout / 4))
+		if err := c.await(&until, ready); !errors.Is(err, os.ErrDeadlineExceeded) || c.peerUnreachable() {
 			return err
 		}
 	}
@@ -55,7 +55,7 @@ func (c *Conn) awaitReader(there func() bool) error {
 
 // peerUnreachable reports whether the client's host has acknowledged nothing for peerTimeout. A client that has
 // merely stopped reading does not count, because its host still acknowledges zero-window probes.
-func (c *Conn) vanished() bool {
+func (c *Conn) peerUnreachable() bool {
 	if _, tcp := c.remote.(*net.TCPAddr); !tcp {
 		return false
 	}
@@ -64,5 +64,5 @@ func (c *Conn) vanished() bool {
 		return true
 	}
 	unanswered := max(info.Probes, info.Retransmits)
-	return unanswered > 1 && time.Duration(info.Last_ack_recv)*time.Millisecond >= c.patience
+	return unanswered > 1 && time.Duration(info.Last_ack_recv)*time.Millisecond >= c.peerTimeout
 }

@@ -2,11 +2,11 @@ package eventloop
 
 import "sync/atomic"
 
-var ringless, ringMade atomic.Bool
+var ringDisabled, ringMade atomic.Bool
 
 // AvoidIOUring disables io_uring, so that the process never makes its system calls. It must be called before Listen
 // and Adopt.
-func AvoidIOUring() { ringless.Store(true) }
+func AvoidIOUring() { ringDisabled.Store(true) }
 
 // UsesIOUring reports whether responses are sent with io_uring. The result is valid after Listen.
 func UsesIOUring() bool { return ringMade.Load() }

@@ -60,7 +60,7 @@ func newRing() *ring {
 		return nil
 	}
 	r := &ring{fd: int(fd)}
-	if !r.share(&p) || !r.works() {
+	if !r.mapQueues(&p) || !r.works() {
 		r.close()
 		return nil
 	}
@@ -69,7 +69,7 @@ func newRing() *ring {
 }
 
 // mapQueues maps the submission and completion queues into memory and reports whether it succeeded.
-func (r *ring) share(p *ringParameters) bool {
+func (r *ring) mapQueues(p *ringParameters) bool {
 	mmap := func(offset int64, size uintptr) unsafe.Pointer {
 		b, err := unix.Mmap(r.fd, offset, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 		if err != nil {
@@ -104,7 +104,7 @@ func (r *ring) works() bool {
 		return false
 	}
 	defer func() { _, _ = unix.Close(pair[0]), unix.Close(pair[1]) }()
-	one := []answer{{&Conn{fd: pair[0]}, probe}}
+	one := []response{{&Conn{fd: pair[0]}, probe}}
 	r.send(one)
 	return len(one[0].bytes) == 0
 }
@@ -119,16 +119,16 @@ func (r *ring) close() {
 // send writes as much of each response as its socket accepts, and leaves the remainder in the response's bytes
 // field. A failed send leaves all bytes. There must be at most eventsMax responses, and their bytes must not be on
 // a goroutine stack.
-func (r *ring) send(answers []answer) {
+func (r *ring) send(responses []response) {
 	first := r.submitted.tail.Load()
-	for i, a := range answers {
+	for i, a := range responses {
 		r.submissions[(first+uint32(i))%eventsMax] = submission{
 			opcode: opSend, fd: int32(a.to.fd), msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL, userData: uint64(i),
 			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(a.bytes)))), length: uint32(len(a.bytes)),
 		}
 	}
-	r.submitted.tail.Store(first + uint32(len(answers)))
-	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(answers)), 0, 0, 0, 0)
+	r.submitted.tail.Store(first + uint32(len(responses)))
+	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(responses)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
 	r.submitted.tail.Store(first + taken) // withdraw the entries that the kernel did not consume, so that it cannot send them later
 
@@ -138,7 +138,7 @@ func (r *ring) send(answers []answer) {
 	}
 	for i := range taken {
 		c := &r.completions[(at+i)%uint32(len(r.completions))]
-		a := &answers[c.userData]
+		a := &responses[c.userData]
 		a.bytes = a.bytes[max(c.result, 0):]
 	}
 	r.completed.head.Store(at + taken)

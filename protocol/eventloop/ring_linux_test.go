@@ -46,9 +46,9 @@ func TestRing(t *testing.T) {
 	_ = conns[closed].Close()
 	fd, refusals := r.fd, 0
 	for round := 0; round < 2*eventsMax || refusals < 3; round++ {
-		answers := make([]answer, 2+round%(eventsMax-1))
+		answers := make([]response, 2+round%(eventsMax-1))
 		for i := range answers {
-			answers[i] = answer{conns[i], []byte{byte(round), byte(i)}}
+			answers[i] = response{conns[i], []byte{byte(round), byte(i)}}
 		}
 		answers[full].bytes = bytes.Repeat([]byte{byte(round)}, 1<<20)
 		asked := slices.Clone(answers)

@@ -13,31 +13,31 @@ const sparesMax = 256
 
 var (
 	spares    atomic.Int32
-	vacancies = make(chan *leader) // spares receive a poller to run from this channel, or nil to exit
+	vacancies = make(chan *poller) // spares receive a poller to run from this channel, or nil to exit
 )
 
 // spawn runs the poller on a spare goroutine, or on a new one if no spare is waiting. No goroutine may be running
 // the poller already.
-func (l *leader) fill() {
+func (p *poller) spawn() {
 	select {
-	case vacancies <- l:
+	case vacancies <- p:
 	default:
-		go work(l)
+		go work(p)
 	}
 }
 
-func work(l *leader) {
-	for l != nil {
-		l.lead()
-		if l = nil; spares.Add(1) <= sparesMax && watched.Load() {
-			l = <-vacancies
+func work(p *poller) {
+	for p != nil {
+		p.run()
+		if p = nil; spares.Add(1) <= sparesMax && watchdogRunning.Load() {
+			p = <-vacancies
 		}
 		spares.Add(-1)
 	}
 }
 
 // stopSpares makes all waiting spare goroutines exit.
-func dismiss() {
+func stopSpares() {
 	for range spares.Load() {
 		select {
 		case vacancies <- nil:

@@ -10,41 +10,41 @@ import (
 const (
 	// watchdogInterval is the time between watchdog checks. A poller that serves one connection for a whole
 	// interval is handed off to another goroutine, because it is computing or blocked on a mutex or on memory.
-	watchEvery = 5 * time.Millisecond
+	watchdogInterval = 5 * time.Millisecond
 	// samples is the number of watchdog checks between adjustments of the number of pollers.
 	samples = 20
 	// growAt and shrinkAt are thresholds for the number of checks in which all pollers were busy. saturated is the
 	// CPU utilization at which a poller counts as fully loaded. See needed.
-	callAt, restAt = 16, 1
-	full           = 0.8
+	growAt, shrinkAt = 16, 1
+	saturated        = 0.8
 )
 
-var watched atomic.Bool
+var watchdogRunning atomic.Bool
 
 // startWatchdog starts the watchdog unless it is already running. The watchdog exits when all pollers have been
 // idle for a while, so that an idle server uses no CPU time.
-func watch() {
-	if !watched.Load() && watched.CompareAndSwap(false, true) {
-		go look()
+func startWatchdog() {
+	if !watchdogRunning.Load() && watchdogRunning.CompareAndSwap(false, true) {
+		go watchdog()
 	}
 }
 
-func look() {
-	tick := time.NewTicker(watchEvery)
+func watchdog() {
+	tick := time.NewTicker(watchdogInterval)
 	defer tick.Stop()
-	last := make([]uint64, len(leaders))
-	busy := make([]int, len(leaders)+1) // busy[i] counts the checks in which at least i pollers were busy
+	last := make([]uint64, len(pollers))
+	busy := make([]int, len(pollers)+1) // busy[i] counts the checks in which at least i pollers were busy
 	var meter meter
 	meter.read()
 	for n := 1; ; n++ {
 		<-tick.C
-		for i, l := range leaders {
-			turn := l.turn.Load()
-			if turn == last[i] && turn%2 == 1 {
-				l.replace(turn)
+		for i, p := range pollers {
+			generation := p.generation.Load()
+			if generation == last[i] && generation%2 == 1 {
+				p.replace(generation)
 			}
-			last[i] = turn
-			l.yield.Store(true)
+			last[i] = generation
+			p.yield.Store(true)
 		}
 		for i := range working() + 1 {
 			busy[i]++
@@ -53,11 +53,11 @@ func look() {
 			continue
 		}
 		if !adapt(busy, meter.read()) {
-			watched.Store(false)
-			dismiss()
+			watchdogRunning.Store(false)
+			stopSpares()
 			// A poller that became busy just now may have seen the flag still set and not started a new watchdog.
 			// In that case, keep running.
-			if working() == 0 || !watched.CompareAndSwap(false, true) {
+			if working() == 0 || !watchdogRunning.CompareAndSwap(false, true) {
 				return
 			}
 		}
@@ -67,8 +67,8 @@ func look() {
 
 // working returns the number of pollers that are running and not blocked in epoll_wait.
 func working() (n int) {
-	for _, l := range leaders {
-		if l.running.Load() && !l.idle.Load() {
+	for _, p := range pollers {
+		if p.running.Load() && !p.idle.Load() {
 			n++
 		}
 	}
@@ -78,24 +78,24 @@ func working() (n int) {
 // adapt starts or stops one poller if the load requires it. It returns false if there is only one poller and it was
 // idle in every check.
 func adapt(busy []int, used float64) bool {
-	lead := 0
-	for _, l := range leaders {
-		if l.wanted.Load() {
-			lead++
+	active := 0
+	for _, p := range pollers {
+		if p.wanted.Load() {
+			active++
 		}
 	}
 	// without io_uring, larger batches save little, so ignore CPU usage and consider only how often all pollers
 	// were busy
 	if !UsesIOUring() {
-		used = float64(lead)
+		used = float64(active)
 	}
-	switch n := needed(lead, busy[lead], used); {
-	case n > lead && lead < len(leaders):
-		leaders[lead].call()
-	case n < lead && lead > 1:
-		leaders[lead-1].wanted.Store(false)
+	switch n := needed(active, busy[active], used); {
+	case n > active && active < len(pollers):
+		pollers[active].activate()
+	case n < active && active > 1:
+		pollers[active-1].wanted.Store(false)
 	}
-	return busy[1] > 0 || lead > 1
+	return busy[1] > 0 || active > 1
 }
 
 // needed returns the desired number of pollers. active is the current number, busy is the number of checks in which
@@ -103,14 +103,14 @@ func adapt(busy []int, used float64) bool {
 //
 // A poller also appears busy while it is waiting for a CPU. Another poller would then only make the batches smaller
 // and less efficient, so with low CPU usage one is added only if the pollers were busy in every check.
-func needed(lead, busy int, used float64) int {
+func needed(active, busy int, used float64) int {
 	switch {
-	case busy == samples, busy >= callAt && used >= full*float64(lead):
-		return lead + 1
-	case busy <= restAt, used < full*float64(lead-1):
-		return lead - 1
+	case busy == samples, busy >= growAt && used >= saturated*float64(active):
+		return active + 1
+	case busy <= shrinkAt, used < saturated*float64(active-1):
+		return active - 1
 	}
-	return lead
+	return active
 }
 
 // meter measures the CPU usage of the process.

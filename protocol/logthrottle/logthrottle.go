@@ -8,7 +8,7 @@ import (
 )
 
 // maxKinds is the maximum number of distinct event kinds reported in one interval.
-const repeatsMax = 100
+const maxKinds = 100
 
 // Throttle decides when to log a repeated event. The first event of each kind is reported immediately. After that,
 // a kind is reported at most once per interval, with the number of events since its last report. The zero value is
@@ -20,8 +20,8 @@ type Repeats[Kind comparable] struct {
 }
 
 type repeat struct {
-	told time.Time
-	more int // number of events suppressed since the last report
+	reported   time.Time
+	suppressed int // number of events suppressed since the last report
 }
 
 // Due records an event of kind x. If the event should be logged now, Due returns the number of events of that kind
@@ -32,16 +32,16 @@ func (r *Repeats[Kind]) Due(x Kind, now time.Time) int {
 	repeatEvery := cmp.Or(r.Every, time.Minute)
 	t := r.latest[x]
 	switch {
-	case t != nil && now.Sub(t.told) < repeatEvery:
-		t.more++
+	case t != nil && now.Sub(t.reported) < repeatEvery:
+		t.suppressed++
 		return 0
-	case t == nil && len(r.latest) >= repeatsMax:
+	case t == nil && len(r.latest) >= maxKinds:
 		for old, t := range r.latest {
-			if now.Sub(t.told) >= repeatEvery {
+			if now.Sub(t.reported) >= repeatEvery {
 				delete(r.latest, old)
 			}
 		}
-		if len(r.latest) >= repeatsMax {
+		if len(r.latest) >= maxKinds {
 			return 0
 		}
 	}
@@ -50,8 +50,8 @@ func (r *Repeats[Kind]) Due(x Kind, now time.Time) int {
 	}
 	times := 1
 	if t != nil {
-		times += t.more
+		times += t.suppressed
 	}
-	r.latest[x] = &repeat{told: now}
+	r.latest[x] = &repeat{reported: now}
 	return times
 }

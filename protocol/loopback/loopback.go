@@ -79,12 +79,12 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	default:
 		return 0, ErrUnknown
 	}
-	here, there := endOf(conn.LocalAddr()), endOf(conn.RemoteAddr())
+	here, there := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
 	if !there.Addr().IsLoopback() {
 		return 0, ErrElsewhere
 	}
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
-		u, known, err := opener(there, here)
+		u, known, err := socketOwner(there, here)
 		// This check must follow the lookup. While our end is open, no other connection can have the same addresses
 		// and ports. If it has been closed, the lookup may have found a newer connection.
 		if open, err := established(socket); err != nil || !open {
@@ -105,7 +105,7 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 }
 
 // addrPort returns a in a normalized form that can be compared with ==.
-func endOf(a net.Addr) netip.AddrPort {
+func addrPort(a net.Addr) netip.AddrPort {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
 		return netip.AddrPort{}

@@ -10,7 +10,7 @@ import (
 
 // socketOwner returns the owner of the TCP socket whose local address is end and whose remote address is other.
 // Recent versions of macOS list only the calling user's connections, which is enough to recognize that user.
-func opener(end, other netip.AddrPort) (User, bool, error) {
+func socketOwner(end, other netip.AddrPort) (User, bool, error) {
 	list, err := unix.SysctlRaw("net.inet.tcp.pcblist_n")
 	if err != nil {
 		return 0, false, err

@@ -24,28 +24,28 @@ type socket struct {
 // A socket that is closed or not yet accepted belongs to no process and appears to be owned by root. A lookup that
 // races with such a state change may be inconsistent, so socketOwner looks the socket up twice and requires
 // identical results.
-func opener(end, other netip.AddrPort) (u User, known bool, err error) {
-	s, err := ask(end, other)
+func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
+	s, err := lookup(end, other)
 	if err != nil || s.state != stateEstablished || s.inode == 0 {
 		return 0, false, err
 	}
-	again, err := ask(end, other)
+	again, err := lookup(end, other)
 	if err != nil || again != s {
 		return 0, false, err
 	}
-	if err := hasNumber(s.uid); err != nil {
+	if err := checkMapped(s.uid); err != nil {
 		return 0, false, err
 	}
 	return User(s.uid), true, nil
 }
 
 // lookup returns the kernel's information about a socket, or the zero value if the socket does not exist.
-func ask(end, other netip.AddrPort) (socket, error) {
-	s, err := askKernel(end, other)
+func lookup(end, other netip.AddrPort) (socket, error) {
+	s, err := lookupDiag(end, other)
 	if err != nil {
 		// Either the connection does not exist, or the kernel or a sandbox does not support sock_diag. Reading
 		// /proc always works, but is slower because it lists all connections.
-		return askTable(end, other)
+		return lookupProc(end, other)
 	}
 	return s, nil
 }
@@ -66,7 +66,7 @@ const (
 )
 
 // lookupDiag looks up one connection by its addresses and ports, using sock_diag(7).
-func askKernel(end, other netip.AddrPort) (s socket, err error) {
+func lookupDiag(end, other netip.AddrPort) (s socket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return s, err
@@ -121,7 +121,7 @@ func diagMessage(end, other netip.AddrPort) []byte {
 }
 
 // lookupProc searches for a connection in /proc/net/tcp and /proc/net/tcp6.
-func askTable(end, other netip.AddrPort) (s socket, err error) {
+func lookupProc(end, other netip.AddrPort) (s socket, err error) {
 	files := []string{"/proc/net/tcp6"}
 	if end.Addr().Is4() {
 		files = []string{"/proc/net/tcp", "/proc/net/tcp6"} // an IPv6 socket can carry an IPv4 connection
@@ -145,7 +145,7 @@ func askTable(end, other netip.AddrPort) (s socket, err error) {
 func findInTable(table string, end, other netip.AddrPort) (s socket, ok bool) {
 	for line := range strings.Lines(table) {
 		f := strings.Fields(line)
-		if len(f) < 10 || !isEnd(f[1], end) || !isEnd(f[2], other) {
+		if len(f) < 10 || !matchesAddr(f[1], end) || !matchesAddr(f[2], other) {
 			continue
 		}
 		state, err1 := strconv.ParseUint(f[3], 16, 8)
@@ -160,7 +160,7 @@ func findInTable(table string, end, other netip.AddrPort) (s socket, ok bool) {
 
 // matchesAddr reports whether a field such as "0100007F:15E1" denotes the given address and port. The field holds
 // the address as hexadecimal 32-bit words in host byte order.
-func isEnd(field string, end netip.AddrPort) bool {
+func matchesAddr(field string, end netip.AddrPort) bool {
 	address, port, _ := strings.Cut(field, ":")
 	if n, err := strconv.ParseUint(port, 16, 16); err != nil || uint16(n) != end.Port() {
 		return false
@@ -183,7 +183,7 @@ var errOutsider = errors.New("the user belongs to another user namespace")
 // namespace as the overflow UID, which is usually also the UID of "nobody". This happens, for example, to host
 // users when a container shares the host's network. The overflow UID is unambiguous only if our own user namespace
 // owns the network namespace.
-func hasNumber(uid uint32) error {
+func checkMapped(uid uint32) error {
 	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {
 		return err

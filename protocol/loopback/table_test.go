@@ -23,7 +23,7 @@ func TestIPv4ByIPv6(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
-	to := endOf(l.Addr())
+	to := addrPort(l.Addr())
 	if err := unix.Connect(fd, &unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()}); err != nil {
 		t.Fatal(err)
 	}
@@ -35,8 +35,8 @@ func TestIPv4ByIPv6(t *testing.T) {
 	if u, err := Peer(t.Context(), accepted); u != Self() || err != nil {
 		t.Errorf("user %d, %v", u, err)
 	}
-	end, other := endOf(accepted.RemoteAddr()), endOf(accepted.LocalAddr())
-	if s, err := askTable(end, other); err != nil || s.inode == 0 {
+	end, other := addrPort(accepted.RemoteAddr()), addrPort(accepted.LocalAddr())
+	if s, err := lookupProc(end, other); err != nil || s.inode == 0 {
 		t.Errorf("in the list: %+v, %v", s, err)
 	}
 }
@@ -60,16 +60,16 @@ func TestTable(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer accepted.Close()
-		end, other := endOf(dialled.LocalAddr()), endOf(dialled.RemoteAddr())
-		asked, err := askKernel(end, other)
+		end, other := addrPort(dialled.LocalAddr()), addrPort(dialled.RemoteAddr())
+		asked, err := lookupDiag(end, other)
 		if err != nil {
 			t.Fatal(err)
 		}
-		listed, err := askTable(end, other)
+		listed, err := lookupProc(end, other)
 		if err != nil || listed != asked || asked.inode == 0 || asked.uid != uint32(os.Getuid()) {
 			t.Errorf("asked: %+v, listed: %+v, %v", asked, listed, err)
 		}
-		if s, err := askTable(end, netip.AddrPortFrom(other.Addr(), 1)); s != (socket{}) || err != nil {
+		if s, err := lookupProc(end, netip.AddrPortFrom(other.Addr(), 1)); s != (socket{}) || err != nil {
 			t.Errorf("a connection that is not there: %+v, %v", s, err)
 		}
 	}

@@ -9,7 +9,7 @@ func TestAllHaveNumbers(t *testing.T) {
 		"0 1000 1\n1 100000 65536\n":         false,
 		"":                                   false,
 	} {
-		if got := allHaveNumbers(users); got != want {
+		if got := allUsersMapped(users); got != want {
 			t.Errorf("%q: %v", users, got)
 		}
 	}

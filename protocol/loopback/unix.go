@@ -9,7 +9,7 @@ import (
 // peerOfUnix returns the user at the other end of a Unix socket.
 func peerOfUnix(conn syscall.Conn) (u User, err error) {
 	err = control(conn, func(fd int) (failed error) {
-		u, failed = unixOpener(fd)
+		u, failed = unixPeerUser(fd)
 		return failed
 	})
 	return u, err

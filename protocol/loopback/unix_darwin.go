@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func unixOpener(fd int) (User, error) {
+func unixPeerUser(fd int) (User, error) {
 	c, err := unix.GetsockoptXucred(fd, unix.SOL_LOCAL, unix.LOCAL_PEERCRED)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, err)

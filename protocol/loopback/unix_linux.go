@@ -11,7 +11,7 @@ import (
 )
 
 // unixPeerUser returns the peer's user from SO_PEERCRED. See unix(7).
-func unixOpener(fd int) (User, error) {
+func unixPeerUser(fd int) (User, error) {
 	c, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, err)
@@ -19,7 +19,7 @@ func unixOpener(fd int) (User, error) {
 	// Users that are not mapped into this user namespace appear as the overflow UID, which is usually also the UID
 	// of "nobody". Accept that UID only if all users are mapped.
 	if b, err := os.ReadFile("/proc/sys/kernel/overflowuid"); err != nil || strings.TrimSpace(string(b)) == strconv.FormatUint(uint64(c.Uid), 10) {
-		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allHaveNumbers(string(users)) {
+		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allUsersMapped(string(users)) {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, errOutsider)
 		}
 	}
@@ -28,7 +28,7 @@ func unixOpener(fd int) (User, error) {
 
 // allUsersMapped reports whether uidMap maps every UID to itself, as in the initial user namespace. See
 // user_namespaces(7).
-func allHaveNumbers(uidMap string) bool {
+func allUsersMapped(uidMap string) bool {
 	return strings.Join(strings.Fields(uidMap), " ") == fmt.Sprint("0 0 ", uint32(math.MaxUint32))
 }
 

@@ -2,6 +2,6 @@
 
 package loopback
 
-func unixOpener(int) (User, error) { return 0, ErrUnknown }
+func unixPeerUser(int) (User, error) { return 0, ErrUnknown }
 
 func sharesNetwork(int) error { return ErrUnknown }

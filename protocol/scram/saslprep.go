@@ -54,7 +54,7 @@ func isASCII(s string) bool {
 
 // prepareLegacy normalizes a password as release 0.1.0 did. Verifiers created by that release must keep working for
 // the rare passwords where it differs from prepare.
-func prepareAsBefore(password string) string {
+func prepareLegacy(password string) string {
 	if prepared, err := stringprep.SASLprep.Prepare(password); err == nil {
 		return prepared
 	}

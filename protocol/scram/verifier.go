@@ -27,7 +27,7 @@ const (
 
 // maxIterations limits the work that Matches does for one password, because a user can store a verifier with any
 // iteration count.
-const checkMax = 1_000_000
+const maxIterations = 1_000_000
 
 const scheme = "SCRAM-SHA-256"
 
@@ -84,10 +84,10 @@ func (v Verifier) String() string {
 
 // Matches reports whether password is correct. It takes the same time for correct and incorrect passwords.
 func (v Verifier) Matches(password string) bool {
-	if v.Iterations > checkMax {
+	if v.Iterations > maxIterations {
 		return false
 	}
-	prepared, before := prepare(password), prepareAsBefore(password)
+	prepared, before := prepare(password), prepareLegacy(password)
 	fits := subtle.ConstantTimeCompare(derive(prepared, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1
 	if before != prepared {
 		fits = subtle.ConstantTimeCompare(derive(before, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1 || fits

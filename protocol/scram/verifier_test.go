@@ -37,7 +37,7 @@ func TestNewVerifier(t *testing.T) {
 	if !ok || !again.Matches("secret") || strings.Contains(a.String(), "secret") {
 		t.Error(a)
 	}
-	a.Iterations = checkMax + 1
+	a.Iterations = maxIterations + 1
 	if a.Matches("secret") {
 		t.Error("more was computed than may be")
 	}

@@ -28,8 +28,8 @@ type Conn struct {
 	tls  *TLS // nil if the connection is not encrypted
 
 	beforeTLS struct { // callbacks set by BeforeTLS
-		asked func()
-		turn  func() (done func(), err error)
+		requested func()
+		acquire   func() (done func(), err error)
 	}
 
 	*messages
@@ -37,13 +37,13 @@ type Conn struct {
 	encoding *charset.Encoding // client encoding; nil means UTF-8
 	oversize bool              // the last message was larger than largeBuffer; see dropLargeMessage
 
-	outOfStep bool // an invalid header was received, so the start of the next message is unknown
+	desynced bool // an invalid header was received, so the start of the next message is unknown
 
 	woken     atomic.Bool // a call to Wake is pending: Next has not yet returned for it
 	deadlines struct {
 		sync.Mutex
 		interrupted bool
-		staying     bool // a goroutine is blocked in Next (only without an event loop)
+		blocked     bool // a goroutine is blocked in Next (only without an event loop)
 	}
 	closeOnce sync.Once
 	closeErr  error
@@ -135,10 +135,10 @@ const (
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {
-		c.sayGoodbyeTLS()
+		c.sendCloseNotify()
 	}
 	half, ok := c.net.(interface{ CloseWrite() error })
-	if ok && c.outOfStep && err == nil && half.CloseWrite() == nil {
+	if ok && c.desynced && err == nil && half.CloseWrite() == nil {
 		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
 		_, _ = io.CopyN(io.Discard, c.net, lingerBytes) // stops at EOF, the deadline or the size limit; none is an error
 	}

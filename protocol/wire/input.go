@@ -65,7 +65,7 @@ func (in *input) fill(n int) error {
 			return err
 		}
 		if in.r == in.w && in.loop != nil {
-			err := in.take()
+			err := in.tryRead()
 			if err == eventloop.ErrNothing {
 				err = in.loop.Await()
 			}
@@ -95,8 +95,8 @@ func (in *input) fill(n int) error {
 
 // tryRead reads the available input into a pooled buffer without blocking. If there is none, it returns
 // eventloop.ErrWouldBlock and holds no buffer. It requires an event loop and an empty buffer.
-func (in *input) take() error {
-	in.bare()
+func (in *input) tryRead() error {
+	in.dropBuffer()
 	pool := in.pool()
 	lent := pool.Get().(*[]byte)
 	in.loop.Impatient(true)
@@ -116,9 +116,9 @@ func (in *input) take() error {
 }
 
 // dropBuffer releases the buffer, which must be empty.
-func (in *input) bare() {
+func (in *input) dropBuffer() {
 	in.r, in.w, in.buf = 0, 0, nil
-	in.giveBack()
+	in.returnToPool()
 }
 
 // pool returns the buffer pool to use for the next read, based on the size of recent reads.
@@ -164,13 +164,13 @@ func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	in.w = copy(buf, in.buf[in.r:in.w])
 	in.r = 0
 	in.buf = buf
-	in.giveBack()
+	in.returnToPool()
 	in.lent, in.from = lent, from
 	in.shortReads = 0
 	in.filledUp = false
 }
 
-func (in *input) giveBack() {
+func (in *input) returnToPool() {
 	if in.lent != nil {
 		in.from.Put(in.lent)
 		in.lent = nil
@@ -190,6 +190,6 @@ func (in *input) arrived(n int) {
 
 // release returns any borrowed buffer to its pool. The input cannot be used afterward.
 func (in *input) release() {
-	in.bare()
+	in.dropBuffer()
 	in.buf = in.small
 }

@@ -22,11 +22,11 @@ const defaultUserTimeout = 2 * time.Minute
 // rejects the new one, for example because it is too large.
 func (c *Conn) SetKeepAlive(k net.KeepAliveConfig, userTimeout time.Duration) {
 	if c.loop != nil {
-		patience := max(c.cfg.WriteTimeout, 0)
+		peerTimeout := max(c.cfg.WriteTimeout, 0)
 		if userTimeout > 0 {
-			patience = 0
+			peerTimeout = 0
 		}
-		c.loop.SetPatience(patience)
+		c.loop.SetPatience(peerTimeout)
 	}
 	if _, tcp := c.net.LocalAddr().(*net.TCPAddr); !tcp {
 		return

@@ -25,17 +25,17 @@ func (c *Conn) First(serve func()) {
 // again.
 func (c *Conn) Next(serve func()) bool {
 	if c.oversize {
-		c.forget()
+		c.dropLargeMessage()
 	}
-	c.letGo()
+	c.dropMessage()
 	if c.Ready() {
 		return true
 	}
 	if c.loop == nil {
-		return c.stay()
+		return c.blockForInput()
 	}
-	c.in.bare()
-	if c.out.due && c.sendBack(serve) {
+	c.in.dropBuffer()
+	if c.out.due && c.sendAndPark(serve) {
 		return false
 	}
 	if rest := c.loop.Unsent(); rest != nil {
@@ -48,7 +48,7 @@ func (c *Conn) Next(serve func()) bool {
 		if c.tls == nil && c.loop.Back(serve) {
 			return false
 		}
-		if c.arrived() {
+		if c.pollInput() {
 			return true
 		}
 		// check woken again, because the read may have consumed the event of a Wake
@@ -61,8 +61,8 @@ func (c *Conn) Next(serve func()) bool {
 
 // pollInput reads without blocking and reports whether Receive has input or an error to return. With TLS this is
 // the only way to find out, because the TLS layer may have buffered records.
-func (c *Conn) arrived() bool {
-	if err := c.in.take(); err != nil && err != eventloop.ErrNothing {
+func (c *Conn) pollInput() bool {
+	if err := c.in.tryRead(); err != nil && err != eventloop.ErrNothing {
 		c.in.failed = err
 	}
 	return c.Ready()
@@ -70,7 +70,7 @@ func (c *Conn) arrived() bool {
 
 // sendAndPark tries to pass both the connection and its pending output to the event loop, and reports whether it
 // succeeded. If it did not, it writes the output itself.
-func (c *Conn) sendBack(serve func()) bool {
+func (c *Conn) sendAndPark(serve func()) bool {
 	o := &c.out
 	if o.lent == nil || o.err != nil {
 		if err := c.Flush(); err != nil {
@@ -105,7 +105,7 @@ func (c *Conn) sendRaw(b []byte) {
 }
 
 // dropMessage clears all references to the last message, because its buffer is about to be returned to the pool.
-func (c *Conn) letGo() {
+func (c *Conn) dropMessage() {
 	if c.message == nil {
 		return
 	}
@@ -118,18 +118,18 @@ func (c *Conn) letGo() {
 
 // blockForInput implements Next when there is no event loop. Wake interrupts it by setting a read deadline in the
 // past.
-func (c *Conn) stay() bool {
+func (c *Conn) blockForInput() bool {
 	c.deadlines.Lock()
-	c.deadlines.staying = !c.woken.Swap(false)
-	staying := c.deadlines.staying
+	c.deadlines.blocked = !c.woken.Swap(false)
+	blocked := c.deadlines.blocked
 	c.deadlines.Unlock()
-	if !staying {
+	if !blocked {
 		return true
 	}
 	err := c.in.fill(1)
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
-	c.deadlines.staying = false
+	c.deadlines.blocked = false
 	if c.woken.Swap(false) && !c.deadlines.interrupted {
 		_ = c.net.SetReadDeadline(time.Time{}) // fails only if the connection is closed
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -153,7 +153,7 @@ func (c *Conn) Wake() {
 	}
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
-	if c.deadlines.staying && !c.deadlines.interrupted {
+	if c.deadlines.blocked && !c.deadlines.interrupted {
 		_ = c.net.SetReadDeadline(aLongTimeAgo)
 	}
 }

@@ -32,8 +32,8 @@ type output struct {
 	lent *[]byte         // the pooled buffer behind buf
 	err  error           // the first write or encoding error; nothing is sent after it
 
-	due      bool // FlushSoon has deferred a flush to Next
-	farewell bool // a FATAL error was sent
+	due       bool // FlushSoon has deferred a flush to Next
+	sentFatal bool // a FATAL error was sent
 
 	onWait   func()        // callback set by OnWait; may be nil
 	timeout  time.Duration // maximum time that a write may block
@@ -52,12 +52,12 @@ func (o *output) room() []byte {
 func (o *output) use(pool *sync.Pool) {
 	lent := pool.Get().(*[]byte)
 	buf := append((*lent)[:0], o.buf...)
-	o.giveBack()
+	o.returnToPool()
 	o.buf, o.lent, o.from = buf, lent, pool
 }
 
 // returnToPool returns the buffer to its pool.
-func (o *output) giveBack() {
+func (o *output) returnToPool() {
 	if o.lent != nil {
 		o.from.Put(o.lent)
 	}
@@ -120,7 +120,7 @@ func (o *output) extendDeadline() {
 
 // afterAppend must be called after a message is appended to buf. It flushes the output at flushThreshold, and
 // switches to a large buffer when a small one is half full.
-func (o *output) grown() {
+func (o *output) afterAppend() {
 	if len(o.buf) >= flushThreshold {
 		_ = o.flush() // the error is kept in o.err for the next Flush
 		return
@@ -139,7 +139,7 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 		return
 	}
 	c.out.buf = buf
-	c.out.grown()
+	c.out.afterAppend()
 }
 
 // SendError appends an ErrorResponse to the output, or a NoticeResponse if the severity is below ERROR.
@@ -149,7 +149,7 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 // statement.
 func (c *Conn) SendError(e *sqlstate.Error) error {
 	if isFatal(e) {
-		c.out.farewell = true
+		c.out.sentFatal = true
 	}
 	if c.encoding != nil {
 		encoded, err := c.encodeError(e)
@@ -172,7 +172,7 @@ func (c *Conn) SendError(e *sqlstate.Error) error {
 // same error, because it is unknown how much the client received.
 func (c *Conn) Flush() error {
 	err := c.out.flush()
-	c.out.giveBack()
+	c.out.returnToPool()
 	c.out.due = false
 	return err
 }
@@ -200,4 +200,4 @@ func (c *Conn) Err() error { return c.out.err }
 
 // SentFatal reports whether a FATAL error was sent, in which case the client already knows why the connection is
 // closing.
-func (c *Conn) SaidFarewell() bool { return c.out.farewell }
+func (c *Conn) SaidFarewell() bool { return c.out.sentFatal }

@@ -27,5 +27,5 @@ func (c *Conn) Output(room int) []byte {
 // SetOutput replaces the unflushed output with b. See Output.
 func (c *Conn) SetOutput(b []byte) {
 	c.out.buf = b
-	c.out.grown()
+	c.out.afterAppend()
 }

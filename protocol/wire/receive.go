@@ -42,7 +42,7 @@ func (m *Malformed) Extended() bool {
 // the middle of one. The package comment describes the other errors.
 func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 	if c.oversize {
-		c.forget()
+		c.dropLargeMessage()
 	}
 	typ, body, err := c.frame()
 	if err != nil {
@@ -63,15 +63,15 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 	}
 	typ = c.in.bytes()[0]
 	if e := c.cfg.checkLength(typ, 4); e != nil {
-		c.outOfStep = true
+		c.desynced = true
 		return 0, nil, e
 	}
 	if err := c.in.fill(5); err != nil {
-		return 0, nil, cutShort(err)
+		return 0, nil, unexpectedEOF(err)
 	}
 	length := binary.BigEndian.Uint32(c.in.bytes()[1:5])
 	if e := c.cfg.checkLength(typ, length); e != nil {
-		c.outOfStep = true
+		c.desynced = true
 		return 0, nil, e
 	}
 	return c.body(typ, int(length))
@@ -81,7 +81,7 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 	size := 1 + length
 	if err := c.in.fill(size); err != nil {
-		return 0, nil, cutShort(err)
+		return 0, nil, unexpectedEOF(err)
 	}
 	c.message = c.in.bytes()[:size:size]
 	body := c.message[5:]
@@ -91,7 +91,7 @@ func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 }
 
 // unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF. It is for reads in the middle of a message.
-func cutShort(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -102,7 +102,7 @@ func cutShort(err error) error {
 // called, and inlining it would enlarge the stack of every waiting session.
 //
 //go:noinline
-func (c *Conn) forget() {
+func (c *Conn) dropLargeMessage() {
 	c.messages, c.message = nil, nil
 	c.oversize = false
 }

@@ -80,7 +80,7 @@ func idle(t *testing.T, c *Conn) {
 	if err := c.in.fill(1); !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
-	if c.letGo(); c.in.buf != nil || c.in.lent != nil || c.message != nil {
+	if c.dropMessage(); c.in.buf != nil || c.in.lent != nil || c.message != nil {
 		t.Errorf("a connection that waits has a buffer of %d bytes", len(c.in.buf))
 	}
 	if err := c.SetReadDeadline(time.Time{}); err != nil {

@@ -41,14 +41,14 @@ func (c *Conn) tlsConfig() *tls.Config {
 // BeforeTLS sets two optional callbacks that let the server limit concurrent handshakes. requested is called when
 // an SSLRequest arrives. acquire is called after the client has started the handshake but before the expensive
 // cryptography. It may block, and the done function that it returns is called when the handshake ends.
-func (c *Conn) BeforeTLS(asked func(), turn func() (done func(), err error)) {
-	c.beforeTLS.asked, c.beforeTLS.turn = asked, turn
+func (c *Conn) BeforeTLS(requested func(), acquire func() (done func(), err error)) {
+	c.beforeTLS.requested, c.beforeTLS.acquire = requested, acquire
 }
 
 // acceptTLS accepts an SSLRequest and performs the TLS handshake.
 func (c *Conn) acceptTLS(config *tls.Config) error {
-	if c.beforeTLS.asked != nil {
-		c.beforeTLS.asked()
+	if c.beforeTLS.requested != nil {
+		c.beforeTLS.requested()
 	}
 	if err := c.answerEncryption('S', "SSL request"); err != nil {
 		return err
@@ -75,8 +75,8 @@ func (c *Conn) directTLS(config *tls.Config) error {
 // handshake waits for a handshake slot (see BeforeTLS) and then performs the TLS handshake, whose first bytes are
 // already in the input buffer.
 func (c *Conn) handshake(config *tls.Config) error {
-	if c.beforeTLS.turn != nil {
-		done, err := c.beforeTLS.turn()
+	if c.beforeTLS.acquire != nil {
+		done, err := c.beforeTLS.acquire()
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 
 // sendCloseNotify sends the TLS close_notify alert, which lets the client distinguish an orderly close from a
 // truncation attack.
-func (c *Conn) sayGoodbyeTLS() {
+func (c *Conn) sendCloseNotify() {
 	if encrypted, ok := c.out.dst.(*tls.Conn); ok {
 		_ = encrypted.CloseWrite() // the client may have disconnected
 	}
@@ -121,8 +121,8 @@ func (c *Conn) seal() {
 	lent := o.from.Get().(*[]byte)
 	t.kept = (*lent)[:0]
 	_, o.err = o.dst.Write(o.buf)
-	c.arrived()
-	o.giveBack()
+	c.pollInput()
+	o.returnToPool()
 	o.buf, o.lent, t.kept = t.kept, lent, nil
 }
 

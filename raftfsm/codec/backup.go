@@ -138,7 +138,7 @@ func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cl
 		if x.number != 1 {
 			return errUnknownField
 		}
-		return another(x, &info.Rates, decodeRate)
+		return repeated(x, &info.Rates, decodeRate)
 	})
 	if err != nil {
 		return info, h, nil, nil, fmt.Errorf("reading the sequence rates in the backup: %w", err)

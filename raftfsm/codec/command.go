@@ -24,7 +24,7 @@ const (
 
 	typePacked  byte = 11 // since format 3; a compressed entry, see Pack
 	typeRecheck byte = 12 // since format 3
-	typePiece   byte = 13 // since format 3
+	typeChunk   byte = 13 // since format 3
 )
 
 // maySkip is a flag in the entry type. A replica that does not recognize a type with this flag may ignore the
@@ -58,7 +58,7 @@ func typeOf(e Entry) (byte, error) {
 	case e.Format != 0:
 		return typeFormat, nil
 	case e.Piece != nil:
-		return typePiece, nil
+		return typeChunk, nil
 	case e.Lease != nil:
 		return typeLease, nil
 	}
@@ -144,7 +144,7 @@ func eachItem(b []byte, f func(item []byte) error) error {
 
 // decodeItem decodes a ReserveItem or ReleaseItem. It stores the sequence's ID and epoch, and calls payload for
 // field 4, whose type depends on the command.
-func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, what func(field) error) error {
+func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, payload func(field) error) error {
 	return eachField(b, func(x field) error {
 		switch x.number {
 		case 1:
@@ -154,7 +154,7 @@ func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, what func(field)
 		case 3:
 			return x.uint(epoch)
 		case 4:
-			return what(x)
+			return payload(x)
 		}
 		return errUnknownField
 	})
@@ -206,7 +206,7 @@ func decodeCreateDatabase(b []byte) (engine.Command, error) {
 		case 2:
 			return into(x, &c.Template)
 		case 3:
-			return another(x, &c.Exact, decodeReleaseItem)
+			return repeated(x, &c.Exact, decodeReleaseItem)
 		}
 		return errUnknownField
 	})
@@ -266,11 +266,11 @@ func decodeCommit(b []byte) (engine.Command, error) {
 				return err
 			})
 		case 3:
-			return another(x, &c.Exact, decodeReleaseItem)
+			return repeated(x, &c.Exact, decodeReleaseItem)
 		case 4:
-			return another(x, &c.Rows, decodeChangeRows)
+			return repeated(x, &c.Rows, decodeChangeRows)
 		case 5:
-			return another(x, &c.Notifications, decodeNotification)
+			return repeated(x, &c.Notifications, decodeNotification)
 		case 6:
 			return x.uint(&c.Sender)
 		case 7:

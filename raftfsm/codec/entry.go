@@ -240,7 +240,7 @@ func EncodeEntry(e Entry) ([]byte, error) {
 		case e.Member != nil:
 			return appendBool(appendMember(b, e.Member.Member), 5, e.Member.Gone)
 		case e.Piece != nil:
-			return appendPiece(b, e.Piece)
+			return appendChunk(b, e.Piece)
 		}
 		return appendCommand(appendUint(b, 1, e.Format), e.Command)
 	})
@@ -324,9 +324,9 @@ func (e *Entry) decodeBody(typ byte, body []byte) (err error) {
 		if e.Format > EntryVersion {
 			return &VersionError{What: "the cluster", Have: int(e.Format), Know: EntryVersion}
 		}
-	case typePiece:
+	case typeChunk:
 		e.Piece = &Piece{}
-		return decodePiece(body, e.Piece)
+		return decodeChunk(body, e.Piece)
 	default:
 		e.Command, err = decodeCommand(typ, body)
 	}

@@ -9,19 +9,19 @@ import (
 
 // pipeline passes decoded snapshot records to an engine.Restore that runs in another goroutine. For a million
 // sequences, decoding and restoring each take about a second, so it pays to overlap them.
-type feed struct {
+type pipeline struct {
 	record uint64 // index of the record being decoded
-	batch  []fed
-	full   chan []fed // batches for the restoring goroutine; nil until it has started
-	empty  chan []fed // processed batches, returned for reuse
-	done   chan error // receives the first error, or nil, when the goroutine exits
+	batch  []decoded
+	full   chan []decoded // batches for the restoring goroutine; nil until it has started
+	empty  chan []decoded // processed batches, returned for reuse
+	done   chan error     // receives the first error, or nil, when the goroutine exits
 }
 
 // decoded is one decoded record: a part, the roots of a database, an object in a database, or a sequence position.
-type fed struct {
+type decoded struct {
 	record   uint64
 	part     *engine.NewPart
-	holds    *holds
+	roots    *databaseRoots
 	database engine.OID
 	object   engine.Object
 	id       engine.SequenceID
@@ -29,38 +29,38 @@ type fed struct {
 }
 
 const (
-	feedBatch   = 256 // passing records one at a time would cost more than restoring them
-	feedBatches = 4
+	pipelineBatch   = 256 // passing records one at a time would cost more than restoring them
+	pipelineBatches = 4
 )
 
 // errRestoreFailed stops decoding after the restoring goroutine has failed. pipeline.end returns the actual error.
-var errFed = errors.New("a snapshot record could not be restored")
+var errRestoreFailed = errors.New("a snapshot record could not be restored")
 
 // put queues one record for restoring. Between the first call to put and the call to end, only the pipeline may use
 // the Restore.
-func (f *feed) put(to *engine.Restore, x fed) error {
+func (f *pipeline) put(to *engine.Restore, x decoded) error {
 	if f.full == nil {
-		f.full, f.empty, f.done = make(chan []fed, feedBatches), make(chan []fed, feedBatches), make(chan error, 1)
-		for range feedBatches {
-			f.empty <- make([]fed, 0, feedBatch)
+		f.full, f.empty, f.done = make(chan []decoded, pipelineBatches), make(chan []decoded, pipelineBatches), make(chan error, 1)
+		for range pipelineBatches {
+			f.empty <- make([]decoded, 0, pipelineBatch)
 		}
 		f.batch = <-f.empty
 		go f.restore(to)
 	}
 	x.record = f.record
-	if f.batch = append(f.batch, x); len(f.batch) < feedBatch {
+	if f.batch = append(f.batch, x); len(f.batch) < pipelineBatch {
 		return nil
 	}
 	f.full <- f.batch
 	var more bool
 	if f.batch, more = <-f.empty; !more {
-		return errFed
+		return errRestoreFailed
 	}
 	return nil
 }
 
 // end waits until all queued records have been restored, and returns the first error.
-func (f *feed) end() error {
+func (f *pipeline) end() error {
 	if f.full == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (f *feed) end() error {
 
 // restore runs in its own goroutine and applies the batches. After an error, it discards the remaining batches, and
 // put and end report the failure.
-func (f *feed) restore(to *engine.Restore) {
+func (f *pipeline) restore(to *engine.Restore) {
 	var failed error
 	for batch := range f.full {
 		if failed != nil {
@@ -92,12 +92,12 @@ func (f *feed) restore(to *engine.Restore) {
 	f.done <- failed
 }
 
-func (x *fed) restore(to *engine.Restore) (err error) {
+func (x *decoded) restore(to *engine.Restore) (err error) {
 	switch {
 	case x.part != nil:
 		err = to.Part(x.part)
-	case x.holds != nil:
-		err = to.Hold(x.holds.database, x.holds.roots)
+	case x.roots != nil:
+		err = to.Hold(x.roots.database, x.roots.roots)
 	case x.object != nil:
 		err = to.In(x.database, x.object)
 	default:

@@ -188,7 +188,7 @@ func readACL(x field, a *acl.ACL) error {
 			if x.number != 1 {
 				return errUnknownField
 			}
-			return another(x, (*[]acl.Item)(a), decodeItemOfACL)
+			return repeated(x, (*[]acl.Item)(a), decodeItemOfACL)
 		})
 	})
 }

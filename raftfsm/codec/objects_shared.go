@@ -98,7 +98,7 @@ func decodeSetting(b []byte, o *engine.Setting) error {
 		case 2:
 			return into(x, &o.Role)
 		case 3:
-			return another(x, &o.Config, decodeParameter)
+			return repeated(x, &o.Config, decodeParameter)
 		case 4:
 			return x.uint(&o.Version)
 		}

@@ -37,9 +37,9 @@ func decodeTable(b []byte, o *engine.Table) error {
 		case 5:
 			return into(x, &o.Persistence)
 		case 6:
-			return another(x, &o.Columns, decodeColumn)
+			return repeated(x, &o.Columns, decodeColumn)
 		case 7:
-			return another(x, &o.Constraints, decodeConstraint)
+			return repeated(x, &o.Constraints, decodeConstraint)
 		case 8:
 			return readACL(x, &o.ACL)
 		case 9:
@@ -84,13 +84,13 @@ func decodeConstraint(b []byte, o *engine.Constraint) error {
 		case 3:
 			return into(x, &o.Kind)
 		case 4:
-			return oneMore(x, &o.Columns)
+			return repeatedNumber(x, &o.Columns)
 		case 5:
 			return into(x, &o.Index)
 		case 6:
 			return into(x, &o.References)
 		case 7:
-			return oneMore(x, &o.ReferencedColumns)
+			return repeatedNumber(x, &o.ReferencedColumns)
 		case 8:
 			return into(x, &o.OnUpdate)
 		case 9:
@@ -147,9 +147,9 @@ func decodeIndex(b []byte, o *engine.Index) error {
 		case 8:
 			return x.string(&o.Method)
 		case 9:
-			return another(x, &o.Columns, decodeIndexColumn)
+			return repeated(x, &o.Columns, decodeIndexColumn)
 		case 10:
-			return oneMore(x, &o.Include)
+			return repeatedNumber(x, &o.Include)
 		case 11:
 			return x.string(&o.Predicate)
 		case 12:
@@ -235,7 +235,7 @@ func decodeColumn(b []byte, c *engine.Column) error {
 		case 12:
 			return x.bool(&c.Generated)
 		case 13:
-			return oneMore(x, &c.From)
+			return repeatedNumber(x, &c.From)
 		}
 		return errUnknownField
 	})

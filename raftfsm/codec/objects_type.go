@@ -55,7 +55,7 @@ func decodeType(b []byte, o *engine.Type) error {
 		case 5:
 			return readACL(x, &o.ACL)
 		case 6:
-			return another(x, &o.Labels, decodeEnumLabel)
+			return repeated(x, &o.Labels, decodeEnumLabel)
 		case 7:
 			o.Domain = &engine.Domain{}
 			return embedded(x, func(b []byte) error { return decodeDomain(b, o.Domain) })
@@ -112,7 +112,7 @@ func decodeDomain(b []byte, d *engine.Domain) error {
 		case 7:
 			return x.string(&d.Default)
 		case 8:
-			return another(x, &d.Checks, decodeConstraint)
+			return repeated(x, &d.Checks, decodeConstraint)
 		}
 		return errUnknownField
 	})

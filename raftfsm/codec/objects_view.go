@@ -45,11 +45,11 @@ func decodeView(b []byte, v *engine.View) error {
 		case 3:
 			return x.bool(&v.Escapes)
 		case 4:
-			return another(x, &v.Bindings, decodeBinding)
+			return repeated(x, &v.Bindings, decodeBinding)
 		case 5:
-			return another(x, &v.Uses, decodeUse)
+			return repeated(x, &v.Uses, decodeUse)
 		case 6:
-			return another(x, &v.Options, decodeParameter)
+			return repeated(x, &v.Options, decodeParameter)
 		}
 		return errUnknownField
 	})

@@ -17,16 +17,16 @@ const packedFormat = 3
 
 const (
 	// minPackSize is the smallest entry, in bytes, that is worth compressing.
-	packFrom = 16 << 10
+	minPackSize = 16 << 10
 	// maxUnpackedSize is the largest entry, in bytes, that all releases can decompress. Larger entries are not
 	// compressed.
-	unpackedMost = 1 << 30
+	maxUnpackedSize = 1 << 30
 )
 
 // Pack compresses an encoded entry if it is large enough and the cluster format allows it. Otherwise it returns the
 // entry unchanged.
 func Pack(entry []byte, format uint64) []byte {
-	if format < packedFormat || len(entry) < packFrom || len(entry) > unpackedMost {
+	if format < packedFormat || len(entry) < minPackSize || len(entry) > maxUnpackedSize {
 		return entry
 	}
 	b := bytes.NewBuffer(append(make([]byte, 0, len(entry)/4), packedFormat, typePacked))
@@ -45,7 +45,7 @@ func Pack(entry []byte, format uint64) []byte {
 
 // unpack decompresses the body of an entry that Pack compressed.
 func unpack(body []byte) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body)), unpackedMost))
+	b, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body)), maxUnpackedSize))
 	if err != nil || len(b) < entryHeader+entryTrailer || b[1] == typePacked {
 		return nil, errMalformed
 	}

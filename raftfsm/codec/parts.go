@@ -75,10 +75,10 @@ func (w *recordWriter) databases(s *engine.Store) {
 				roots[kind] = p.part(engine.PartKind(kind), root)
 			}
 		}
-		w.record(tagHolds, func(b []byte) []byte {
+		w.record(tagRoots, func(b []byte) []byte {
 			b = appendUint(b, 1, uint64(db.OID))
 			for kind, n := range roots {
-				b = appendUint(b, holdsFirst+protowire.Number(kind), uint64(n))
+				b = appendUint(b, firstRoot+protowire.Number(kind), uint64(n))
 			}
 			return b
 		})
@@ -93,7 +93,7 @@ const (
 	partRow      = 10
 	partRowsOf   = 11
 	partOrigin   = 12 // origin of the preceding row
-	holdsFirst   = 2  // root for engine.PartKind 0; the other kinds follow in order
+	firstRoot    = 2  // root for engine.PartKind 0; the other kinds follow in order
 )
 
 // part writes the tree node x and its descendants, unless an equal node has already been written. It returns the
@@ -266,16 +266,16 @@ func (l *loader) part(b []byte) error {
 				return err
 			})
 		case partPosition:
-			return another(x, &p.Positions, decodeWhere)
+			return repeated(x, &p.Positions, decodeWhere)
 		case partRow:
-			return another(x, &p.Rows, func(b []byte, r *engine.Row) error { r.Values = string(b); return nil })
+			return repeated(x, &p.Rows, func(b []byte, r *engine.Row) error { r.Values = string(b); return nil })
 		case partOrigin:
 			if len(p.Rows) == 0 {
 				return errMalformed
 			}
 			return x.uint(&p.Rows[len(p.Rows)-1].Origin)
 		case partRowsOf:
-			return another(x, &p.RowsOf, decodeRowsOf)
+			return repeated(x, &p.RowsOf, decodeRowsOf)
 		}
 		return errUnknownField
 	})
@@ -286,7 +286,7 @@ func (l *loader) part(b []byte) error {
 		p.Fresh = p.There
 	}
 	p.Kind = engine.PartKind(kind)
-	return l.feed.put(l.restore, fed{part: p})
+	return l.pipeline.put(l.restore, decoded{part: p})
 }
 
 func decodeWhere(b []byte, pos *engine.Position) error {
@@ -312,10 +312,10 @@ func number(x field, dst *int) error {
 }
 
 // roots decodes a Roots record.
-func (l *loader) holds(b []byte) error {
-	h := &holds{}
+func (l *loader) roots(b []byte) error {
+	h := &databaseRoots{}
 	err := eachField(b, func(x field) error {
-		switch kind := int(x.number) - holdsFirst; {
+		switch kind := int(x.number) - firstRoot; {
 		case x.number == 1:
 			return into(x, &h.database)
 		case kind >= 0 && kind < len(h.roots):
@@ -326,11 +326,11 @@ func (l *loader) holds(b []byte) error {
 	if err != nil {
 		return err
 	}
-	return l.feed.put(l.restore, fed{holds: h})
+	return l.pipeline.put(l.restore, decoded{roots: h})
 }
 
 // databaseRoots holds the part numbers of the root nodes of a database's trees.
-type holds struct {
+type databaseRoots struct {
 	database engine.OID
 	roots    [engine.PartKinds]int
 }

@@ -20,15 +20,15 @@ type Piece struct {
 }
 
 // chunkBits is the number of low bits in a chunk ID that count the chunked transactions within a term.
-const pieceBits = 24
+const chunkBits = 24
 
 // ChunkID returns the chunk ID for the n-th chunked transaction of a term.
-func PieceID(term, n uint64) uint64 { return term<<pieceBits | n%(1<<pieceBits) }
+func PieceID(term, n uint64) uint64 { return term<<chunkBits | n%(1<<chunkBits) }
 
 // Term returns the Raft term in which the chunk was proposed.
-func (p *Piece) Term() uint64 { return p.ID >> pieceBits }
+func (p *Piece) Term() uint64 { return p.ID >> chunkBits }
 
-func appendPiece(b []byte, p *Piece) []byte {
+func appendChunk(b []byte, p *Piece) []byte {
 	b = appendUint(b, 1, p.ID)
 	for _, w := range p.Writes {
 		b = appendMessage(b, 2, func(b []byte) []byte { return appendWrite(b, w) })
@@ -36,7 +36,7 @@ func appendPiece(b []byte, p *Piece) []byte {
 	return appendAll(b, 3, p.Rows, appendChangeRows)
 }
 
-func decodePiece(b []byte, p *Piece) error {
+func decodeChunk(b []byte, p *Piece) error {
 	err := eachField(b, func(x field) error {
 		switch x.number {
 		case 1:
@@ -48,7 +48,7 @@ func decodePiece(b []byte, p *Piece) error {
 				return err
 			})
 		case 3:
-			return another(x, &p.Rows, decodeChangeRows)
+			return repeated(x, &p.Rows, decodeChangeRows)
 		}
 		return errUnknownField
 	})
@@ -59,9 +59,9 @@ func decodePiece(b []byte, p *Piece) error {
 }
 
 // chunk decodes a Chunk record, which has the same encoding as in a log entry.
-func (l *loader) piece(b []byte) error {
+func (l *loader) chunk(b []byte) error {
 	var p Piece
-	if err := decodePiece(b, &p); err != nil {
+	if err := decodeChunk(b, &p); err != nil {
 		return err
 	}
 	if list := l.cluster.Pieces; len(list) > 0 && list[0].ID != p.ID {

@@ -12,14 +12,14 @@ import (
 
 // loader builds a store from a snapshot's records.
 type loader struct {
-	header  Header
-	restore *engine.Restore // nil until the header was read
-	feed    feed
-	cluster Cluster
-	filling int  // index of the gateway that the current Outcome records belong to
-	last    int  // index in order of the previous record's tag
-	bare    bool // the snapshot version is below 3
-	parts   bool // the snapshot version is 4 or later, so it has Part records
+	header   Header
+	restore  *engine.Restore // nil until the header was read
+	pipeline pipeline
+	cluster  Cluster
+	filling  int  // index of the gateway that the current Outcome records belong to
+	last     int  // index in order of the previous record's tag
+	bare     bool // the snapshot version is below 3
+	parts    bool // the snapshot version is 4 or later, so it has Part records
 }
 
 // all reads an entire snapshot.
@@ -27,7 +27,7 @@ func (l *loader) all(in io.Reader) error {
 	err := l.read(in)
 	// Report the earliest error in the snapshot. Any record that failed to restore precedes the record that failed
 	// to decode.
-	return cmp.Or(l.feed.end(), err)
+	return cmp.Or(l.pipeline.end(), err)
 }
 
 func (l *loader) read(in io.Reader) error {
@@ -37,7 +37,7 @@ func (l *loader) read(in io.Reader) error {
 	}
 	l.bare, l.parts = r.version < 3, r.version >= 4
 	for count := uint64(0); ; count++ {
-		l.feed.record = count
+		l.pipeline.record = count
 		tag, body, err := r.record()
 		if err != nil {
 			return err
@@ -61,12 +61,12 @@ func (l *loader) read(in io.Reader) error {
 // order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
 // sequences are used only in snapshot version 2.
 var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
-	tagPosition, tagHolds, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagPiece}
+	tagPosition, tagRoots, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagChunk}
 
 func (l *loader) record(tag byte, body []byte) error {
 	rank := slices.Index(order, tag)
 	if tag == tagPart {
-		rank = slices.Index(order, tagHolds) // each database's Part records directly precede its Roots record
+		rank = slices.Index(order, tagRoots) // each database's Part records directly precede its Roots record
 	}
 	if rank < 0 {
 		return fmt.Errorf("record of unknown type %d", tag)
@@ -75,7 +75,7 @@ func (l *loader) record(tag byte, body []byte) error {
 		return fmt.Errorf("record of type %d is out of order", tag)
 	}
 	l.last = rank
-	if has := tag == tagPart || tag == tagHolds; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
+	if has := tag == tagPart || tag == tagRoots; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
 		return fmt.Errorf("record of type %d is not allowed in this snapshot version", tag)
 	}
 	switch tag {
@@ -94,8 +94,8 @@ func (l *loader) record(tag byte, body []byte) error {
 		return l.position(body)
 	case tagPart:
 		return l.part(body)
-	case tagHolds:
-		return l.holds(body)
+	case tagRoots:
+		return l.roots(body)
 	case tagLease:
 		return l.lease(body)
 	case tagMember:
@@ -104,8 +104,8 @@ func (l *loader) record(tag byte, body []byte) error {
 		return l.gateway(body)
 	case tagFormat:
 		return l.format(body)
-	case tagPiece:
-		return l.piece(body)
+	case tagChunk:
+		return l.chunk(body)
 	}
 	return l.outcome(body)
 }
@@ -164,7 +164,7 @@ func (l *loader) object(b []byte) error {
 	if err != nil {
 		return err
 	}
-	return l.feed.put(l.restore, fed{database: database, object: o})
+	return l.pipeline.put(l.restore, decoded{database: database, object: o})
 }
 
 // bareObject decodes an object record from a version 2 snapshot.
@@ -234,5 +234,5 @@ func (l *loader) position(b []byte) error {
 	if err != nil {
 		return err
 	}
-	return l.feed.put(l.restore, fed{id: id, position: p})
+	return l.pipeline.put(l.restore, decoded{id: id, position: p})
 }

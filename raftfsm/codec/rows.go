@@ -65,7 +65,7 @@ func decodeChangeRows(b []byte, c *engine.ChangeRows) error {
 		case 5:
 			return embedded(x, func(b []byte) error { return decodeNumbers(b, &c.Delete) })
 		case 6:
-			return another(x, &c.Put, decodeRow)
+			return repeated(x, &c.Put, decodeRow)
 		case 7:
 			return x.uint(&c.Relied)
 		case 8:

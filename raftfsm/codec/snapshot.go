@@ -70,8 +70,8 @@ const (
 	tagShared   byte = 12
 	tagObject   byte = 13
 	tagPart     byte = 14
-	tagHolds    byte = 15
-	tagPiece    byte = 16
+	tagRoots    byte = 15
+	tagChunk    byte = 16
 	tagEnd      byte = 0xff
 )
 
@@ -228,7 +228,7 @@ func (w *recordWriter) cluster(c *Cluster) {
 		w.record(tagFormat, func(b []byte) []byte { return appendFormat(b, c) })
 	}
 	for i := range c.Pieces { // chunks exist only since format 3
-		w.record(tagPiece, func(b []byte) []byte { return appendPiece(b, &c.Pieces[i]) })
+		w.record(tagChunk, func(b []byte) []byte { return appendChunk(b, &c.Pieces[i]) })
 	}
 }
 

@@ -182,7 +182,7 @@ func appendNumbers(b []byte, field protowire.Number, list []int16) []byte {
 }
 
 // repeatedNumber decodes one element of a repeated integer field and appends it to list.
-func oneMore(x field, list *[]int16) error {
+func repeatedNumber(x field, list *[]int16) error {
 	var n int16
 	err := intoSigned(x, &n)
 	*list = append(*list, n)
@@ -190,7 +190,7 @@ func oneMore(x field, list *[]int16) error {
 }
 
 // repeated decodes one element of a repeated message field and appends it to list.
-func another[T any](x field, list *[]T, read func([]byte, *T) error) error {
+func repeated[T any](x field, list *[]T, read func([]byte, *T) error) error {
 	var v T
 	err := embedded(x, func(b []byte) error { return read(b, &v) })
 	*list = append(*list, v)

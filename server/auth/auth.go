@@ -96,7 +96,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client)
 	c := &conversation{Authenticator: a, client: client, addr: server.Address(client.Conn.RemoteAddr())}
 	var err error
 	if r := a.rules.Load(); r.hba == nil {
-		err = c.neighbour(ctx)
+		err = c.withoutRules(ctx)
 	} else {
 		err = c.run(ctx, r)
 	}

@@ -15,7 +15,7 @@ import (
 // withoutRules authenticates a client when there is no pg_hba.conf. TCP clients are always accepted, because the
 // listen addresses already restrict who can connect. A Unix socket client is accepted only if it could also have
 // connected over loopback or, if that cannot be determined, if it runs as root or as the server's user.
-func (c *conversation) neighbour(ctx context.Context) error {
+func (c *conversation) withoutRules(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {
 		return nil

@@ -15,7 +15,7 @@ import (
 func (c *conversation) password(ctx context.Context) error {
 	verifier := c.verifier()
 	if c.rule.Method == hba.Password {
-		return c.clear(ctx, verifier)
+		return c.cleartext(ctx, verifier)
 	}
 	return c.sasl(ctx, verifier)
 }
@@ -52,7 +52,7 @@ func (c *conversation) role(user string) (Role, bool) {
 
 // checkThrottled calls check, which reports whether the password is correct, under the rate limit on password
 // guessing. If c.reason is already set, every password is treated as wrong.
-func (c *conversation) judge(ctx context.Context, check func() (bool, error)) error {
+func (c *conversation) checkThrottled(ctx context.Context, check func() (bool, error)) error {
 	doomed := c.reason != ""
 	var broken error
 	err := c.throttle.attempt(ctx, c.addr, c.client.Startup.User, func() bool {
@@ -74,7 +74,7 @@ func (c *conversation) judge(ctx context.Context, check func() (bool, error)) er
 
 // cleartext requests and checks a cleartext password, like PostgreSQL's CheckPasswordAuth. Unlike PostgreSQL, it
 // refuses to do so over an unencrypted TCP connection.
-func (c *conversation) clear(ctx context.Context, verifier scram.Verifier) error {
+func (c *conversation) cleartext(ctx context.Context, verifier scram.Verifier) error {
 	if c.addr.IsValid() && c.client.Conn.TLS() == nil {
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication requires an encrypted connection").
 			WithHint("Connect with sslmode=verify-full, or use scram-sha-256 in pg_hba.conf.")
@@ -87,7 +87,7 @@ func (c *conversation) clear(ctx context.Context, verifier scram.Verifier) error
 	if password == "" {
 		return sqlstate.Fatalf(sqlstate.InvalidPassword, "empty password returned by client")
 	}
-	return c.judge(ctx, func() (bool, error) {
+	return c.checkThrottled(ctx, func() (bool, error) {
 		c.computing <- struct{}{}
 		defer func() { <-c.computing }()
 		return verifier.Matches(password), nil
@@ -105,7 +105,7 @@ func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error 
 		return err
 	}
 	var proof []byte
-	err = c.judge(ctx, func() (bool, error) {
+	err = c.checkThrottled(ctx, func() (bool, error) {
 		proof, err = exchange.Final(final)
 		return proof != nil, err
 	})

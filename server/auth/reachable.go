@@ -32,7 +32,7 @@ func (a *Authenticator) CanLogIn(name string) bool {
 				return true
 			}
 		case hba.Peer:
-			if canBe(rule.Map, name, r.ident) {
+			if peerAllows(rule.Map, name, r.ident) {
 				return true
 			}
 		}
@@ -42,7 +42,7 @@ func (a *Authenticator) CanLogIn(name string) bool {
 
 // peerAllows reports whether the server's OS user could log in as role with peer authentication. It assumes that
 // root can become any OS user.
-func canBe(mapName, role string, maps *hba.Mappings) bool {
+func peerAllows(mapName, role string, maps *hba.Mappings) bool {
 	self := loopback.Self()
 	if ok, _ := maps.Allows(mapName, role, self.String()); ok || self != loopback.Root {
 		return ok

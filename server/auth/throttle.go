@@ -28,10 +28,10 @@ type limits struct {
 
 var (
 	// pairLimits applies to one user at one address. It limits sustained guessing to one attempt per second.
-	ofPair = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
+	pairLimits = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
 	// addressLimits is shared by all users who have never logged in from a given address. It prevents an attacker
 	// from trying thousands of user names.
-	ofAddress = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
+	addressLimits = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
 )
 
 // Sizes of the LRU caches of (user, address) pairs and of addresses. They bound the memory that an attacker can
@@ -82,15 +82,15 @@ func newBucket(l limits) *bucket { return &bucket{limits: l, slot: make(chan str
 // failure. Any other error means that check was not called.
 func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, check func() bool) error {
 	own, others := t.buckets(addr, user)
-	if err := own.enter(ctx); err != nil {
+	if err := own.acquire(ctx); err != nil {
 		return err
 	}
-	defer own.leave()
+	defer own.release()
 	if others != nil {
-		if err := others.enter(ctx); err != nil {
+		if err := others.acquire(ctx); err != nil {
 			return err
 		}
-		defer others.leave()
+		defer others.release()
 	}
 	if check() {
 		own.succeeded()
@@ -127,7 +127,7 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	key := pair{from, user}
 	own, ok := t.pairs.Get(key)
 	if !ok {
-		own = newBucket(ofPair)
+		own = newBucket(pairLimits)
 		t.pairs.Add(key, own)
 	}
 	if own.isKnown() {
@@ -135,7 +135,7 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	}
 	others, ok = t.addresses.Get(from)
 	if !ok {
-		others = newBucket(ofAddress)
+		others = newBucket(addressLimits)
 		t.addresses.Add(from, others)
 	}
 	return own, others
@@ -143,7 +143,7 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 
 // acquire takes a slot, waiting for one if necessary. To keep attempts from piling up, it fails immediately if
 // there have been many failures and the queue is full.
-func (b *bucket) enter(ctx context.Context) error {
+func (b *bucket) acquire(ctx context.Context) error {
 	select {
 	case b.slot <- struct{}{}:
 		return nil
@@ -168,13 +168,13 @@ func (b *bucket) enter(ctx context.Context) error {
 		if ctx.Err() == nil {
 			return nil
 		}
-		b.leave() // ctx was done at the same time as the slot became free
+		b.release() // ctx was done at the same time as the slot became free
 	case <-ctx.Done():
 	}
 	return context.Cause(ctx)
 }
 
-func (b *bucket) leave() { <-b.slot }
+func (b *bucket) release() { <-b.slot }
 
 // age decreases the failure count by one for each b.forget that has elapsed. The caller must hold b.mu.
 func (b *bucket) age() {

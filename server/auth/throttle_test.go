@@ -41,12 +41,12 @@ func TestDelays(t *testing.T) {
 			delays = append(delays, th.took(t, here, "joe", wrong, errWrong))
 		}
 		for i, d := range delays {
-			if i < ofPair.free && d != 0 || i >= ofPair.free && (d <= 0 || d > ofPair.max) || i > 0 && d < delays[i-1]-2*ofPair.step {
+			if i < pairLimits.free && d != 0 || i >= pairLimits.free && (d <= 0 || d > pairLimits.max) || i > 0 && d < delays[i-1]-2*pairLimits.step {
 				t.Errorf("delays %v", delays)
 				break
 			}
 		}
-		if last := delays[24]; last < ofPair.max-ofPair.step {
+		if last := delays[24]; last < pairLimits.max-pairLimits.step {
 			t.Errorf("after 25 wrong ones an answer takes %v", last)
 		}
 		if d := th.took(t, here, "joe", right, nil); d != 0 {
@@ -60,7 +60,7 @@ func TestDelays(t *testing.T) {
 				t.Errorf("%v took %v", other, d)
 			}
 		}
-		time.Sleep(30 * ofPair.forget)
+		time.Sleep(30 * pairLimits.forget)
 		if d := th.took(t, here, "joe", wrong, errWrong); d != 0 {
 			t.Errorf("not forgotten: %v", d)
 		}
@@ -93,7 +93,7 @@ func TestCrowd(t *testing.T) {
 			if d := th.took(t, here, "ann", right, nil); d != 0 {
 				t.Errorf("a known user waits %v", d)
 			}
-			if d := th.took(t, here, "new", right, nil); d > ofPair.max {
+			if d := th.took(t, here, "new", right, nil); d > pairLimits.max {
 				t.Errorf("a new user waits %v", d)
 			}
 			if d := th.took(t, there, "joe", right, nil); d != 0 {
@@ -173,20 +173,20 @@ func TestTimeIsUp(t *testing.T) {
 		defer cancel()
 		var late atomic.Int64
 		var crowd sync.WaitGroup
-		for range ofPair.slots + ofPair.queue {
+		for range pairLimits.slots + pairLimits.queue {
 			crowd.Go(func() {
 				began := time.Now()
 				switch err := th.attempt(ctx, here, "joe", wrong); {
 				case err == context.DeadlineExceeded && time.Since(began) == time.Second:
 					late.Add(1)
-				case err != errWrong || time.Since(began) != ofPair.max:
+				case err != errWrong || time.Since(began) != pairLimits.max:
 					t.Errorf("%v after %v", err, time.Since(began))
 				}
 			})
 		}
 		crowd.Wait()
-		if n := late.Load(); n != int64(ofPair.queue) {
-			t.Errorf("%d of %d did not get their turn", n, ofPair.queue)
+		if n := late.Load(); n != int64(pairLimits.queue) {
+			t.Errorf("%d of %d did not get their turn", n, pairLimits.queue)
 		}
 		stopping, stop := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, stop)

@@ -17,7 +17,7 @@ import (
 func (a *Authenticator) Typed(ctx context.Context, from netip.Addr, user, password, database string) error {
 	c := &conversation{Authenticator: a, addr: from, client: &server.Client{Startup: &wire.Startup{User: user,
 		Database: database}}}
-	err := c.typed(ctx, password)
+	err := c.checkPassword(ctx, password)
 	if err != nil {
 		c.record(err)
 	}
@@ -27,7 +27,7 @@ func (a *Authenticator) Typed(ctx context.Context, from netip.Addr, user, passwo
 // byPassword lists the authentication methods under which CheckPassword accepts a correct password.
 var byPassword = []hba.Method{hba.SCRAM, hba.MD5, hba.Password, hba.Trust}
 
-func (c *conversation) typed(ctx context.Context, password string) error {
+func (c *conversation) checkPassword(ctx context.Context, password string) error {
 	user, database := c.client.Startup.User, c.client.Startup.Database
 	rule := &hba.Rule{Method: hba.Trust}
 	if r := c.rules.Load(); r.hba != nil {
@@ -47,7 +47,7 @@ func (c *conversation) typed(ctx context.Context, password string) error {
 	if role, _ := c.role(user); !role.CanLogin && c.reason == "" {
 		c.reason = `Role "` + user + `" is not permitted to log in.`
 	}
-	return c.judge(ctx, func() (bool, error) {
+	return c.checkThrottled(ctx, func() (bool, error) {
 		c.computing <- struct{}{}
 		defer func() { <-c.computing }()
 		return verifier.Matches(password), nil

@@ -188,7 +188,7 @@ func TestReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	serial := func() string { return store.Config().Certificates[0].Leaf.SerialNumber.String() }
-	later := func() { store.looked = time.Time{} }
+	later := func() { store.checked = time.Time{} }
 	before := serial()
 	later()
 	if serial() != before || log.Len() > 0 {

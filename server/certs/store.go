@@ -15,7 +15,7 @@ import (
 )
 
 // checkInterval is the minimum time between checks for changed files.
-const lookEvery = time.Second
+const checkInterval = time.Second
 
 // Files holds the paths of the PEM files. If ClientCA is empty, the server does not request client certificates.
 type Files struct{ Cert, Key, ClientCA string }
@@ -26,10 +26,10 @@ type Store struct {
 	alpn  string
 	log   *slog.Logger
 
-	mu     sync.Mutex
-	config *tls.Config
-	seen   [3]stamp  // stamps of the files when they were last read
-	looked time.Time // time of the last check for changes
+	mu      sync.Mutex
+	config  *tls.Config
+	seen    [3]stamp  // stamps of the files when they were last read
+	checked time.Time // time of the last check for changes
 }
 
 // stamp holds the metadata used to detect that a file has changed.
@@ -41,7 +41,7 @@ type stamp struct {
 
 // NewStore loads the files and returns a Store. alpn is the protocol name to negotiate with ALPN.
 func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
-	s := &Store{files: files, alpn: alpn, log: log, seen: files.stamps(), looked: time.Now()}
+	s := &Store{files: files, alpn: alpn, log: log, seen: files.stamps(), checked: time.Now()}
 	config, err := s.load()
 	s.config = config
 	return s, err
@@ -53,8 +53,8 @@ func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 func (s *Store) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := time.Now(); now.Sub(s.looked) >= lookEvery {
-		s.looked = now
+	if now := time.Now(); now.Sub(s.checked) >= checkInterval {
+		s.checked = now
 		if seen := s.files.stamps(); seen != s.seen {
 			s.seen = seen
 			s.reload()
@@ -68,7 +68,7 @@ func (s *Store) Config() *tls.Config {
 func (s *Store) Reload() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seen, s.looked = s.files.stamps(), time.Now()
+	s.seen, s.checked = s.files.stamps(), time.Now()
 	return s.reload()
 }
 

@@ -53,11 +53,11 @@ func (z *tokenizer) tokenize(file, content string) []line {
 	for number := 1; rest != ""; {
 		text, count := "", 0
 		for more := true; more && rest != ""; count++ {
-			var piece string
-			piece, rest, _ = strings.Cut(rest, "\n")
-			piece = strings.TrimRight(piece, "\r")
-			piece, more = strings.CutSuffix(piece, `\`)
-			text += piece
+			var part string
+			part, rest, _ = strings.Cut(rest, "\n")
+			part = strings.TrimRight(part, "\r")
+			part, more = strings.CutSuffix(part, `\`)
+			text += part
 		}
 		l := line{number: number, text: text}
 		z.split(file, &l)
