@@ -120,7 +120,8 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 // remaining requests.
 func (q *authQueue) shorten(n *lane, rest []*slot) {
 	q.waiting--
-	if n.slots = rest; len(rest) == 0 {
+	n.slots = rest
+	if len(rest) == 0 {
 		q.next.Remove(n.element)
 		delete(q.lanes, n.from)
 	}

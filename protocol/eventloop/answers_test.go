@@ -23,7 +23,8 @@ func TestSendBackToAFullSocket(t *testing.T) {
 	for i := 0; ; i++ {
 		answer := bytes.Repeat([]byte{byte(i)}, batchMax-1)
 		sent = append(sent, answer...)
-		if c.poller = l; !c.SendBack(answer, serve) {
+		c.poller = l
+		if !c.SendBack(answer, serve) {
 			t.Fatal("the leader has not taken the answer")
 		}
 		clear(answer)
@@ -48,7 +49,8 @@ func TestSendBackIsRefused(t *testing.T) {
 		"nobody leads": nil, "the leader was replaced": replaced, "the round is over": {},
 		"there is no room": {n: 2, output: make([]byte, batchMax)},
 	} {
-		if c.poller = l; c.SendBack([]byte("x"), nil) {
+		c.poller = l
+		if c.SendBack([]byte("x"), nil) {
 			t.Error("taken although ", why)
 		}
 	}

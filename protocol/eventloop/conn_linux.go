@@ -243,7 +243,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Await blocks until the socket may be readable or the read deadline expires.
 func (c *Conn) Await() error {
-	if c.ackEvents(); !c.drained {
+	c.ackEvents()
+	if !c.drained {
 		return nil
 	}
 	return c.await(&c.readDeadline, func() bool { return c.state.Load() == notified })

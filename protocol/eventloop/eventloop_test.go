@@ -204,7 +204,8 @@ func TestWriteWaits(t *testing.T) {
 	flood := func() error {
 		for {
 			n, err := c.Write(b)
-			if unread += n; err != nil {
+			unread += n
+			if err != nil {
 				return err
 			}
 		}

@@ -52,7 +52,8 @@ func TestRing(t *testing.T) {
 		}
 		answers[full].bytes = bytes.Repeat([]byte{byte(round)}, 1<<20)
 		asked := slices.Clone(answers)
-		if r.fd = fd; round == refusedRound {
+		r.fd = fd
+		if round == refusedRound {
 			r.fd = -1
 		}
 		r.send(answers)

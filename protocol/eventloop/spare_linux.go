@@ -29,7 +29,8 @@ func (p *poller) spawn() {
 func work(p *poller) {
 	for p != nil {
 		p.run()
-		if p = nil; spares.Add(1) <= sparesMax && watchdogRunning.Load() {
+		p = nil
+		if spares.Add(1) <= sparesMax && watchdogRunning.Load() {
 			p = <-vacancies
 		}
 		spares.Add(-1)

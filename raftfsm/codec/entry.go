@@ -132,7 +132,8 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 		return c
 	}
 	next := *c
-	if next.Rows = rows; writes != nil {
+	next.Rows = rows
+	if writes != nil {
 		next.Writes = writes
 	}
 	return &next
