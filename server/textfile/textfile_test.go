@@ -1,12 +1,8 @@
 package textfile
 
-import (
-	"os"
-	"path/filepath"
-	"testing"
-)
+import "testing"
 
-func TestRead(t *testing.T) {
+func TestDecode(t *testing.T) {
 	for name, c := range map[string]struct{ content, want string }{
 		"UTF-8":                    {"für\r\n", "für\r\n"},
 		"UTF-8 with a mark":        {"\xef\xbb\xbffür", "für"},
@@ -15,15 +11,8 @@ func TestRead(t *testing.T) {
 		"code page 1252":           {"f\xfcr \x80", "für €"},
 		"nothing":                  {"", ""},
 	} {
-		path := filepath.Join(t.TempDir(), "f")
-		if err := os.WriteFile(path, []byte(c.content), 0o600); err != nil {
-			t.Fatal(err)
+		if got := Decode([]byte(c.content)); string(got) != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if got, err := Read(path); err != nil || string(got) != c.want {
-			t.Errorf("%s: %q, %v", name, got, err)
-		}
-	}
-	if _, err := Read(filepath.Join(t.TempDir(), "missing")); !os.IsNotExist(err) {
-		t.Error(err)
 	}
 }
