@@ -1,5 +1,6 @@
-// Package bench measures targets at the points of a grid, round by round, and gives
-// back what it measured, whatever happens on the way.
+// Package bench implements the measurement loop of seqd bench. It measures each target server at every point of a
+// parameter grid, over several rounds. If a target fails or the run is interrupted, the samples taken so far are
+// still returned.
 package bench
 
 import (
@@ -14,31 +15,31 @@ import (
 	"seqd/cmd/seqd/tools/bench/target"
 )
 
-// Config says what is measured.
+// Config specifies a benchmark run.
 type Config struct {
-	Targets []*target.Target // not opened yet
+	Targets []*target.Target // servers to measure; Run opens them
 	Points  []result.Point
 	Plan    grid.Plan
-	// Progress is told before each point of a round; Say of what the user should know at once.
+	// Progress is called before each point of a round. Notify is called with messages that the user should see
+	// immediately.
 	Progress func(done, total int, what string)
 	Say      func(text string)
 }
 
-// cleanupTimeout is how long removing what was made may take.
+// cleanupTimeout limits the time spent dropping the benchmark's objects and stopping its servers.
 const cleanupTimeout = 15 * time.Second
 
-// runner is a run under way.
+// runner holds the state of a run in progress.
 type runner struct {
 	Config
 	run     *result.Run
 	dead    []bool
-	related bool // some targets may be the same server
-	count   int  // of sequences made
+	related bool // whether some targets may be the same server
+	count   int  // number of sequences created so far
 }
 
-// Run opens the targets, measures, and removes what it made, also when ctx ends before
-// its time. Samples, points and targets' problems are put in run. The error is what the
-// user has to hear beyond that: what could not be removed.
+// Run opens the targets, measures them, and cleans up, even if ctx is canceled. It stores the samples, the points
+// and each target's problems in run. The returned error reports only cleanup failures.
 func Run(ctx context.Context, c Config, run *result.Run) error {
 	r := &runner{Config: c, run: run, dead: make([]bool, len(c.Targets))}
 	run.Points = c.Points
@@ -59,8 +60,8 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 	return err
 }
 
-// open opens all targets, each with a schema of its own: two may be ways to the same
-// server. One that can't be used is no reason not to measure others.
+// open opens all targets. Each gets its own schema, because two targets may be the same server. A target that fails
+// to open does not prevent the others from being measured.
 func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
 		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
@@ -91,7 +92,8 @@ func (r *runner) dies(i int, problem string) {
 	r.problem(i, problem)
 }
 
-// problem keeps the first problem of a target: the others mostly follow from it.
+// problem records and reports a target's first problem. Later problems are ignored, because they usually result
+// from the first.
 func (r *runner) problem(i int, problem string) {
 	t := r.Targets[i]
 	if t.Info.Problem == "" {

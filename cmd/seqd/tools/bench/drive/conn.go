@@ -17,25 +17,26 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// conn is a session, with the bytes that came and were not looked at yet.
+// conn is a client connection with its read buffer.
 type conn struct {
 	net  net.Conn
-	in   io.Reader // what net sends; see dial
-	buf  []byte    // in[r:w] is unread
+	in   io.Reader // reader for net; see dial
+	buf  []byte    // buf[r:w] holds the bytes not yet parsed
 	r, w int
 }
 
 const (
 	bufferMin = 32 << 10
-	// messageMax bounds what a broken server can make us keep.
+	// messageMax limits the memory that a misbehaving server can make a client allocate.
 	messageMax = 1 << 20
 )
 
 func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	// After a slow write pgconn has a goroutine that reads ahead, and that may still wait for bytes when the
-	// login is over. Whoever read from the connection itself would miss them.
+	// After a slow write, pgconn starts a goroutine that reads ahead, and it may still be blocked in Read after
+	// authentication. Reading directly from the connection would miss the bytes that it receives, so use pgconn's
+	// reader.
 	var in io.Reader
 	server = server.Copy()
 	server.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
@@ -53,8 +54,8 @@ func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	return &conn{net: h.Conn, in: in, buf: make([]byte, bufferMin)}, h.Conn.SetDeadline(time.Time{})
 }
 
-// close ends the session and waits until the server has ended it: only then is known
-// what it lost. The server closing first also leaves no used-up port behind here.
+// close terminates the session and waits for the server to close the connection. Only then can the session's lost
+// values be counted. Letting the server close first also keeps local ports out of TIME_WAIT.
 func (c *conn) close(deadline time.Time) {
 	if c.net.SetDeadline(deadline) == nil {
 		if _, err := c.net.Write([]byte{'X', 0, 0, 0, 4}); err == nil {
@@ -64,14 +65,14 @@ func (c *conn) close(deadline time.Time) {
 	_ = c.net.Close()
 }
 
-// abandon closes without a word.
+// abandon closes the connection without sending Terminate.
 func (c *conn) abandon() { _ = c.net.Close() }
 
-// cancel has whatever waits fail at once. From any goroutine.
+// cancel makes pending reads and writes fail immediately. It is safe to call from any goroutine.
 func (c *conn) cancel() { _ = c.net.SetDeadline(time.Unix(1, 0)) }
 
-// ask sends a message and reads all of its answer. An error of the server is in the
-// answer.
+// roundTrip sends a message and reads the complete response. An ErrorResponse from the server is returned in
+// answer, not in err.
 func (c *conn) ask(message []byte, deadline time.Time) (answer result.Error, err error) {
 	if err := c.net.SetDeadline(deadline); err != nil {
 		return answer, err
@@ -89,16 +90,16 @@ func (c *conn) ask(message []byte, deadline time.Time) (answer result.Error, err
 	return answer, err
 }
 
-// received is what the answers to one pipeline had so far.
+// received accumulates the responses to one pipeline.
 type received struct {
 	values, statements int64
-	floor, top, below  int64 // largest value before; now; values not above floor
+	floor, top, below  int64 // largest value before the pipeline; largest value now; number of values not above floor
 	failed             *result.Error
-	ready              bool // nothing more comes
+	ready              bool // whether ReadyForQuery has arrived
 }
 
-// receive waits for bytes once and looks at all whole messages. It allocates nothing
-// unless the server tells of an error, or sends a message larger than the buffer.
+// receive reads from the connection once and processes all complete messages. It does not allocate unless the
+// server sends an error or a message larger than the buffer.
 func (c *conn) receive(r *received, binaryValues bool) error {
 	if c.r == c.w {
 		c.r, c.w = 0, 0
@@ -115,7 +116,7 @@ func (c *conn) receive(r *received, binaryValues bool) error {
 	return c.messages(r, binaryValues)
 }
 
-// messages looks at all whole messages that have come.
+// messages processes all complete messages in the buffer.
 func (c *conn) messages(r *received, binaryValues bool) error {
 	in, at := c.buf[c.r:c.w], 0
 	for len(in)-at >= 5 {
@@ -131,7 +132,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 		body := in[at+5 : at+size]
 		at += size
 		switch typ {
-		case '1', '2', 'T': // most of what comes: nothing that is counted
+		case '1', '2', 'T': // ParseComplete, BindComplete and RowDescription are frequent but not counted.
 		case 'D':
 			if err := r.row(body, binaryValues); err != nil {
 				return err
@@ -150,7 +151,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 	return nil
 }
 
-// fit makes room for a message that began at c.r.
+// fit grows the buffer, if necessary, to hold a message of size bytes that starts at c.r.
 func (c *conn) fit(size int) {
 	if size > len(c.buf) {
 		bigger := make([]byte, size)
@@ -161,8 +162,8 @@ func (c *conn) fit(size int) {
 
 var errNoAnswer = fmt.Errorf("no response within %v", answerTimeout)
 
-// lost makes an error of a failed read readable: what the server said before it hung
-// up is the reason.
+// readError returns a descriptive error for a failed read. If the server sent an error before it closed the
+// connection, that error is the reason.
 func (c *conn) lost(r *received, err error) error {
 	switch {
 	case r.failed != nil:
@@ -175,7 +176,8 @@ func (c *conn) lost(r *received, err error) error {
 	return err
 }
 
-// told is lost for a failed write: the reason may have come, unread so far.
+// writeError is like readError, for a failed write. It first reads any pending input, which may contain the
+// server's error.
 func (c *conn) told(err error) error {
 	var r received
 	_ = c.net.SetReadDeadline(time.Now().Add(time.Second))
@@ -187,10 +189,10 @@ func (c *conn) told(err error) error {
 	return c.lost(&r, err)
 }
 
-// row counts a row with a value.
+// row counts the value in a DataRow message.
 func (r *received) row(body []byte, binaryValues bool) error {
 	var v int64
-	if binaryValues && len(body) == 14 && body[1] == 1 && body[5] == 8 { // one column, eight bytes
+	if binaryValues && len(body) == 14 && body[1] == 1 && body[5] == 8 { // fast path: one column of eight bytes
 		v = int64(binary.BigEndian.Uint64(body[6:]))
 	} else {
 		var err error
@@ -206,7 +208,7 @@ func (r *received) row(body []byte, binaryValues bool) error {
 	return nil
 }
 
-// value is the first column of a row.
+// value parses the first column of a DataRow message as an integer.
 func value(row []byte, isBinary bool) (int64, error) {
 	if len(row) >= 6 && row[1] > 0 {
 		if n := int(int32(binary.BigEndian.Uint32(row[2:]))); n > 0 && len(row) >= 6+n {
@@ -242,7 +244,7 @@ func decimal(text []byte) (v int64, ok bool) {
 	return v, true
 }
 
-// serverError reads an ErrorResponse.
+// serverError parses an ErrorResponse message.
 func serverError(body []byte) *result.Error {
 	e := &result.Error{SQLState: "XX000", Message: "server error without a message"}
 	for len(body) > 1 {

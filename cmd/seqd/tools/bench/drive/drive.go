@@ -1,7 +1,9 @@
-// Package drive draws values from a server of the PostgreSQL protocol as fast as a
-// client can, and says what came back. pgconn logs in (passwords, TLS, service files);
-// after that the messages are made once and sent again and again, and of the answers
-// only what is counted is looked at, so that the driver is not what is measured.
+// Package drive is the load generator of seqd bench. It calls nextval over the PostgreSQL protocol as fast as
+// possible and counts the results.
+//
+// Connections are established with pgconn, which handles passwords, TLS and service files. After that, requests are
+// encoded once and reused, and responses are parsed only as far as counting requires, so that the load generator is
+// not the bottleneck.
 package drive
 
 import (
@@ -21,19 +23,19 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// Load is what the clients do.
+// Load describes the workload of the clients.
 type Load struct {
-	// Servers are where they log in: client i at Servers[i%len(Servers)].
+	// Servers lists the servers to connect to. Client i uses Servers[i%len(Servers)].
 	Servers  []*pgconn.Config
-	Sequence string // name, quoted where it needs quotes
+	Sequence string // sequence name, quoted for SQL if necessary
 	Clients  int
-	Protocol string // of package result, as the rest
-	Depth    int    // statements sent before the first answer is read
-	Batch    int    // values a statement
+	Protocol string // a constant of package result, as is Session
+	Depth    int    // statements sent before the first response is read
+	Batch    int    // values per statement
 	Session  string
-	// Every is how many statements lie between reconnects or DISCARDs on average: evenly
-	// from 1 to 2·Every-1. Were they always as many, no session would lose a value
-	// wherever CACHE divides them.
+	// Every is the average number of statements between reconnects or DISCARDs. The actual number is uniformly
+	// distributed from 1 to 2·Every-1. With a fixed number, sessions would lose no values whenever it is a
+	// multiple of CACHE.
 	Every int
 }
 
@@ -53,36 +55,36 @@ func (l *Load) check() error {
 	return nil
 }
 
-// Tally is what came back.
+// Tally holds the counters that clients collect under load.
 type Tally struct {
-	Values     int64 // received
-	Statements int64 // answered without an error
+	Values     int64 // values received
+	Statements int64 // statements that completed without an error
 	Elapsed    time.Duration
 	Latency    *result.Latency
 	OutOfOrder int64
-	// SessionEnds and Discards are of sessions that had drawn.
+	// SessionEnds and Discards count only sessions that had received a value.
 	SessionEnds, Discards int64
 	Errors                []result.Error
-	// Failure is why a client stopped before its time: the server is gone, refuses
-	// the login or says nothing. Errors that the server gave as answers are none.
+	// Failure is the error that stopped a client early: a lost or refused connection, or a timeout. Errors that the
+	// server returns for a nextval statement are only counted in Errors.
 	Failure error
 }
 
-// answerTimeout is how long a client waits for an answer beyond the end of its time.
+// answerTimeout is how long a client keeps waiting for a response after its run time has elapsed.
 const answerTimeout = 30 * time.Second
 
-// goodbyeTimeout is how long a server has to end a session.
+// closeTimeout is how long a client waits for the server to close a session.
 const goodbyeTimeout = 5 * time.Second
 
-// Fleet is the clients, logged in.
+// Fleet is a set of connected clients that run the same load.
 type Fleet struct {
 	load    Load
 	clients []*client
-	highest atomic.Int64  // the largest value that anybody has received
-	elapsed time.Duration // of draws that nobody has taken the tally of
+	highest atomic.Int64  // largest value that any client has received
+	elapsed time.Duration // time under load since the last Take
 }
 
-// Open logs all clients in.
+// Open connects all clients.
 func Open(ctx context.Context, load Load) (*Fleet, error) {
 	if err := load.check(); err != nil {
 		return nil, err
@@ -105,7 +107,7 @@ func Open(ctx context.Context, load Load) (*Fleet, error) {
 	return f, nil
 }
 
-// first keeps one of what is likely the same error of every client.
+// first returns the first non-nil error. The clients usually all fail for the same reason.
 func first(errs []error) error {
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
 		return errs[i]
@@ -113,15 +115,14 @@ func first(errs []error) error {
 	return nil
 }
 
-// Run has all clients draw for d, or until ctx ends, and returns what came back.
+// Run runs the load for d, or until ctx is canceled, and returns the tally.
 func (f *Fleet) Run(ctx context.Context, d time.Duration) *Tally {
-	_ = f.Draw(ctx, d) // the tally has the failure
+	_ = f.Draw(ctx, d) // the error is also in Tally.Failure
 	return f.Take()
 }
 
-// Draw has all clients draw for d, or until ctx ends. What comes back is added to what
-// Take returns; a client that has failed does nothing more until then. The error is a
-// client's failure.
+// Drive runs the load for d, or until ctx is canceled, and adds the results to the tally that Take returns. A
+// client that has failed stays idle until the next Take. Drive returns the error of a failed client, if any.
 func (f *Fleet) Draw(ctx context.Context, d time.Duration) error {
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -136,10 +137,10 @@ func (f *Fleet) Draw(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// Elapsed is how long the clients have drawn since the last Take.
+// Elapsed returns the time under load since the last Take.
 func (f *Fleet) Elapsed() time.Duration { return f.elapsed }
 
-// Take returns what came back since the last Take.
+// Take returns the tally accumulated since the last Take, and resets it.
 func (f *Fleet) Take() *Tally {
 	all := join(f.clients)
 	all.Elapsed, f.elapsed = f.elapsed, 0
@@ -150,8 +151,7 @@ func (f *Fleet) Take() *Tally {
 	return all
 }
 
-// Close ends all sessions, and returns how often a session was ended or discarded that
-// had drawn.
+// Close closes all sessions. It returns how many sessions with received values it closed and how many it discarded.
 func (f *Fleet) Close() (ends, discards int64) {
 	var wg sync.WaitGroup
 	var e, d atomic.Int64
@@ -200,20 +200,20 @@ func join(clients []*client) *Tally {
 	return all
 }
 
-// client is one client, with its session of now.
+// client is one simulated client and its current session.
 type client struct {
 	fleet  *Fleet
 	server *pgconn.Config
 	*messages
 	conn  *conn
-	open  atomic.Pointer[conn] // conn, for who cancels
-	since int                  // statements since the session began or was discarded
-	share int                  // statements that it shall have then
-	drawn bool                 // a value since then
-	tally Tally                // that nobody has taken yet
+	open  atomic.Pointer[conn] // copy of conn for the goroutine that cancels the run
+	since int                  // statements since the session was opened or discarded
+	share int                  // value of since at which to reconnect or discard; 0 means never
+	drawn bool                 // whether a value was received since the session was opened or discarded
+	tally Tally                // counters since the last Take
 }
 
-// connect begins a session.
+// connect opens a session.
 func (c *client) connect(ctx context.Context) (err error) {
 	if c.conn, err = dial(ctx, c.server); err != nil {
 		return err
@@ -222,7 +222,7 @@ func (c *client) connect(ctx context.Context) (err error) {
 	return c.prepare(time.Now().Add(answerTimeout))
 }
 
-// prepare makes ready what the session needs: its prepared statement, if it has one.
+// prepare initializes a new or discarded session and creates its prepared statement, if the protocol uses one.
 func (c *client) prepare(deadline time.Time) error {
 	c.since, c.drawn = 0, false
 	if every := c.fleet.load.Every; every > 0 {
@@ -238,7 +238,7 @@ func (c *client) prepare(deadline time.Time) error {
 	return err
 }
 
-// run draws until the time is over. What it received before a failure is counted.
+// run sends requests until the given time. Values received before a failure are still counted.
 func (c *client) run(ctx context.Context, until time.Time) {
 	switch {
 	case c.tally.Failure != nil:
@@ -247,7 +247,7 @@ func (c *client) run(ctx context.Context, until time.Time) {
 		c.fails(errors.New("the session is already closed"))
 		return
 	}
-	// A cancelled run waits for no answer.
+	// Stop waiting for responses when ctx is canceled.
 	defer context.AfterFunc(ctx, func() { c.open.Load().cancel() })()
 	err := c.conn.net.SetDeadline(until.Add(answerTimeout))
 	for now := time.Now(); err == nil && now.Before(until) && ctx.Err() == nil; {
@@ -272,7 +272,7 @@ func (c *client) fails(err error) {
 	}
 }
 
-// round sends one pipeline and reads its answers.
+// round sends one pipeline and reads its responses.
 func (c *client) round(sent time.Time) (now time.Time, err error) {
 	highest := &c.fleet.highest
 	floor := highest.Load()
@@ -307,7 +307,7 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 	return now, err
 }
 
-// errorKinds bounds the list of a server that says something else every time.
+// errorKinds limits the number of distinct errors recorded per client, in case every message is different.
 const errorKinds = 50
 
 func (c *client) count(e result.Error) {
@@ -323,7 +323,7 @@ func (c *client) count(e result.Error) {
 	}
 }
 
-// renew is a pooler's change of clients: a new session or a discarded one.
+// renew simulates a connection pooler switching to another client: it reconnects or runs DISCARD ALL.
 func (c *client) renew(ctx context.Context, until time.Time) error {
 	if c.fleet.load.Session == result.Discard {
 		if err := c.discard(until.Add(answerTimeout)); err != nil {
@@ -353,15 +353,15 @@ func (c *client) discard(deadline time.Time) error {
 	return nil
 }
 
-// end ends the session: with a DISCARD before if that is its style, so that all that
-// it loses has one cause.
+// end closes the session. In the discard session style it runs DISCARD ALL first, so that all lost values have the
+// same cause.
 func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return
 	}
 	deadline := now.Add(goodbyeTimeout)
 	if c.fleet.load.Session == result.Discard && c.drawn {
-		_ = c.discard(deadline) // a failure shows as a session's end
+		_ = c.discard(deadline) // if this fails, the session is counted in SessionEnds instead
 	}
 	if c.drawn {
 		c.tally.SessionEnds++

@@ -1,5 +1,5 @@
-// Package grid turns the axes of a benchmark, as they are given or as a preset has
-// them, into the points that are measured, and says how long that takes.
+// Package grid expands the parameter axes of a benchmark, from flags or from a preset, into the list of points to
+// measure. It also estimates the duration of the run.
 package grid
 
 import (
@@ -12,36 +12,36 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// Axes are the values along each axis. Every one is combined with every other.
+// Axes lists the values of each benchmark parameter. Every combination is measured.
 type Axes struct {
 	Cache    []int64
 	Clients  []int
 	Protocol []string
-	Depth    []int // of pipelined only
+	Depth    []int // applies only to the pipelined protocol
 	Batch    []int
-	Session  []string // long, reconnect:N, discard:N
-	Prelog   []uint64 // own servers only; none: their default
-	Nodes    []int    // own servers only
+	Session  []string // long, reconnect:N or discard:N
+	Prelog   []uint64 // applies only to spawned servers; empty means their default
+	Nodes    []int    // applies only to spawned servers
 }
 
-// Default is the name of the preset that is taken without one.
+// Default is the name of the default preset.
 const Default = "default"
 
-// presets are what somebody asks who has to choose.
+// presets are predefined grids, each of which answers a common tuning question.
 var presets = map[string]Axes{
-	// What does CACHE buy, and what does it cost, alone and under load?
+	// The benefit and cost of CACHE, with one client and with several.
 	Default: {Cache: []int64{1, 10, 100}, Clients: []int{1, 8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
-	// The whole curve, for one number of clients.
+	// The full CACHE curve for a fixed number of clients.
 	"cache": {Cache: []int64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
-	// How far does it go with more clients, and what does the way of asking cost?
+	// Scaling with the number of clients, for each protocol.
 	"clients": {Cache: []int64{1}, Clients: []int{1, 2, 4, 8, 16, 32, 64}, Protocol: []string{result.Simple, result.Prepared, result.Pipelined}, Session: []string{"long"}},
-	// What is lost behind a connection pool, and by clients that come and go?
+	// Values lost with a connection pooler and with short-lived sessions.
 	"pooler": {Cache: []int64{1, 10, 100, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:10", "discard:10", "discard:100"}},
-	// What do three nodes cost?
+	// The cost of three nodes compared with one.
 	"cluster": {Cache: []int64{1, 100}, Clients: []int{1, 9}, Protocol: []string{result.Prepared, result.Pipelined}, Session: []string{"long"}, Nodes: []int{1, 3}},
 }
 
-// Presets are their names.
+// Presets returns the sorted names of the presets.
 func Presets() []string {
 	names := make([]string, 0, len(presets))
 	for name := range presets {
@@ -51,7 +51,7 @@ func Presets() []string {
 	return names
 }
 
-// Preset returns the axes of a preset, with what is given in their place.
+// Preset returns the axes of the named preset, overridden by the non-empty axes of given.
 func Preset(name string, given Axes) (Axes, error) {
 	a, ok := presets[name]
 	if !ok {
@@ -78,8 +78,8 @@ func instead[T any](axis *[]T, given []T) {
 	}
 }
 
-// Bounds of the axes. More clients than this is a test of the machine's limits, and a
-// larger batch takes longer than a sample.
+// These are the upper limits of the axes. More clients would only test the machine's limits, and a larger batch
+// would take longer than a sample.
 const (
 	clientsMax = 10000
 	depthMax   = 10000
@@ -88,8 +88,8 @@ const (
 	pointsMax  = 10000
 )
 
-// Points returns the points, CACHE varying fastest: what is next to each other in
-// time and in tables is what is compared.
+// Points returns all combinations of the axes. CACHE varies fastest, so that the points to be compared are adjacent
+// both in time and in tables.
 func (a Axes) Points() ([]result.Point, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -180,24 +180,24 @@ func parseSession(text string) (style string, every int, err error) {
 	return "", 0, fmt.Errorf("--session %q: must be long, reconnect:N or discard:N, where N is the average number of statements between reconnects or discards", text)
 }
 
-// What a sample takes beyond its time and its warm-up: a new sequence, the clients'
-// logins, and questions about what it cost.
+// These are estimates of the time that a sample needs in addition to its duration and warm-up: creating the
+// sequence, connecting the clients and reading statistics.
 const (
 	sampleOverhead = 50 * time.Millisecond
-	loginOverhead  = 4 * time.Millisecond // a client's, where each is a new process
+	loginOverhead  = 4 * time.Millisecond // per client, for a server that forks a process per connection
 	killOverhead   = 600 * time.Millisecond
-	electOverhead  = 2500 * time.Millisecond // more, of a cluster: until it has a leader again
+	electOverhead  = 2500 * time.Millisecond // additional time for a killed cluster to elect a leader
 )
 
-// Plan is how long each sample is.
+// Plan specifies the number and duration of the samples.
 type Plan struct {
 	Rounds           int
 	Duration, Warmup time.Duration
-	Kill             bool // own targets, after each sample
+	Kill             bool // whether to kill spawned servers after each sample
 }
 
-// Estimate is how long the plan takes for that many targets, of which some are own,
-// with so many nodes.
+// Estimate returns the expected duration of the plan for the given number of targets. own lists the node count of
+// each spawned target.
 func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Duration {
 	var sum time.Duration
 	for _, at := range points {
@@ -215,17 +215,17 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 	return sum * time.Duration(p.Rounds)
 }
 
-// The time of a sample when none is given: so that all of them take fitTime, within
-// bounds. Less than the least says nothing, more than the most says no more. Many short
-// samples are better than a few long ones: a machine that is slow for a second is slow for
-// both sides of a ratio. (docs/choosing-cache.md says how far two runs differed.)
+// The default sample duration is chosen so that the whole run takes fitTime, but it stays between durationMin and
+// durationMax. Shorter samples are too noisy, and longer ones add no information. Many short samples are better
+// than a few long ones, because a brief slowdown of the machine then affects both sides of a ratio.
+// docs/choosing-cache.md shows how much two runs differ.
 const (
 	fitTime     = 112 * time.Second
 	durationMin = 120 * time.Millisecond
 	durationMax = time.Second
 )
 
-// Fit sets the time of a sample, and a warm-up of a tenth of it.
+// Fit returns p with a default sample duration if it has none, and with a warm-up of one tenth of the duration.
 func (p Plan) Fit(points []result.Point, targets int, own []int) Plan {
 	if p.Duration == 0 {
 		overhead := p.Estimate(points, targets, own)

@@ -6,9 +6,9 @@ import (
 	"gonum.org/v1/plot"
 )
 
-// apply makes a plot's axis of a scale that has to show low to high.
+// apply configures the plot axis a to show the range from low to high with scale s.
 func (s scale) apply(a *plot.Axis, low, high float64) {
-	if s.form == logged && low <= 0 { // a round without a value: no power reaches down to it
+	if s.form == logged && low <= 0 { // A log scale cannot show zero, which occurs if a round received no values.
 		s.form = loggedUp
 	}
 	switch s.form {
@@ -44,7 +44,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 	}
 	if s.ticks != nil {
 		var ticks []plot.Tick
-		every := (len(s.ticks) + 9) / 10 // not more labels than there is room for
+		every := (len(s.ticks) + 9) / 10 // show at most ten labels
 		for i, t := range s.ticks {
 			label := t.label
 			if i%every > 0 && s.form != named {
@@ -56,14 +56,14 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 	}
 }
 
-// logUp is a logarithmic scale of one more than the value, so that zero is on it.
+// log1pScale is a log(1+x) scale, which unlike a log scale can show zero.
 type logUp struct{}
 
 func (logUp) Normalize(min, max, x float64) float64 {
 	return (math.Log1p(x) - math.Log1p(min)) / (math.Log1p(max) - math.Log1p(min))
 }
 
-// relabelled are the library's ticks with our numbers.
+// relabeled is a plot.Ticker that keeps gonum's major ticks but formats their labels with show.
 type relabelled struct{ show func(float64) string }
 
 func (r relabelled) Ticks(min, max float64) []plot.Tick {
@@ -78,7 +78,8 @@ func (r relabelled) Ticks(min, max float64) []plot.Tick {
 	return kept
 }
 
-// decades are ticks at powers of ten; at their doubles and fives too if there are few.
+// decades returns ticks at the powers of ten between low and high. If there are fewer than three, it adds
+// intermediate multiples.
 func decades(low, high float64, show func(float64) string) []plot.Tick {
 	for _, steps := range [][]float64{{1}, {1, 3}, {1, 2, 5}, {1, 1.5, 2, 3, 4, 5, 6, 7, 8, 9}} {
 		var ticks []plot.Tick

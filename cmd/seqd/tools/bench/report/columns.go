@@ -1,14 +1,14 @@
 package report
 
-// column is a measurement of a cell, in words for people.
+// column is a table column that shows one metric of each cell.
 type column struct {
 	header string
-	about  string // one line for the legend; "" if the header says it
+	about  string // explanation for the legend; "" if the header is self-explanatory
 	text   func(*cell) string
-	has    func(*cell) bool // it was measured
+	has    func(*cell) bool // reports whether the metric was measured for a cell
 }
 
-// group is columns that answer one question: a narrow terminal shows a table for each.
+// group is a set of related columns. On a narrow terminal, each group is a separate table.
 type group struct {
 	title   string
 	columns []column
@@ -44,7 +44,7 @@ func quantile(header string, q float64) column {
 	}, func(c *cell) bool { return c.latency.TotalCount() > 0 }}
 }
 
-// groups of a run whose first target has the name given.
+// groups returns all column groups. first is the name of the baseline target, and targets is the number of targets.
 func groups(first string, targets int) []group {
 	rate := []column{
 		numeric("values/s", "median of the rounds", whole, func(c *cell) float64 { return c.rate.median }),
@@ -78,7 +78,7 @@ func groups(first string, targets int) []group {
 	}
 }
 
-// shown leaves out the columns in which no cell has anything.
+// shown returns list without the columns that were not measured for any cell.
 func shown(list []group, cells []cell) []group {
 	var out []group
 	for _, g := range list {
@@ -98,7 +98,7 @@ func shown(list []group, cells []cell) []group {
 	return out
 }
 
-// curve is a target's cells along a family of points, those that were measured.
+// curve returns a target's cells for a family of points, omitting those that were not measured.
 func (v *view) curve(target int, f family) []*cell {
 	var list []*cell
 	for _, p := range f.points {
@@ -109,7 +109,7 @@ func (v *view) curve(target int, f family) []*cell {
 	return list
 }
 
-// kneeAlong is the knee of a curve along CACHE.
+// kneeAlong returns the knee of a curve that is ordered by CACHE.
 func (v *view) kneeAlong(curve []*cell) knee {
 	var medians []float64
 	var rounds [][]float64

@@ -8,8 +8,8 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// csvColumns: one row a sample, so that any program can group and sum as it likes.
-// Times are in seconds. What was not measured is empty.
+// csvColumns defines the CSV output. It has one row per sample, so that other tools can aggregate freely. Times are
+// in seconds, and a field that was not measured is empty.
 var csvColumns = []struct {
 	name string
 	of   func(*result.Run, *result.Sample) string
@@ -71,14 +71,14 @@ var csvColumns = []struct {
 	}},
 }
 
-// CSV writes the samples of a run, in the order in which they were taken.
+// CSV writes the samples of a run in chronological order.
 func CSV(w io.Writer, r *result.Run) error {
 	out := csv.NewWriter(w)
 	row := make([]string, len(csvColumns))
 	for i, c := range csvColumns {
 		row[i] = c.name
 	}
-	_ = out.Write(row) // what fails here is said by Error
+	_ = out.Write(row) // write errors are returned by out.Error below
 	for i := range r.Samples {
 		for j, c := range csvColumns {
 			row[j] = c.of(r, &r.Samples[i])

@@ -12,13 +12,12 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// Figures are drawn by gonum/plot: it has logarithmic and own scales, error bars,
-// markers and dashes, and the same drawing gives SVG and PNG. Charts for web pages
-// (go-analyze/charts and its like) have names instead of numbers along x, and no error
-// bars. The price is nine megabytes of the binary, half of them fonts.
+// Figures are drawn with gonum/plot, which supports logarithmic and custom scales, error bars, markers and dashed
+// lines, and renders the same drawing as SVG and PNG. Web chart libraries such as go-analyze/charts have only
+// categorical x axes and no error bars. gonum/plot adds 9 MB to the binary, half of it fonts.
 
-// Size of a figure in points: small enough to be read on a phone without being made
-// smaller, and for two to stand side by side on a screen.
+// Sizes are in points. A figure is small enough to fit a mobile screen without scaling, and for two figures to fit
+// side by side on a desktop.
 const (
 	figureWidth  = vg.Length(400)
 	figureHeight = vg.Length(280)
@@ -39,14 +38,14 @@ func style(f font.Font, size vg.Length, c color.Color) text.Style {
 	return text.Style{Color: c, Font: font.From(f, size), Handler: plot.DefaultTextHandler}
 }
 
-// spot is where a mark stands on the canvas, for what is laid over it.
+// spot is the canvas position of a mark, where the SVG places its tooltip.
 type spot struct {
 	vg.Point
 	tip string
 }
 
-// drawFigure draws on a canvas of the figure's size: heading (a page has its own),
-// names, plot. It returns where the marks are.
+// drawFigure draws the legend and plot of f on a canvas of the figure's size, and returns the positions of the
+// marks. It draws the title only if headed is set, because the HTML page has its own captions.
 func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	c = draw.Crop(c, 4, -8, 4, -4)
 	if headed {
@@ -63,7 +62,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	c.Max.Y -= 17
 	p := newPlot(f)
 	if f.x.label != "" {
-		// The library would make room for the label where a linear axis has its middle.
+		// Draw the label by hand to center it. gonum/plot positions it as if the axis were linear.
 		below := small
 		below.XAlign = draw.XCenter
 		plotted := p.DataCanvas(c)
@@ -74,7 +73,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	return spots(p.DataCanvas(c), p, f)
 }
 
-// names draws who is who, in as many rows as it takes, and returns their height.
+// drawLegend draws the legend, in as many rows as needed, and returns its height.
 func names(c draw.Canvas, f figure) vg.Length {
 	const row, sample, gap = 15, 22, 14
 	x, y := c.Min.X, c.Max.Y-9
@@ -102,7 +101,7 @@ func names(c draw.Canvas, f figure) vg.Length {
 	return c.Max.Y - 9 - y + row + 4
 }
 
-// ring marks a knee.
+// ring draws the circle that marks a knee.
 func ring(c *draw.Canvas, at vg.Point) {
 	c.SetLineStyle(draw.LineStyle{Color: foreground.light, Width: 1.4})
 	var p vg.Path
@@ -140,7 +139,7 @@ func newPlot(f figure) *plot.Plot {
 	return p
 }
 
-// extent is what the axes must show.
+// extent returns the data range that the axes must cover.
 func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
 	xlow, ylow, xhigh, yhigh = math.Inf(1), math.Inf(1), math.Inf(-1), math.Inf(-1)
 	for _, s := range f.series {
@@ -155,7 +154,7 @@ func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
 	return xlow, xhigh, ylow, yhigh
 }
 
-// plottersOf draws a series: what went how far, a line, and a marker at each mark.
+// plottersOf returns the plotters for a series: range bars, a connecting line and markers.
 func plottersOf(f figure, s series) []plot.Plotter {
 	k := lookOf(s.target)
 	var list []plot.Plotter
@@ -170,8 +169,8 @@ func plottersOf(f figure, s series) []plot.Plotter {
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})
 }
 
-// bars from the slowest to the fastest round. (The library's error bars have caps that
-// hide markers of this size.)
+// bars draws a vertical line from the slowest to the fastest round of each mark. gonum's error bars are not used
+// because their caps would hide the small markers.
 type bars struct {
 	marks []mark
 	color color.Color

@@ -9,23 +9,23 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// figure is a plot before it is drawn: what stands where, in the units of its axes.
+// figure describes a plot in data coordinates, before it is drawn.
 type figure struct {
-	id       string // of files and anchors
+	id       string // identifier used in file names and HTML anchors
 	title    string
-	subtitle string // where in the grid it is
+	subtitle string // values of the other varying parameters
 	x, y     scale
 	series   []series
-	knees    bool // some marks are knees: the legend says what the ring is
+	knees    bool // whether any mark is a knee, in which case the legend explains the ring
 }
 
-// section is figures that answer one question.
+// section is a group of figures on one topic.
 type section struct {
 	id, title, about string
 	figures          []figure
 }
 
-// series is one target's marks, from left to right.
+// series holds the marks of one target, from left to right.
 type series struct {
 	target int
 	name   string
@@ -34,27 +34,27 @@ type series struct {
 
 type mark struct {
 	x, y      float64
-	low, high float64 // how far the rounds went; both y if it is not a median
-	label     string  // stands above it; "" mostly
-	tip       string  // all of it in words
+	low, high float64 // minimum and maximum over the rounds; both equal y if y is not a median
+	label     string  // text drawn next to the mark; usually empty
+	tip       string  // tooltip that describes the mark
 	knee      bool
 }
 
-// form of an axis.
+// form is the type of an axis scale.
 type form int
 
 const (
-	linear   form = iota // from zero
-	logged               // by powers
-	loggedUp             // by powers of one more, so that zero has a place
-	named                // a place for each name
-	nines                // shares close to one: a place for each nine more
+	linear   form = iota // linear, starting at zero
+	logged               // logarithmic
+	loggedUp             // log(1+x), so that zero can be shown
+	named                // one position per category
+	nines                // percentiles, with 90%, 99%, 99.9% and so on evenly spaced
 )
 
 type scale struct {
 	label string
 	form  form
-	ticks []tick // in place of those that the form gives
+	ticks []tick // if not nil, replaces the default ticks
 	show  func(float64) string
 }
 
@@ -63,7 +63,7 @@ type tick struct {
 	label string
 }
 
-// sections are all figures that a run gives.
+// sections returns all figures for the run, grouped by topic.
 func (v *view) sections() []section {
 	cacheAbout := "Each marker is the median of the rounds. Bars span the slowest to the fastest round. " + kneeRule
 	list := []section{
@@ -91,7 +91,7 @@ func (v *view) sections() []section {
 
 var axisNames = map[string]string{"clients": "clients", "batch": "values per statement", "protocol": "protocol", "session": "session style"}
 
-// alongCache makes a figure of each family of points that differ in CACHE alone.
+// alongCache returns one figure for each family of points that differ only in CACHE.
 func (v *view) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
 
 func (v *view) along(x axis, f func(family) figure) []figure {
@@ -121,7 +121,7 @@ func (v *view) along(x axis, f func(family) figure) []figure {
 	return list
 }
 
-// slug keeps what is fine in the name of a file.
+// slug converts s to a string that is safe in a file name.
 func slug(s string) string {
 	return strings.Map(func(c rune) rune {
 		switch {
@@ -134,7 +134,8 @@ func slug(s string) string {
 	}, strings.ToLower(s))
 }
 
-// eachTarget makes a series for each target of what f tells of its cells.
+// eachTarget returns one series per target. It calls of to convert each of the target's cells in the family to a
+// mark.
 func (v *view) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []series {
 	var list []series
 	for t, target := range v.Targets {
@@ -165,7 +166,7 @@ func (v *view) rateMark(c *cell, x float64) mark {
 }
 
 func rates(list []series) scale {
-	// A tenth of the height for the smallest: below that powers show more.
+	// Switch to a log scale if the smallest value would be too small to see on a linear one.
 	lowest, highest := math.Inf(1), 0.0
 	for _, s := range list {
 		for _, m := range s.marks {
@@ -188,7 +189,7 @@ func (v *view) cacheScale(f family) scale {
 	return x
 }
 
-// isKnee tells for each target and point of a family whether it is its knee.
+// isKnee returns a function that reports whether a cell is its target's knee within the family.
 func (v *view) isKnee(f family) func(*cell) bool {
 	at := map[[2]int]bool{}
 	for t := range v.Targets {
@@ -230,7 +231,8 @@ func (v *view) tradeOff(f family) figure {
 	return fig
 }
 
-// flat is a mark that is a sum over the rounds, not their median.
+// flat returns a mark without a range bar, for a value that is aggregated over all rounds instead of being their
+// median.
 func (v *view) flat(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }
@@ -273,7 +275,7 @@ func (v *view) throughputAlong(x axis) func(family) figure {
 	}
 }
 
-// throughputByTarget is for a run of one point.
+// throughputByTarget returns the throughput figure for a run that has only one point.
 func (v *view) throughputByTarget() []figure {
 	fig := figure{id: "targets", title: "Throughput", subtitle: said(v.Points[0], v.axes.fixed), x: scale{form: named}}
 	for i := range v.cells {
@@ -285,11 +287,11 @@ func (v *view) throughputByTarget() []figure {
 	return []figure{fig}
 }
 
-// shares of the statements that latencies are shown for.
+// quantiles are the quantiles shown in latency figures.
 var shares = []float64{0.5, 0.75, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9995, 0.9999}
 
-// latencies are shown where CACHE is smallest and largest, and everywhere in the other
-// axes.
+// latencies returns the latency figures: for each combination of the other axes, one for the smallest CACHE and one
+// for the largest.
 func (v *view) latencies() []figure {
 	var points []int
 	for _, f := range v.families(cacheAxis) {
@@ -332,7 +334,7 @@ func latencyMarks(name string, l *result.Latency) []mark {
 	return list
 }
 
-// nine is where a share stands on an axis of nines: 90 % at 1, 99 % at 2.
+// nine returns the position of quantile q on a percentile axis: 1 for 90%, 2 for 99%, and so on.
 func nine(q float64) float64 { return -math.Log10(1 - q) }
 
 func shareSaid(q float64) string { return fmt.Sprintf("%.4g%%", 100*q) }

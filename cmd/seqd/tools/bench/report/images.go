@@ -14,23 +14,24 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// Image is a plot as a file.
+// Image is a plot rendered as a file.
 type Image struct {
-	Name  string // of the file: throughput-clients-8.png
+	Name  string // file name, such as throughput-clients-8.png
 	Title string
 	Bytes []byte
 }
 
-// Formats of images.
+// These are the supported image formats.
 const (
-	PNG = "png" // in the light theme
-	SVG = "svg" // follows the reader's theme, light or dark
+	PNG = "png" // always uses the light theme
+	SVG = "svg" // follows the viewer's light or dark theme
 )
 
-// pixelsPerInch of PNG: a figure is 1067 pixels wide, sharp on any screen.
+// pixelsPerInch is the resolution of PNG images. It makes a figure 1067 pixels wide, which is sharp on high-density
+// screens.
 const pixelsPerInch = 192
 
-// Images draws all plots of a run, each by itself.
+// Images renders each plot of a run as a separate image.
 func Images(r *result.Run, format string) ([]Image, error) {
 	var list []Image
 	for _, s := range newView(r).sections() {
@@ -65,8 +66,8 @@ func (f figure) png() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// svg of a figure: by itself with heading, background and its own themes, or as a part
-// of a page that has them.
+// svg renders the figure as SVG. If alone is set, the result is a standalone file with a title, a background and
+// theme colors. Otherwise it is meant for embedding in the HTML page, which provides those.
 func (f figure) svg(alone bool) string {
 	height := figureHeight
 	if alone {
@@ -91,7 +92,7 @@ func (f figure) svg(alone bool) string {
 	return b.String()
 }
 
-// sampleSVG is a target's line and marker, to stand before its name.
+// sampleSVG returns the legend symbol of a target: a short line with its marker.
 func sampleSVG(target int) string {
 	const width, height = 36, 14
 	canvas := vgsvg.New(width, height)
@@ -102,12 +103,12 @@ func sampleSVG(target int) string {
 	return fmt.Sprintf(`<svg viewBox="0 0 %d %d" aria-hidden="true">%s</svg>`, width, height, themed(bodyOf(canvas)))
 }
 
-// bodyOf is what a canvas has drawn, without the library's head: that has a size in
-// points, and a declaration that HTML has not.
+// bodyOf returns the canvas's SVG without gonum's header, which has a fixed size in points and an XML declaration
+// that is invalid in HTML.
 func bodyOf(canvas *vgsvg.Canvas) string {
 	var drawn bytes.Buffer
 	if _, err := canvas.WriteTo(&drawn); err != nil {
-		panic(err) // a buffer takes everything
+		panic(err) // writing to a bytes.Buffer cannot fail
 	}
 	_, body, ok := strings.Cut(drawn.String(), `xmlns:xlink="http://www.w3.org/1999/xlink">`)
 	if !ok {
@@ -116,10 +117,10 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 	return strings.TrimSuffix(strings.TrimSpace(body), "</svg>")
 }
 
-// fonts have the widths of the one that the drawing was laid out with.
+// fonts lists fonts that are metric-compatible with the one used for layout.
 const fonts = "Liberation Sans,Arimo,Arial,Helvetica,sans-serif"
 
-// unfonted takes away what the library says of the font at each text.
+// stripFonts removes the font attributes that gonum repeats on every text element.
 var unfonted = strings.NewReplacer(
 	"font-family:Liberation Sans;", "", "font-variant:normal;", "", "font-style:normal;", "", "font-weight:normal;", "", "font-style:normal", "")
 
@@ -130,7 +131,7 @@ func (f figure) fullTitle() string {
 	return f.title + ", " + f.subtitle
 }
 
-// inWords is the figure for those who can't see it: its axes, and what each mark says.
+// altText returns a description of the figure for screen readers: its axes and the value of each mark.
 func (f figure) inWords() string {
 	var b strings.Builder
 	if f.x.label != "" {

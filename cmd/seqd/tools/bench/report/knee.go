@@ -2,27 +2,26 @@ package report
 
 import "fmt"
 
-// kneeShare is how much of the best rate the knee has. A larger CACHE than the knee's
-// wins a tenth at most, which is what rounds on a small machine differ by, and loses
-// more values. Rules on the curve's bend (kneedle and its like) move with the noise of
-// neighbouring points and with where the measured range ends; this one moves only with
-// the best rate.
+// kneeShare is the fraction of the best throughput that defines the knee. Beyond the knee, a larger CACHE gains
+// about 10% at most, which is within the noise of a small machine, and loses more values. Curvature-based methods
+// such as Kneedle are sensitive to noise in neighboring points and to the measured range, whereas this rule depends
+// only on the best throughput.
 const kneeShare = 0.9
 
-// kneeRule says it to people.
+// kneeRule is the definition of the knee that reports show.
 var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a target reaches %.0f%% of its best throughput (median of the rounds).", 100*kneeShare)
 
-// knee is the smallest CACHE that gives nearly all there is to get.
+// knee identifies the smallest CACHE that reaches kneeShare of the best throughput.
 type knee struct {
-	at int // index in the curve; -1: there is none
-	// low and high are the outermost knees of the single rounds: how sure it is.
+	at int // index in the curve; -1 if there is no knee
+	// low and high are the smallest and largest knee indexes of the individual rounds, which show the uncertainty.
 	low, high int
-	// open: it is the largest CACHE measured, so a larger one might give more.
+	// open is set if the knee is the largest CACHE measured, so that a larger one might be faster still.
 	open bool
 }
 
-// kneeOf finds the knee in a target's rates by growing CACHE: the medians, and for
-// each of them the rates of its rounds.
+// kneeOf finds the knee of a target's throughput curve. medians is ordered by increasing CACHE, and rounds[i] holds
+// the per-round rates from which medians[i] was computed.
 func kneeOf(medians []float64, rounds [][]float64) knee {
 	k := knee{at: reaches(medians, kneeShare)}
 	k.low, k.high = k.at, k.at
@@ -30,7 +29,7 @@ func kneeOf(medians []float64, rounds [][]float64) knee {
 		return k
 	}
 	k.open = k.at == len(medians)-1 && k.at > 0
-	whole := len(rounds[0]) // rounds in which every CACHE was measured
+	whole := len(rounds[0]) // number of rounds in which every CACHE was measured
 	for _, r := range rounds {
 		whole = min(whole, len(r))
 	}
@@ -46,8 +45,8 @@ func kneeOf(medians []float64, rounds [][]float64) knee {
 	return k
 }
 
-// reaches returns the first index at which a share of the largest is reached, -1 if
-// all are zero.
+// reaches returns the first index at which curve reaches the given fraction of its maximum, or -1 if all values are
+// zero.
 func reaches(curve []float64, share float64) int {
 	best := 0.0
 	for _, y := range curve {

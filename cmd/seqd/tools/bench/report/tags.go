@@ -7,9 +7,8 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// tags writes the labels of all marks, in ink that can be read, none over another: a
-// label stands above its mark or, if another is there, below it or beside it. What has
-// no place there is left out, knees last.
+// tags is a plotter that draws the labels of all marks without overlaps. It tries to place each label above its
+// mark, then below it, then beside it, and omits a label that fits nowhere. Labels of knees are placed first.
 type tags []series
 
 func tagStyle() text.Style {
@@ -46,7 +45,7 @@ func (t tags) Plot(c draw.Canvas, p *plot.Plot) {
 
 const tagDistance = 5.2 * markerRadius
 
-// marked is where markers and rings are.
+// marked returns the bounding boxes of all markers and rings.
 func (t tags) marked(x, y func(float64) vg.Length) []vg.Rectangle {
 	var list []vg.Rectangle
 	for _, s := range t {
@@ -71,7 +70,7 @@ func meets(box vg.Rectangle, others []vg.Rectangle) bool {
 	return false
 }
 
-// GlyphBoxes tells the plot to leave room for labels above marks.
+// GlyphBoxes implements plot.GlyphBoxer. It reserves room for labels above the marks.
 func (t tags) GlyphBoxes(p *plot.Plot) []plot.GlyphBox {
 	var list []plot.GlyphBox
 	for _, s := range t {

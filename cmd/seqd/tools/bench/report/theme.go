@@ -10,8 +10,8 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// paint is a colour in both themes. A plot is drawn in the light one; in SVG each
-// colour is then made a CSS variable, which a dark page sets to the other.
+// paint is a color with a variant for each theme. Plots are drawn in the light colors. In SVG output each color is
+// then replaced by a CSS variable, which the dark theme overrides.
 type paint struct {
 	variable    string
 	light, dark color.RGBA
@@ -30,19 +30,19 @@ var (
 	gridLines  = paint{"--plot-grid", rgb(0xDFE3E8), rgb(0x30353D)}
 )
 
-// hues are those of Okabe and Ito, made darker on white and lighter on black until
-// each has a contrast of three to one with the background; a test holds them to that,
-// and apart from each other for eyes without red or green cones.
+// hues is the Okabe-Ito palette, darkened for the light theme and lightened for the dark one until each color has a
+// contrast ratio of 3:1 with the background. Tests check the contrast, and that the first four colors remain
+// distinguishable with red-green color blindness.
 var hues = []paint{
 	{"--plot-1", rgb(0x0072B2), rgb(0x56B4E9)}, // blue
 	{"--plot-2", rgb(0xD55E00), rgb(0xF0883E)}, // vermilion
 	{"--plot-3", rgb(0x008060), rgb(0x2FC79A)}, // bluish green
 	{"--plot-4", rgb(0x9E4784), rgb(0xE7A3CB)}, // reddish purple
 	{"--plot-5", rgb(0x946A00), rgb(0xF3D24A)}, // orange
-	{"--plot-6", rgb(0x4B5563), rgb(0xC4CBD4)}, // grey
+	{"--plot-6", rgb(0x4B5563), rgb(0xC4CBD4)}, // gray
 }
 
-// look is how a target's series is told from the others, in colour and without it.
+// seriesStyle distinguishes a target's series from the others, by color and also by marker and dash pattern.
 type look struct {
 	paint
 	glyph  draw.GlyphDrawer
@@ -63,15 +63,15 @@ var (
 	dashes = [][]vg.Length{nil, {6, 2.5}, {2, 2}, {8, 2, 2, 2}, {4, 4}}
 )
 
-// lookOf gives a target the same look in all figures; the first thirty differ. Those
-// drawn first are larger, so that one can be seen under another with equal values.
+// styleOf returns a target's style, which is the same in all figures. The first thirty styles are distinct. Series
+// that are drawn first are thicker, so that they stay visible under a later series with equal values.
 func lookOf(target int) look {
 	scale := max(0.9, 1.3-0.2*vg.Length(target))
 	return look{hues[target%len(hues)], glyphs[target%len(glyphs)], dashes[target%len(dashes)], scale}
 }
 
-// polygon is a filled one with equal sides; the first corner is turned by so many
-// degrees. The library's own outlines are too thin to be told apart.
+// polygon is a marker in the shape of a filled regular polygon, whose first corner is at an angle of rotation
+// degrees. gonum's outlined markers are too thin to distinguish.
 type polygon struct {
 	corners int
 	turn    float64
@@ -79,7 +79,7 @@ type polygon struct {
 
 func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 	c.SetColor(sty.Color)
-	radius := float64(sty.Radius) * (1 + 1/float64(g.corners)) // about as large as a disc
+	radius := float64(sty.Radius) * (1 + 1/float64(g.corners)) // makes it look about as large as a circle marker
 	var p vg.Path
 	for i := range g.corners {
 		sin, cos := math.Sincos(g.turn*math.Pi/180 + 2*math.Pi*float64(i)/float64(g.corners))
@@ -94,7 +94,7 @@ func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 	c.Fill(p)
 }
 
-// variables is the CSS that sets all colours of a theme.
+// variables returns the CSS declarations for all colors of a theme.
 func variables(dark bool) string {
 	var b strings.Builder
 	for _, p := range append([]paint{background, foreground, muted, gridLines}, hues...) {
@@ -107,7 +107,7 @@ func variables(dark bool) string {
 	return b.String()
 }
 
-// themed replaces the colours of a light SVG by their variables.
+// themed replaces the light-theme colors in an SVG with their CSS variables.
 func themed(svg string) string {
 	var pairs []string
 	for _, p := range append([]paint{background, foreground, muted, gridLines}, hues...) {

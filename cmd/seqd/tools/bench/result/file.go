@@ -9,10 +9,10 @@ import (
 	"os"
 )
 
-// maxFile bounds what Load reads: a run of a day has some tens of megabytes.
+// maxFile is the maximum size of a result file, in bytes. A run that lasts a day produces some tens of megabytes.
 const maxFile = 1 << 30
 
-// ErrNewer is wrapped when a file is of a newer format than this seqd knows.
+// ErrNewer is wrapped in the error for a file whose format is newer than this version supports.
 var ErrNewer = errors.New("written by a newer version of seqd")
 
 // Write writes a run as JSON.
@@ -27,7 +27,7 @@ func Write(w io.Writer, r *Run) error {
 	return e.Encode(r)
 }
 
-// Load reads a saved run from a file.
+// Load reads a run from the named file.
 func Load(name string) (*Run, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -41,8 +41,8 @@ func Load(name string) (*Run, error) {
 	return r, nil
 }
 
-// Read reads what Write has written. What another program has written, or what is cut
-// off or damaged, is an error.
+// Read reads a run in the format of Write. It returns an error if the input is truncated, corrupt or in another
+// format.
 func Read(in io.Reader) (*Run, error) {
 	text, err := io.ReadAll(io.LimitReader(in, maxFile+1))
 	if err != nil {
@@ -64,7 +64,7 @@ func Read(in io.Reader) (*Run, error) {
 	}
 	r := &Run{}
 	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields() // a field of a newer seqd comes with a newer format
+	d.DisallowUnknownFields() // a new field requires a new format number
 	if err := d.Decode(r); err != nil {
 		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
@@ -74,7 +74,7 @@ func Read(in io.Reader) (*Run, error) {
 	return r, nil
 }
 
-// check tells what reports rely on.
+// check verifies the invariants that reports rely on.
 func (r *Run) check() error {
 	names := map[string]bool{}
 	for i, t := range r.Targets {

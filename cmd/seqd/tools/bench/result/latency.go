@@ -8,38 +8,38 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latencies are recorded from a microsecond to a minute, to three digits. What is
-// longer counts as a minute.
+// Latencies are recorded between one microsecond and one minute, with three significant digits. Values outside this
+// range are clamped.
 const (
 	LatencyMin = time.Microsecond
 	LatencyMax = time.Minute
 	digits     = 3
 )
 
-// Latency is a histogram of times in nanoseconds.
+// Latency is a histogram of latencies in nanoseconds.
 type Latency struct{ *hdr.Histogram }
 
-// NewLatency returns an empty one.
+// NewLatency returns an empty histogram.
 func NewLatency() *Latency {
 	return &Latency{hdr.New(int64(LatencyMin), int64(LatencyMax), digits)}
 }
 
-// Record counts n statements that took d. It allocates nothing.
+// Record adds n statements that each took d. It does not allocate.
 func (l *Latency) Record(d time.Duration, n int64) {
-	// In range, so never an error.
+	// The value is clamped to the histogram's range, so this cannot fail.
 	_ = l.RecordValues(int64(min(max(d, LatencyMin), LatencyMax)), n)
 }
 
-// Quantile returns the time that the share q (0 to 1) of the statements took at most.
+// Quantile returns the latency at quantile q, which is between 0 and 1.
 func (l *Latency) Quantile(q float64) time.Duration {
 	return time.Duration(l.ValueAtQuantile(q * 100))
 }
 
-// Slowest is the longest time.
+// Slowest returns the maximum latency.
 func (l *Latency) Slowest() time.Duration { return time.Duration(l.Max()) }
 
-// MarshalJSON writes the histogram in HdrHistogram's own encoding (V2, compressed,
-// base64), which its tools for other languages read too.
+// MarshalJSON encodes the histogram in the standard HdrHistogram format (V2, compressed, base64), which
+// HdrHistogram libraries for other languages can read.
 func (l *Latency) MarshalJSON() ([]byte, error) {
 	text, err := l.Encode(hdr.V2CompressedEncodingCookieBase)
 	if err != nil {
@@ -48,7 +48,7 @@ func (l *Latency) MarshalJSON() ([]byte, error) {
 	return json.Marshal(string(text))
 }
 
-// UnmarshalJSON reads it.
+// UnmarshalJSON decodes the output of MarshalJSON.
 func (l *Latency) UnmarshalJSON(b []byte) error {
 	var text string
 	if err := json.Unmarshal(b, &text); err != nil {

@@ -1,6 +1,5 @@
-// Package result is what one run of `seqd bench` has measured, and its file: JSON
-// with a format number. It measures nothing and prints nothing; the package that
-// measures fills a Run, those that report read one.
+// Package result defines the results of a seqd bench run and their versioned JSON file format. Package bench fills
+// in a Run, and package report presents it.
 package result
 
 import (
@@ -8,141 +7,140 @@ import (
 	"time"
 )
 
-// Format is the newest format of the file. It grows whenever an older seqd would
-// misunderstand, or not know, what a newer one has written.
+// Format is the current version of the file format. Increment it whenever an older seqd would misread or reject a
+// file written by the new one.
 const Format = 1
 
-// Run is one run: several targets, each measured at the same points in several rounds.
+// Run holds the results of one benchmark run, in which every target is measured at the same points over several
+// rounds.
 type Run struct {
 	Format      int       `json:"format"`
-	Seqd        string    `json:"seqd"` // version of the seqd that measured
+	Seqd        string    `json:"seqd"` // version of seqd that ran the benchmark
 	Started     time.Time `json:"started"`
 	Finished    time.Time `json:"finished"`
-	Command     []string  `json:"command"` // the arguments after seqd bench, without passwords
+	Command     []string  `json:"command"` // arguments after "seqd bench", without passwords
 	Settings    Settings  `json:"settings"`
 	Machine     Machine   `json:"machine"`
-	Interrupted bool      `json:"interrupted,omitempty"` // the user stopped it: rounds or points are missing
-	Targets     []Target  `json:"targets"`               // the first is the one that others are compared with
-	Points      []Point   `json:"points"`                // in the order in which they are to be shown
-	Samples     []Sample  `json:"samples"`               // in the order in which they were taken
+	Interrupted bool      `json:"interrupted,omitempty"` // the user stopped the run, so rounds or points are missing
+	Targets     []Target  `json:"targets"`               // the first target is the baseline for ratios
+	Points      []Point   `json:"points"`                // in display order
+	Samples     []Sample  `json:"samples"`               // in chronological order
 }
 
-// Settings say how it was measured.
+// Settings records the measurement parameters.
 type Settings struct {
 	Preset         string  `json:"preset,omitempty"`
 	Rounds         int     `json:"rounds"`
-	SecondsPerCell float64 `json:"seconds_per_cell"` // of one sample, without its warm-up
-	WarmupSeconds  float64 `json:"warmup_seconds"`   // before each sample, not counted
-	Kill           bool    `json:"kill,omitempty"`   // own servers were killed after each sample
+	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one sample, excluding the warm-up
+	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each sample
+	Kill           bool    `json:"kill,omitempty"`   // whether spawned servers were killed after each sample
 }
 
-// Machine is where the driver ran, and so every target that is Local.
+// Machine describes the machine that ran the load generator and all Local targets.
 type Machine struct {
 	CPUs        int    `json:"cpus"`
-	Model       string `json:"model,omitempty"` // of the processor
+	Model       string `json:"model,omitempty"` // CPU model
 	MemoryBytes int64  `json:"memory_bytes,omitempty"`
 	Kernel      string `json:"kernel,omitempty"`
-	OS          string `json:"os"` // GOOS/GOARCH, and the distribution where known
-	Go          string `json:"go"` // that the driver was built with
+	OS          string `json:"os"` // GOOS/GOARCH, and the distribution if known
+	Go          string `json:"go"` // Go version that the load generator was built with
 }
 
-// Target is a server. Own servers that differ in their pre-log bound or their number
-// of nodes are targets of their own.
+// Target describes a server under test. Spawned servers with different pre-log limits or node counts are separate
+// targets.
 type Target struct {
-	Name    string `json:"name"` // given by the user, or made from the DSN; no two are equal
-	DSN     string `json:"dsn"`  // without password
-	Kind    string `json:"kind"` // seqd, PostgreSQL, CockroachDB, YugabyteDB; "" if it was never reached
+	Name    string `json:"name"` // unique name, given by the user or derived from the DSN
+	DSN     string `json:"dsn"`  // connection string without the password
+	Kind    string `json:"kind"` // product, such as seqd, PostgreSQL or CockroachDB; "" if the server was unreachable
 	Version string `json:"version,omitempty"`
-	Local   bool   `json:"local"`           // it runs on this machine
-	Own     bool   `json:"own,omitempty"`   // started for the run, data in a folder thrown away
-	Nodes   int    `json:"nodes,omitempty"` // of an own one; 0: unknown
-	// PrelogMax is the most values that an own seqd reserves ahead under load; nil:
-	// its default, or not an own one.
+	Local   bool   `json:"local"`           // whether it runs on the same machine as the load generator
+	Own     bool   `json:"own,omitempty"`   // whether it was spawned for the run, with a temporary data directory
+	Nodes   int    `json:"nodes,omitempty"` // node count of a spawned server; 0 if unknown
+	// PrelogMax is the --prelog-max of a spawned server: the maximum number of values that it reserves in advance.
+	// It is nil for the default and for other targets.
 	PrelogMax *uint64 `json:"prelog_max,omitempty"`
-	// CPUUnknown says why samples have no ServerCPUSeconds; "" if they have.
+	// CPUUnknown is the reason why the samples lack ServerCPUSeconds, or "" if they have it.
 	CPUUnknown string `json:"cpu_unknown,omitempty"`
-	// LogUnknown says why samples have no LogRecords and LogSyncs; "" if they have.
+	// LogUnknown is the reason why the samples lack LogRecords and LogSyncs, or "" if they have them.
 	LogUnknown string `json:"log_unknown,omitempty"`
-	// Problem is what ended this target's part of the run too early, or kept it from
-	// beginning: "" if nothing did. What was measured before is kept.
+	// Problem is the first error that prevented a measurement of this target, or "" if there was none. Samples that
+	// completed are kept.
 	Problem string `json:"problem,omitempty"`
 }
 
-// Protocols, as Point.Protocol has them.
+// These are the values of Point.Protocol.
 const (
-	Simple    = "simple"    // Query
-	Extended  = "extended"  // Parse, Bind, Execute, Sync for every statement
-	Prepared  = "prepared"  // Parse once; Bind, Execute, Sync for every statement
-	Pipelined = "pipelined" // prepared, Depth statements sent before the first answer is read
+	Simple    = "simple"    // one Query message per statement
+	Extended  = "extended"  // Parse, Bind, Execute and Sync for every statement
+	Prepared  = "prepared"  // Parse once, then Bind, Execute and Sync for every statement
+	Pipelined = "pipelined" // like Prepared, but Depth statements are sent before the first response is read
 )
 
-// Session styles, as Point.Session has them.
+// These are the values of Point.Session.
 const (
-	Long      = "long"      // each client has one session for the whole sample
-	Reconnect = "reconnect" // a new session every Every statements on average
-	Discard   = "discard"   // DISCARD ALL every Every statements on average, as poolers do between clients
+	Long      = "long"      // each client keeps one session for the whole sample
+	Reconnect = "reconnect" // clients reconnect after Point.Every statements on average
+	Discard   = "discard"   // clients run DISCARD ALL after Point.Every statements on average, as poolers do
 )
 
-// Point is one cell of the grid.
+// Point is one combination of benchmark parameters.
 type Point struct {
-	Cache    int64  `json:"cache"` // CACHE of the sequence
+	Cache    int64  `json:"cache"` // CACHE setting of the sequence
 	Clients  int    `json:"clients"`
 	Protocol string `json:"protocol"`
-	Depth    int    `json:"depth"` // statements under way per client; 1 unless pipelined
-	Batch    int    `json:"batch"` // values a statement
+	Depth    int    `json:"depth"` // statements in flight per client; 1 unless pipelined
+	Batch    int    `json:"batch"` // values per statement
 	Session  string `json:"session"`
-	Every    int    `json:"every,omitempty"` // statements, evenly from 1 to 2·Every-1; 0 for long sessions
+	Every    int    `json:"every,omitempty"` // mean statements between reconnects or discards; 0 for long sessions
 }
 
-// Sample is one target at one point in one round. What is nil was not measured.
+// Sample is the measurement of one target at one point in one round. A nil field was not measured.
 type Sample struct {
 	Target int `json:"target"` // index in Run.Targets
 	Point  int `json:"point"`  // index in Run.Points
-	Round  int `json:"round"`  // from 1
+	Round  int `json:"round"`  // round number, starting at 1
 
-	Values int64 `json:"values"` // received in Seconds
-	// Drawn is what was received in all, with the warm-up: what SessionEnds, Discards,
-	// Lost, LogRecords and LogSyncs belong to.
+	Values int64 `json:"values"` // values received during Seconds
+	// Drawn is the number of values received including the warm-up. SessionEnds, Discards, Lost, LogRecords and
+	// LogSyncs cover the same period.
 	Drawn      int64   `json:"drawn"`
-	Statements int64   `json:"statements"` // answered without an error
-	Seconds    float64 `json:"seconds"`    // by the clock, from the first statement sent to the last answer
-	// Latency of statements, each from being sent to its last answer. Those of one
-	// pipeline are sent together.
+	Statements int64   `json:"statements"` // statements that completed without an error
+	Seconds    float64 `json:"seconds"`    // wall-clock time under load
+	// Latency is the distribution of the time from sending a statement to receiving its complete response. The
+	// statements of a pipeline are sent at the same time.
 	Latency *Latency `json:"latency"`
 
-	ServerCPUSeconds *float64 `json:"server_cpu_seconds,omitempty"` // user and system, all of the server's processes
-	DriverCPUSeconds float64  `json:"driver_cpu_seconds"`           // of this process, which has the clients
-	// LogRecords is how many records the server wrote to its log (raft entries of
-	// seqd; WAL records of PostgreSQL), LogSyncs how often it made a log durable (fsync).
-	// Of a cluster they are those of the node that a DSN leads to first.
+	ServerCPUSeconds *float64 `json:"server_cpu_seconds,omitempty"` // user and system CPU time of all server processes
+	DriverCPUSeconds float64  `json:"driver_cpu_seconds"`           // CPU time of the load generator
+	// LogRecords is the number of records that the server wrote to its log (Raft entries in seqd, WAL records in
+	// PostgreSQL). LogSyncs is the number of log flushes (fsync). For a cluster, both are read from the first node.
 	LogRecords *int64 `json:"log_records,omitempty"`
 	LogSyncs   *int64 `json:"log_syncs,omitempty"`
 
-	SessionEnds int64 `json:"session_ends"` // of sessions that had drawn, the last ones included
-	Discards    int64 `json:"discards"`     // DISCARD ALL of sessions that had drawn
+	SessionEnds int64 `json:"session_ends"` // disconnects of sessions that had received values, including the final ones
+	Discards    int64 `json:"discards"`     // DISCARD ALL statements in sessions that had received values
 	Lost        Lost  `json:"lost"`
-	// OutOfOrder values are smaller than one that somebody had received before their
+	// OutOfOrder counts the values that were smaller than a value that any client had already received when their
 	// statement was sent.
 	OutOfOrder int64   `json:"out_of_order"`
 	Errors     []Error `json:"errors,omitempty"` // most frequent first
 }
 
-// Lost is how many values of the sequence nobody has received, and never will, by
-// cause.
+// Lost counts the values that the sequence skipped and that no client will ever receive, by cause.
 type Lost struct {
 	SessionEnd *int64 `json:"session_end,omitempty"`
 	Discard    *int64 `json:"discard,omitempty"`
-	Kill       *int64 `json:"kill,omitempty"` // the server was killed (-9) under this load, afterwards
+	Kill       *int64 `json:"kill,omitempty"` // lost when the server was killed (kill -9) under the same load after the sample
 }
 
-// Error counts the failures of one kind.
+// Error counts the occurrences of one distinct error.
 type Error struct {
-	SQLState string `json:"sqlstate,omitempty"` // "": not of the server: the connection failed
+	SQLState string `json:"sqlstate,omitempty"` // "" for a connection failure
 	Message  string `json:"message"`
 	Count    int64  `json:"count"`
 }
 
-// ValuesPerSecond is the rate.
+// ValuesPerSecond returns the sample's throughput.
 func (s *Sample) ValuesPerSecond() float64 {
 	if s.Seconds <= 0 {
 		return 0
@@ -150,7 +148,7 @@ func (s *Sample) ValuesPerSecond() float64 {
 	return float64(s.Values) / s.Seconds
 }
 
-// Total is the sum of the losses that were measured; false if none was.
+// Total returns the sum of the measured losses, and reports whether any loss was measured.
 func (l Lost) Total() (sum int64, measured bool) {
 	for _, n := range []*int64{l.SessionEnd, l.Discard, l.Kill} {
 		if n != nil {
@@ -160,7 +158,7 @@ func (l Lost) Total() (sum int64, measured bool) {
 	return sum, measured
 }
 
-// String describes a point in words.
+// String returns a short human-readable description of the point.
 func (p Point) String() string {
 	text := fmt.Sprintf("cache %d, %d clients, %s", p.Cache, p.Clients, p.Protocol)
 	if p.Clients == 1 {
@@ -178,7 +176,7 @@ func (p Point) String() string {
 	return text
 }
 
-// At returns the samples of a target at a point, by round.
+// At returns the samples of a target at a point, in round order.
 func (r *Run) At(target, point int) []*Sample {
 	var list []*Sample
 	for i := range r.Samples {

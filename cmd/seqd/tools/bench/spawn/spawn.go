@@ -1,7 +1,6 @@
-// Package spawn starts servers for a benchmark: seqd processes of this very program, on
-// loopback ports of their own, with data in a folder that is thrown away. They write
-// to a disk like any other: without it, what is durable would be compared with what
-// is not.
+// Package spawn starts seqd servers for a benchmark. They are child processes that listen on loopback ports and
+// keep their data in a temporary directory. They write to disk as usual, because comparing a non-durable server
+// with a durable one would be misleading.
 package spawn
 
 import (
@@ -23,15 +22,15 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// Options say what is started.
+// Options configures the servers to start.
 type Options struct {
-	Program string  // seqd
-	Folder  string  // in which a folder for the data is made; "": the system's for such
-	Nodes   int     // of one cluster
-	Prelog  *uint64 // --prelog-max; nil: its default
+	Program string  // path of the seqd executable
+	Folder  string  // parent of the temporary data directory; "" means the system default
+	Nodes   int     // number of nodes in the cluster
+	Prelog  *uint64 // value of --prelog-max; nil means the default
 }
 
-// Servers are the nodes of one cluster.
+// Servers is a running cluster of one or more nodes.
 type Servers struct {
 	options Options
 	dir     string
@@ -40,7 +39,7 @@ type Servers struct {
 
 type node struct {
 	name      string
-	sql, peer string // addresses; sql is kept over a restart
+	sql, peer string // client and cluster addresses; a restart reuses them
 	process   *proc.Process
 }
 
@@ -77,7 +76,7 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 
 var voterLine = regexp.MustCompile(`(?m)^node\d+ .* (voter|leader) `)
 
-// awaitVoters waits until all nodes of a cluster have their votes: before, commits are
+// awaitVoters waits until all nodes are voters. Until then the quorum is smaller, which would make commits look
 // cheaper.
 func (s *Servers) awaitVoters(ctx context.Context) error {
 	if len(s.nodes) == 1 {
@@ -100,14 +99,14 @@ func (s *Servers) awaitVoters(ctx context.Context) error {
 	}
 }
 
-// Ports of own servers. Those that the kernel hands out by itself lie above: a
-// connection of anybody could have one of them when its server comes back.
+// Spawned servers use ports in this range. It is below the kernel's ephemeral range, so that no outgoing connection
+// can take a server's port during a restart.
 const (
 	portMin = 10000
 	portMax = 32000
 )
 
-// freePort is one that nobody listens at now.
+// freePort returns a loopback address whose port is currently unused.
 func freePort() (addr string, err error) {
 	for range 100 {
 		addr = fmt.Sprintf("127.0.0.1:%d", portMin+rand.IntN(portMax-portMin))
@@ -133,7 +132,7 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 		args = append(args, "--prelog-max", strconv.FormatUint(*s.options.Prelog, 10))
 	}
 	cmd := exec.Command(s.options.Program, args...)
-	// A group of its own: Ctrl-C at the terminal is ours to handle.
+	// Use a separate process group, so that Ctrl-C reaches only the benchmark.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var ready <-chan string
 	var err error
@@ -153,7 +152,7 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 	}
 }
 
-// DSNs are how to log in at each node.
+// DSNs returns the connection string of each node.
 func (s *Servers) DSNs() []string {
 	list := make([]string, len(s.nodes))
 	for i, n := range s.nodes {
@@ -162,7 +161,7 @@ func (s *Servers) DSNs() []string {
 	return list
 }
 
-// PIDs are the processes.
+// PIDs returns the process ID of each node.
 func (s *Servers) PIDs() []int {
 	list := make([]int, len(s.nodes))
 	for i, n := range s.nodes {
@@ -171,7 +170,7 @@ func (s *Servers) PIDs() []int {
 	return list
 }
 
-// Ended tells of a process that is not there any more, "" if all are.
+// Exited describes the first node whose process has exited. It returns "" if all are running.
 func (s *Servers) Ended() string {
 	for _, n := range s.nodes {
 		select {
@@ -184,7 +183,7 @@ func (s *Servers) Ended() string {
 	return ""
 }
 
-// Kill ends all nodes at once, as a power cut would (kill -9).
+// Kill kills all nodes at once with SIGKILL, to simulate a crash of the whole cluster.
 func (s *Servers) Kill() error {
 	return s.each(func(n *node) error {
 		if n.process == nil {
@@ -194,7 +193,7 @@ func (s *Servers) Kill() error {
 	})
 }
 
-// Restart starts all nodes again, at the same addresses, and waits as Start does.
+// Restart starts all nodes again on the same addresses and waits until they are ready.
 func (s *Servers) Restart(ctx context.Context) error {
 	if err := s.each(func(n *node) error { return s.start(ctx, n) }); err != nil {
 		return err
@@ -202,7 +201,7 @@ func (s *Servers) Restart(ctx context.Context) error {
 	return s.awaitVoters(ctx)
 }
 
-// each calls f for all nodes at the same time.
+// each calls f for all nodes concurrently.
 func (s *Servers) each(f func(*node) error) error {
 	errs := make([]error, len(s.nodes))
 	var wg sync.WaitGroup
@@ -213,8 +212,8 @@ func (s *Servers) each(f func(*node) error) error {
 	return errors.Join(errs...)
 }
 
-// Close stops all of them and removes their data.
+// Close stops all nodes and deletes their data.
 func (s *Servers) Close() error {
-	_ = s.Kill() // what a clean stop would still write is thrown away
+	_ = s.Kill() // no clean shutdown is needed, because the data is deleted
 	return os.RemoveAll(s.dir)
 }

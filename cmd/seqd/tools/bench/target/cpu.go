@@ -16,25 +16,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuMeter adds up what a server's processes have used: some, with all of their
-// children. Children that have ended are counted in their parent, which has waited
-// for them, as PostgreSQL's postmaster does.
+// cpuMeter measures the total CPU time of a server: its root processes and all their descendants. A child that has
+// exited is included in the time of its parent, provided that the parent waited for it, as PostgreSQL's postmaster
+// does.
 type cpuMeter struct {
 	roots []int
-	proc  string // where the kernel shows processes
+	proc  string // mount point of procfs
 	clock func(pid int) (time.Duration, error)
 }
 
 func newCPUMeter() *cpuMeter { return &cpuMeter{proc: "/proc", clock: processClock} }
 
-// ticksPerSecond is the unit of /proc/PID/stat: USER_HZ, which is 100 on every Linux
-// that Go runs on.
+// ticksPerSecond is the time unit of /proc/PID/stat: USER_HZ, which is 100 on every Linux platform that Go
+// supports.
 const ticksPerSecond = 100
 
-// processClock is what all threads of a process have used, those that have ended
-// included, to the nanosecond: a sample is hardly longer than ten ticks.
+// processClock returns the CPU time of all threads of a process, including exited ones, with nanosecond resolution.
+// Clock ticks are too coarse, because a sample may last little more than ten of them.
 func processClock(pid int) (time.Duration, error) {
-	const scheduled = 2 // MAKE_PROCESS_CPUCLOCK(pid, CPUCLOCK_SCHED) of the kernel: time that it was scheduled
+	const scheduled = 2 // CPUCLOCK_SCHED, for the kernel's MAKE_PROCESS_CPUCLOCK(pid, clock)
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^pid<<3|scheduled), &t); err != nil {
 		return 0, err
@@ -44,8 +44,8 @@ func processClock(pid int) (time.Duration, error) {
 
 var errNoProc = errors.New("the server's processes are not visible in /proc")
 
-// findProcesses finds those of the target: our own children, or who listens where a
-// local target is reached.
+// findProcesses returns a CPU meter for the target's processes: the spawned servers or, for another local target,
+// the process that listens on its address.
 func (t *Target) findProcesses() (*cpuMeter, error) {
 	m := newCPUMeter()
 	switch {
@@ -68,7 +68,7 @@ func (t *Target) findProcesses() (*cpuMeter, error) {
 	return m, nil
 }
 
-// read returns user and system time.
+// read returns the sum of user and system CPU time.
 func (m *cpuMeter) read() (time.Duration, error) {
 	all, err := m.processes()
 	if err != nil {
@@ -101,8 +101,8 @@ func (m *cpuMeter) read() (time.Duration, error) {
 
 type process struct {
 	parent   int
-	own      time.Duration // used by itself
-	children time.Duration // by the children that it has waited for
+	own      time.Duration // CPU time of the process itself
+	children time.Duration // CPU time of the children that it has waited for
 }
 
 func (m *cpuMeter) processes() (map[int]process, error) {
@@ -118,7 +118,7 @@ func (m *cpuMeter) processes() (map[int]process, error) {
 		}
 		text, err := os.ReadFile(filepath.Join(m.proc, e.Name(), "stat"))
 		if err != nil {
-			continue // has ended
+			continue // the process has exited
 		}
 		if p, err := parseStat(text); err == nil {
 			all[pid] = p
@@ -127,7 +127,7 @@ func (m *cpuMeter) processes() (map[int]process, error) {
 	return all, nil
 }
 
-// parseStat reads /proc/PID/stat. The name, in parentheses, may have anything in it.
+// parseStat parses /proc/PID/stat. The command name, in parentheses, can contain any character.
 func parseStat(text []byte) (p process, err error) {
 	i := bytes.LastIndexByte(text, ')')
 	fields := bytes.Fields(text[i+1:])
@@ -151,8 +151,8 @@ func parseStat(text []byte) (p process, err error) {
 	return p, nil
 }
 
-// listener finds the process that listens at a port of this machine, or at the socket
-// in a folder.
+// listener returns the PID of the local process that listens on a TCP port or, if host is a directory, on the Unix
+// socket in it.
 func (m *cpuMeter) listener(host string, port int) (int, error) {
 	inodes := map[string]bool{}
 	if socket(host) {
@@ -171,7 +171,7 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 		}
 		m.table("tcp", listens)
 		if ip := net.ParseIP(host); ip == nil || ip.To4() == nil || len(inodes) == 0 {
-			m.table("tcp6", listens) // which takes IPv4 too
+			m.table("tcp6", listens) // an IPv6 socket can also accept IPv4 connections
 		}
 	}
 	var holders []int
@@ -189,7 +189,8 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 	return m.eldest(holders)
 }
 
-// eldest is the process of which all others are descendants, if they share a socket.
+// commonAncestor returns the one process in pids from which all the others descend. A server's children can inherit
+// its listening socket.
 func (m *cpuMeter) eldest(pids []int) (int, error) {
 	all, err := m.processes()
 	if err != nil {
@@ -208,7 +209,7 @@ func (m *cpuMeter) eldest(pids []int) (int, error) {
 	return eldest, nil
 }
 
-// descends tells whether a process has an ancestor among others.
+// descends reports whether pid has an ancestor in others.
 func descends(all map[int]process, pid int, others []int) bool {
 	for range len(all) {
 		if pid = all[pid].parent; slices.Contains(others, pid) {
@@ -218,7 +219,7 @@ func descends(all map[int]process, pid int, others []int) bool {
 	return false
 }
 
-// table calls f with the fields of every socket of a kind.
+// table calls f with the fields of each line of /proc/net/KIND.
 func (m *cpuMeter) table(kind string, f func(fields []string)) {
 	text, err := os.ReadFile(filepath.Join(m.proc, "net", kind))
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package target is a server that a benchmark draws from: how it is named and reached,
-// what it is, the schema that is made on it and removed, and what it tells of its cost.
+// Package target represents a server under test. It parses the connection string, identifies the server, creates
+// and drops the benchmark's schema, and reads the server's CPU time and log statistics.
 package target
 
 import (
@@ -12,21 +12,21 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// DSN is a target as it is given on the command line.
+// DSN is a parsed target argument from the command line.
 type DSN struct {
-	Name   string // "": none was given
+	Name   string // name given with NAME=; "" if none
 	Config *pgconn.Config
 }
 
-// keywords are what a connection string in libpq's key=value form may begin with. They
-// can't be a target's name, which also stands before an equals sign.
+// keywords are the parameter names with which a libpq key=value connection string can start. They cannot be used as
+// target names, because NAME=DSN would be ambiguous.
 var keywords = strings.Fields(`host hostaddr port dbname user password passfile service servicefile sslmode sslrootcert
 	sslcert sslkey sslpassword sslnegotiation sslcertmode sslsni connect_timeout application_name options target_session_attrs
 	channel_binding min_protocol_version max_protocol_version krbspn krbsrvname require_auth client_encoding fallback_application_name
 	gssencmode keepalives requirepeer search_path timezone`)
 
-// ParseDSN reads NAME=DSN or DSN. What is missing comes from libpq's environment
-// variables and files. Errors do not show a password.
+// ParseDSN parses NAME=DSN or DSN. Missing parameters come from libpq's environment variables and files. Errors do
+// not include the password.
 func ParseDSN(text string) (DSN, error) {
 	var d DSN
 	dsn := text
@@ -59,7 +59,7 @@ func isName(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
 }
 
-// cause is the part of an error of pgconn that has no connection string in it.
+// cause returns the part of a pgconn error message that follows the quoted connection string.
 func cause(err error) string {
 	text := err.Error()
 	if i := strings.LastIndex(text, "`: "); i >= 0 {
@@ -68,10 +68,10 @@ func cause(err error) string {
 	return text
 }
 
-// Redacted says where a target is, without what opens it.
+// Redacted returns the target's connection URL without the password.
 func (d DSN) Redacted() string { return Redacted(d.Config) }
 
-// Redacted says where a configuration leads, without what opens it.
+// Redacted returns a connection URL for c that has only the user, host, port and database.
 func Redacted(c *pgconn.Config) string {
 	u := url.URL{Scheme: "postgres", Path: "/" + c.Database}
 	if c.User != "" {
@@ -86,7 +86,7 @@ func Redacted(c *pgconn.Config) string {
 	return u.String()
 }
 
-// Place is a short name for a target without one.
+// DefaultName returns host:port or the socket directory, which is the name of a target that was given none.
 func (d DSN) Place() string {
 	if socket(d.Config.Host) {
 		return d.Config.Host
@@ -94,8 +94,8 @@ func (d DSN) Place() string {
 	return net.JoinHostPort(d.Config.Host, strconv.Itoa(int(d.Config.Port)))
 }
 
-// Remote is the first of its hosts that is not this machine's loopback or a socket,
-// "" if none is. A name is not looked up: what it means may change until it is used.
+// Remote returns the first host that is neither a loopback address nor a Unix socket, or "" if there is none. Host
+// names are not resolved, because they could resolve differently when the connection is made.
 func (d DSN) Remote() string {
 	if !here(d.Config.Host) {
 		return d.Config.Host

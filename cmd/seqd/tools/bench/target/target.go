@@ -14,28 +14,29 @@ import (
 	"seqd/cmd/seqd/tools/bench/spawn"
 )
 
-// Target is a server, with a session of its own for what is not measured.
+// Target is a server under test. It keeps a separate session for setup and statistics queries, which are not
+// measured.
 type Target struct {
 	Info    result.Target
-	Servers []*pgconn.Config // where clients log in, in turn
-	own     *spawn.Servers   // nil: not ours
+	Servers []*pgconn.Config // nodes to which clients connect, round-robin
+	own     *spawn.Servers   // nil unless the benchmark spawned the server
 
 	admin  *pgconn.PgConn
 	schema string
-	made   bool            // the schema, by us
-	kept   map[string]bool // sequences made by us and not dropped yet
+	made   bool            // whether the benchmark may have created the schema
+	kept   map[string]bool // sequences that the benchmark created and has not dropped
 	cpu    *cpuMeter
 }
 
-// answerTimeout is how long a question about what was measured may take.
+// answerTimeout limits each setup or statistics query.
 const answerTimeout = 15 * time.Second
 
-// New is a server that runs already.
+// New returns a target for a server that is already running.
 func New(name string, d DSN) *Target {
 	return &Target{Info: result.Target{Name: name, DSN: d.Redacted(), Local: d.Remote() == ""}, Servers: []*pgconn.Config{d.Config}, kept: map[string]bool{}}
 }
 
-// Own is one that was started for the benchmark.
+// Spawned returns a target for servers that were started for the benchmark.
 func Own(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Target, error) {
 	t := &Target{Info: result.Target{Name: name, Local: true, Own: true, Nodes: nodes, PrelogMax: prelog}, own: servers, kept: map[string]bool{}}
 	for _, dsn := range servers.DSNs() {
@@ -49,8 +50,8 @@ func Own(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Targe
 	return t, nil
 }
 
-// Open finds out what it is, and makes the schema. A schema of that name that is there
-// already is somebody's: an error.
+// Open identifies the server, creates the schema and checks that sequences work. It fails if the schema already
+// exists, because the benchmark must not use another user's schema.
 func (t *Target) Open(ctx context.Context, schema string) error {
 	t.schema = schema
 	version, err := t.query(ctx, "SELECT version()")
@@ -83,7 +84,7 @@ func (t *Target) Open(ctx context.Context, schema string) error {
 	return nil
 }
 
-// kindOf reads what version() says.
+// kindOf extracts the product name and version from the result of version().
 func kindOf(text string) (kind, version string) {
 	short, _, _ := strings.Cut(text, " on ")
 	short, _, _ = strings.Cut(short, ",")
@@ -101,7 +102,7 @@ func kindOf(text string) (kind, version string) {
 	return short, text
 }
 
-// NewSequence makes a sequence in the schema and returns its name.
+// NewSequence creates a sequence in the benchmark's schema and returns its qualified name.
 func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (string, error) {
 	name = t.schema + "." + name
 	made, err := t.make(ctx, fmt.Sprintf("CREATE SEQUENCE %s CACHE %d", name, cache))
@@ -111,9 +112,9 @@ func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (str
 	return name, err
 }
 
-// make runs a CREATE, and tells whether something may be there now: a server that
-// says no has made nothing, one that is gone may have. Once sent it is waited for,
-// whoever cancels: else nobody would know.
+// create runs a CREATE statement and reports whether the object may exist afterward. After an error response it
+// does not exist; after a lost connection it may. Once sent, the statement is not canceled with ctx, because its
+// outcome would be unknown.
 func (t *Target) make(ctx context.Context, sql string) (made bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -125,7 +126,7 @@ func (t *Target) make(ctx context.Context, sql string) (made bool, err error) {
 	return !errors.As(err, &refused), fmt.Errorf("%s: %w", sql, err)
 }
 
-// DropSequence drops one that NewSequence made.
+// DropSequence drops a sequence created by NewSequence.
 func (t *Target) DropSequence(ctx context.Context, name string) error {
 	if !t.kept[name] {
 		return fmt.Errorf("sequence %s was not created by this benchmark", name)
@@ -137,7 +138,8 @@ func (t *Target) DropSequence(ctx context.Context, name string) error {
 	return nil
 }
 
-// LastValue is how many values a sequence of ours has given to sessions.
+// LastValue returns the last_value of a benchmark sequence, or 0 if it is unused. That is the number of values
+// allocated to sessions, including cached ones.
 func (t *Target) LastValue(ctx context.Context, name string) (int64, error) {
 	text, err := t.query(ctx, "SELECT CASE WHEN is_called THEN last_value ELSE 0 END FROM "+name)
 	if err != nil {
@@ -146,7 +148,7 @@ func (t *Target) LastValue(ctx context.Context, name string) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-// Next draws one value.
+// Next calls nextval once.
 func (t *Target) Next(ctx context.Context, name string) (int64, error) {
 	text, err := t.query(ctx, "SELECT nextval('"+name+"')")
 	if err != nil {
@@ -155,8 +157,7 @@ func (t *Target) Next(ctx context.Context, name string) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-// Log is how many records the server has written to its log, and how often it has
-// made it durable, since it counts.
+// LogStats returns the server's cumulative counts of log records and log flushes, from pg_stat_wal.
 func (t *Target) Log(ctx context.Context) (records, syncs int64, err error) {
 	for column, to := range map[string]*int64{"wal_records": &records, "wal_sync": &syncs} {
 		text, err := t.query(ctx, "SELECT "+column+" FROM pg_stat_wal")
@@ -170,7 +171,7 @@ func (t *Target) Log(ctx context.Context) (records, syncs int64, err error) {
 	return records, syncs, nil
 }
 
-// CPU is the processor time of the server's processes so far; false if unknown.
+// CPU returns the cumulative CPU time of the server's processes, or false if it is unknown.
 func (t *Target) CPU() (used time.Duration, ok bool) {
 	if t.cpu == nil {
 		return 0, false
@@ -179,8 +180,8 @@ func (t *Target) CPU() (used time.Duration, ok bool) {
 	return used, err == nil
 }
 
-// Related tells whether two open targets may be ways to the same server or cluster:
-// of two nodes or databases, behind a pooler or not.
+// Related reports whether two open targets may be the same server or cluster, for example two of its nodes or
+// databases, or the server and a pooler in front of it.
 func (t *Target) Related(ctx context.Context, earlier *Target) bool {
 	a, b := t.Servers[0], earlier.Servers[0]
 	if a.Host == b.Host && a.Port == b.Port {
@@ -190,7 +191,7 @@ func (t *Target) Related(ctx context.Context, earlier *Target) bool {
 	return err != nil || found != ""
 }
 
-// Answers tells why the server does not answer, nil if it does.
+// Ping returns nil if the server responds, and otherwise the reason why it does not.
 func (t *Target) Answers(ctx context.Context) error {
 	if t.own != nil {
 		if ended := t.own.Ended(); ended != "" {
@@ -198,16 +199,16 @@ func (t *Target) Answers(ctx context.Context) error {
 		}
 	}
 	_, err := t.query(ctx, "SELECT 1")
-	if err != nil { // maybe only that session has broken
+	if err != nil { // Retry, in case only the session was broken.
 		_, err = t.query(ctx, "SELECT 1")
 	}
 	return err
 }
 
-// Killable tells whether Kill may be used.
+// Killable reports whether Kill may be called, which is the case for spawned servers.
 func (t *Target) Killable() bool { return t.own != nil }
 
-// Kill ends an own server without a warning.
+// Kill kills a spawned server with SIGKILL.
 func (t *Target) Kill() error {
 	err := t.own.Kill()
 	if t.admin != nil {
@@ -218,7 +219,7 @@ func (t *Target) Kill() error {
 	return err
 }
 
-// Restart starts it again.
+// Restart restarts a spawned server after Kill.
 func (t *Target) Restart(ctx context.Context) (err error) {
 	if err = t.own.Restart(ctx); err == nil {
 		t.cpu, err = t.findProcesses()
@@ -226,16 +227,17 @@ func (t *Target) Restart(ctx context.Context) (err error) {
 	return err
 }
 
-// Close removes what was made, nothing else, and stops an own server.
+// Close drops the objects that the benchmark created, and nothing else. For a spawned server, it stops the server
+// instead.
 func (t *Target) Close(ctx context.Context) error {
 	var errs []error
-	if t.own != nil { // its data goes with it
+	if t.own != nil { // This also deletes the server's data.
 		errs = append(errs, t.own.Close())
 	} else if t.made {
 		for name := range t.kept {
-			_ = t.DropSequence(ctx, name) // what is left keeps the schema
+			_ = t.DropSequence(ctx, name) // a failure is reported by DROP SCHEMA below
 		}
-		// Without CASCADE: what somebody else has put there is not ours.
+		// No CASCADE: objects that other users created in the schema must survive.
 		if _, err := t.query(ctx, "DROP SCHEMA "+t.schema); err != nil {
 			errs = append(errs, fmt.Errorf("cannot drop schema %s; drop it manually: %w", t.schema, err))
 		}
@@ -246,8 +248,7 @@ func (t *Target) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// query runs one statement, and returns the first column of its first row. A session
-// that has broken is replaced.
+// query runs one statement and returns the first column of the first row. It reconnects if the session is broken.
 func (t *Target) query(ctx context.Context, sql string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -276,7 +277,7 @@ func (t *Target) queryOnce(ctx context.Context, sql string) (string, error) {
 	return "", nil
 }
 
-// readable makes one line of an error.
+// readable wraps err so that its message is a single line.
 func readable(err error) error {
 	if err == nil {
 		return nil
@@ -286,14 +287,14 @@ func readable(err error) error {
 
 type oneLine struct{ error }
 
-// Error is what the server said, or the last thing that failed: of a connection the
-// driver tells each of its tries, with TLS and without, to each address.
+// Error returns the server's message or the last failure. For a connection error, pgconn lists every attempt: each
+// address, with and without TLS.
 func (e *oneLine) Error() string {
 	text := e.error.Error()
 	var connecting *pgconn.ConnectError
 	switch {
 	case errors.Is(e.error, context.DeadlineExceeded):
-		return "timed out waiting for the server" // ours, or connect_timeout
+		return "timed out waiting for the server" // answerTimeout or connect_timeout
 	case errors.As(e.error, &connecting):
 		lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' })
 		last := strings.TrimSpace(lines[len(lines)-1])
