@@ -66,7 +66,7 @@ func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
 		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
 		if err := t.Open(ctx, schema); err != nil && ctx.Err() == nil {
-			r.dies(i, "setup failed: "+err.Error())
+			r.markDead(i, "setup failed: "+err.Error())
 			continue
 		}
 		for j, earlier := range r.Targets[:i] {
@@ -87,7 +87,7 @@ func (r *runner) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (r *runner) dies(i int, problem string) {
+func (r *runner) markDead(i int, problem string) {
 	r.dead[i] = true
 	r.problem(i, problem)
 }

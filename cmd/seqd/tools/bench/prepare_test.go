@@ -14,7 +14,7 @@ func options(targets ...string) Options {
 }
 
 func names(p *Prepared) (list []string) {
-	for _, w := range p.wanted {
+	for _, w := range p.specs {
 		list = append(list, w.name)
 	}
 	return list

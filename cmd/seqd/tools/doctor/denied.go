@@ -11,7 +11,7 @@ import (
 const membersShown = 3
 
 // deniedFinding returns the finding for a role whose inserts fail because it lacks a privilege.
-func lacks(d pginspect.Denied) Finding {
+func deniedFinding(d pginspect.Denied) Finding {
 	f := Finding{Kind: Denied, Sequence: d.Sequence.SQL(), Column: d.Column.SQL()}
 	into := d.Into
 	if into != d.Column.Table.SQL() {

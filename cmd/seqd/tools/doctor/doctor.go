@@ -69,7 +69,7 @@ func Look(ctx context.Context, dsn string, o Options) *Report {
 		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
 	}
-	beyond, err := db.ReadBeyond(ctx, conn, o.Scan)
+	conflicts, err := db.ReadBeyond(ctx, conn, o.Scan)
 	if err != nil {
 		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
@@ -85,7 +85,7 @@ func Look(ctx context.Context, dsn string, o Options) *Report {
 	for _, u := range db.Unread {
 		r.Unread = append(r.Unread, u.String())
 	}
-	for _, f := range examine(db, beyond, denied, o.Soon) {
+	for _, f := range diagnose(db, conflicts, denied, o.Soon) {
 		if !o.Skip[f.Kind] {
 			r.Findings = append(r.Findings, f)
 		}

@@ -12,11 +12,11 @@ func (r *Report) Print(out io.Writer) error {
 	b := strings.Builder{}
 	switch {
 	case r.Error != "":
-		fmt.Fprintf(&b, "%s\n", visible(r.Error))
+		fmt.Fprintf(&b, "%s\n", sanitize(r.Error))
 	case len(r.Findings) == 0:
-		fmt.Fprintf(&b, "%s: %s, no findings\n", visible(r.Database), count(r.Sequences, "sequence"))
+		fmt.Fprintf(&b, "%s: %s, no findings\n", sanitize(r.Database), count(r.Sequences, "sequence"))
 	default:
-		fmt.Fprintf(&b, "%s: %s, %s\n", visible(r.Database), count(r.Sequences, "sequence"), count(len(r.Findings), "finding"))
+		fmt.Fprintf(&b, "%s: %s, %s\n", sanitize(r.Database), count(r.Sequences, "sequence"), count(len(r.Findings), "finding"))
 	}
 	if r.Standby && len(r.Findings) > 0 {
 		b.WriteString("This server is a read-only standby. Run the SQL on its primary.\n")
@@ -35,7 +35,7 @@ func (r *Report) Print(out io.Writer) error {
 	if len(r.Unread) > 0 {
 		b.WriteString("\nNot checked:\n")
 		for _, u := range r.Unread[:min(len(r.Unread), unreadShown)] {
-			fmt.Fprintf(&b, "          %s\n", visible(u))
+			fmt.Fprintf(&b, "          %s\n", sanitize(u))
 		}
 		if more := len(r.Unread) - unreadShown; more > 0 {
 			fmt.Fprintf(&b, "          and %d more (use --json to list all)\n", more)
@@ -54,7 +54,7 @@ const unreadShown = 10
 
 // setLockTimeout limits how long a fix waits for transactions that use the sequence or table. The timeout is short
 // because other sessions queue behind the waiting fix.
-const patience = "SET LOCAL lock_timeout = '2s'"
+const setLockTimeout = "SET LOCAL lock_timeout = '2s'"
 
 // script returns the finding's SQL for a user to run by hand: wrapped in a transaction with a lock timeout, unless
 // it is a single GRANT.
@@ -62,7 +62,7 @@ func (f *Finding) script() []string {
 	if len(f.SQL) == 0 || len(f.SQL) == 1 && strings.HasPrefix(f.SQL[0], "GRANT ") {
 		return f.SQL
 	}
-	script := append([]string{"BEGIN", patience}, f.SQL...)
+	script := append([]string{"BEGIN", setLockTimeout}, f.SQL...)
 	return append(script, "COMMIT")
 }
 
@@ -75,7 +75,7 @@ func count(n int, what string) string {
 
 // sanitize replaces control characters, so that untrusted text from the server cannot send escape sequences to the
 // terminal.
-func visible(s string) string {
+func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f && r < 0xa0 {
 			return '�'

@@ -23,7 +23,7 @@ type Block struct {
 func (b Block) bounds() (lowest, highest int64) { return min(b.First, b.Last), max(b.First, b.Last) }
 
 // matches reports whether the MINVALUE and MAXVALUE of s are the block's bounds.
-func (b Block) isOf(s *pginspect.Sequence) bool {
+func (b Block) matches(s *pginspect.Sequence) bool {
 	lowest, highest := b.bounds()
 	return s.Min == lowest && s.Max == highest
 }
@@ -32,7 +32,7 @@ func (b Block) isOf(s *pginspect.Sequence) bool {
 func (b Block) follows(before Block, increment int64) bool { return b.First-before.Last == increment }
 
 // firstAfter returns the first value from b.First on, in steps of increment, that comes after last.
-func (b Block) behind(last, increment int64) int64 {
+func (b Block) firstAfter(last, increment int64) int64 {
 	if steps := (last - b.First) / increment; last == b.First || steps > 0 {
 		return b.First + (steps+1)*increment
 	} else if (last > b.First) == (increment > 0) {
@@ -42,7 +42,7 @@ func (b Block) behind(last, increment int64) int64 {
 }
 
 // halfAfter reports whether at least half of the block comes after last, in the direction of s.
-func (b Block) has(last int64, s *pginspect.Sequence) bool {
+func (b Block) halfAfter(last int64, s *pginspect.Sequence) bool {
 	return s.Later(b.First+(b.Last-b.First)/2, last)
 }
 
@@ -71,7 +71,7 @@ type state struct {
 func (s *state) step() step {
 	up := s.sequence.Ascending()
 	switch {
-	case s.recorded == nil, s.applied == nil, !s.applied.isOf(s.sequence):
+	case s.recorded == nil, s.applied == nil, !s.applied.matches(s.sequence):
 		return takeOver
 	case s.floor != nil && (up && s.recorded.First <= *s.floor || !up && s.recorded.First >= *s.floor):
 		return takeOver // a database that was added later had already used values in this block
@@ -86,7 +86,7 @@ func (s *state) step() step {
 }
 
 // usageRate estimates how many values per second a sequence uses.
-type pace struct {
+type usageRate struct {
 	at        time.Time
 	begin     int64 // first value of the block at the last measurement
 	last      int64
@@ -95,7 +95,7 @@ type pace struct {
 
 // measure updates the estimate from the current position of s. The estimate rises immediately and decays slowly. A
 // jump to another block is not counted as usage.
-func (p *pace) measure(now time.Time, s *pginspect.Sequence) {
+func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
 	begin := s.Min
 	if !s.Ascending() {
 		begin = s.Max
@@ -114,7 +114,7 @@ func (p *pace) measure(now time.Time, s *pginspect.Sequence) {
 }
 
 // lasts returns how long the given number of values lasts at the estimated rate, up to ten years.
-func (p *pace) lasts(values uint64) time.Duration {
+func (p *usageRate) lasts(values uint64) time.Duration {
 	const most = 10 * 365 * 24 * time.Hour
 	if seconds := float64(values) / max(p.perSecond, 1e-9); seconds < most.Seconds() {
 		return time.Duration(seconds * float64(time.Second))

@@ -14,10 +14,10 @@ func TestShards(t *testing.T) {
 		owner := map[int64]int64{}
 		for number := int64(1); number <= 3; number++ {
 			s := Shard{Number: number, Of: 3}
-			for _, behind := range []int64{0, 100 * increment, 101 * increment, 107 * increment} {
-				v := s.first(behind, increment)
-				if (v-behind)/increment < 1 || (v-behind)/increment > 3 {
-					t.Errorf("shard %d begins with %d behind %d", number, v, behind)
+			for _, after := range []int64{0, 100 * increment, 101 * increment, 107 * increment} {
+				v := s.first(after, increment)
+				if (v-after)/increment < 1 || (v-after)/increment > 3 {
+					t.Errorf("shard %d begins with %d behind %d", number, v, after)
 				}
 				for range 100 {
 					if other, ok := owner[v]; ok && other != number {
@@ -44,12 +44,12 @@ func TestLater(t *testing.T) {
 	}
 }
 
-func TestBehind(t *testing.T) {
+func TestFirstAfter(t *testing.T) {
 	for _, c := range []struct{ first, increment, last, want int64 }{
 		{10, 1, 5, 10}, {10, 1, 10, 11}, {10, 1, 14, 15}, {10, 10, 9, 10}, {10, 10, 12, 20}, {10, 10, 20, 30},
 		{-10, -1, -5, -10}, {-10, -1, -12, -13}, {-10, -10, -12, -20}, {-10, -10, -10, -20},
 	} {
-		if got := (Block{First: c.first}).behind(c.last, c.increment); got != c.want {
+		if got := (Block{First: c.first}).firstAfter(c.last, c.increment); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
@@ -81,8 +81,8 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// TestWanted: a block lasts through a busy moment, and restarts do not use up an integer.
-func TestWanted(t *testing.T) {
+// TestBlockSize: a block lasts through a busy moment, and restarts do not use up an integer.
+func TestBlockSize(t *testing.T) {
 	for _, c := range []struct {
 		kind      pginspect.Type
 		ends      int64 // 0: not known
@@ -100,11 +100,11 @@ func TestWanted(t *testing.T) {
 		{kind: pginspect.Integer, perSecond: 1000, want: 2_147_483},
 	} {
 		s := &pginspect.Sequence{Schema: "public", Name: "s", Type: c.kind, Increment: 1}
-		to := &target{notes: map[string]note{}, paces: map[string]*pace{s.SQL(): {perSecond: c.perSecond}}}
+		to := &target{notes: map[string]note{}, rates: map[string]*usageRate{s.SQL(): {perSecond: c.perSecond}}}
 		if c.ends != 0 {
 			to.notes[s.SQL()] = note{Ends: c.ends}
 		}
-		if got := (&Feeder{Options: Options{Block: c.block, Ahead: 24 * time.Hour}}).wanted(to, s); got != c.want {
+		if got := (&Feeder{Options: Options{Block: c.block, Ahead: 24 * time.Hour}}).blockSize(to, s); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}

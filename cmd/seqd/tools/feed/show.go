@@ -18,7 +18,7 @@ func Table(lines []Line, rows int) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "database\tsequence\tblock\tvalues left\ttime left\t")
 	for _, l := range lines[:min(rows, len(lines))] {
-		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, lasting(l.Lasts), l.Problem)
+		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
 	}
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
@@ -27,7 +27,7 @@ func Table(lines []Line, rows int) string {
 	return b.String()
 }
 
-func lasting(d time.Duration) string {
+func formatTimeLeft(d time.Duration) string {
 	switch {
 	case d > 365*24*time.Hour:
 		return "over a year"

@@ -18,11 +18,11 @@ type source struct {
 }
 
 // queryTimeout limits each operation on a server, so that one hung server does not stall the feeding of the others.
-const patience = time.Minute
+const queryTimeout = time.Minute
 
 // createBlocksTable creates the table in seqd that records the current block of each sequence and server. A row is
 // written in the transaction that allocates its block.
-const record = `
+const createBlocksTable = `
 CREATE SCHEMA IF NOT EXISTS seqd_feed;
 CREATE TABLE IF NOT EXISTS seqd_feed.blocks (
   sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
@@ -32,17 +32,17 @@ func (s *source) connect(ctx context.Context) error {
 	if s.conn != nil && !s.conn.IsClosed() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	conn, err := pginspect.Connect(ctx, s.dsn)
 	if err != nil {
 		return err
 	}
-	var there *string
-	err = conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&there)
+	var existing *string
+	err = conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&existing)
 	// Lock only if the table is missing: after a node fails, a feeder's lock can linger for several seconds.
-	if err == nil && there == nil {
-		_, err = conn.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+record)
+	if err == nil && existing == nil {
+		_, err = conn.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+createBlocksTable)
 	}
 	if err != nil {
 		_ = conn.Close(ctx)
@@ -53,16 +53,16 @@ func (s *source) connect(ctx context.Context) error {
 }
 
 // sourceState is a snapshot of the state stored in seqd.
-type known struct {
+type sourceState struct {
 	blocks map[[2]string]Block // current block, by sequence name and server identity
 	floors map[string]int64    // by sequence name: the furthest value that any database had used when it was taken over
 	at     map[string]int64    // last_value in seqd, by sequence name
 }
 
-func (s *source) read(ctx context.Context) (*known, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *source) read(ctx context.Context) (*sourceState, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	k := &known{blocks: map[[2]string]Block{}, floors: map[string]int64{}, at: map[string]int64{}}
+	k := &sourceState{blocks: map[[2]string]Block{}, floors: map[string]int64{}, at: map[string]int64{}}
 	db, err := pginspect.ReadSequences(ctx, s.conn)
 	if err != nil {
 		return nil, err
@@ -90,25 +90,25 @@ func (s *source) read(ctx context.Context) (*known, error) {
 
 // lockBlocksTable prevents other feeders from allocating blocks until COMMIT. It is a table lock because a newly
 // elected leader grants no advisory locks for several seconds.
-const alone = "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"
+const lockBlocksTable = "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"
 
 // errTaken means that another feeder allocated a block first.
 var errTaken = errors.New("another seqd feed process has already allocated a block for the sequence")
 
 // startPoint specifies where a server's first block starts.
-type beginning struct {
-	behind int64 // furthest value used by the databases; the block starts after it
-	floor  int64 // furthest value that did not come from seqd
+type startPoint struct {
+	after int64 // furthest value used by the databases; the block starts after it
+	floor int64 // furthest value that did not come from seqd
 }
 
 // allocate allocates up to n values for a server and records them as its block. It returns errTaken if the recorded
 // block is no longer seen. For a first block, from specifies the start. If from is nil and the new values directly
 // follow the current block, they extend that block.
-func (s *source) take(ctx context.Context, name, server string, seen *Block, n uint64, from *beginning, of *pginspect.Sequence) (b Block, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *source) allocate(ctx context.Context, name, server string, seen *Block, n uint64, from *startPoint, of *pginspect.Sequence) (b Block, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, alone); err != nil {
+		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
 			return err
 		}
 		var now *Block
@@ -126,11 +126,11 @@ func (s *source) take(ctx context.Context, name, server string, seen *Block, n u
 		floor := int64(0)
 		if from != nil {
 			floor = from.floor
-			if err := s.beyond(ctx, tx, name, from.behind, of); err != nil {
+			if err := s.advancePast(ctx, tx, name, from.after, of); err != nil {
 				return err
 			}
 		}
-		room, err := s.room(ctx, tx, name, of)
+		room, err := s.remaining(ctx, tx, name, of)
 		if err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, taken = now(
 
 // remaining returns the number of values between the position of seqd's sequence and the limit of the target
 // sequence of. seqd's own limit does not apply, because the databases can use different types.
-func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect.Sequence) (uint64, error) {
+func (s *source) remaining(ctx context.Context, tx pgx.Tx, name string, of *pginspect.Sequence) (uint64, error) {
 	at := *of
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&at.Last, &at.Called); err != nil {
 		return 0, err
@@ -171,9 +171,9 @@ func (s *source) room(ctx context.Context, tx pgx.Tx, name string, of *pginspect
 
 // freeze caps a sequence in seqd at its current position, so that it allocates no more values, and returns that
 // position.
-func (s *source) end(ctx context.Context, name string) (last int64, err error) {
+func (s *source) freeze(ctx context.Context, name string) (last int64, err error) {
 	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, alone); err != nil {
+		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
 			return err
 		}
 		var increment int64
@@ -193,15 +193,15 @@ func (s *source) end(ctx context.Context, name string) (last int64, err error) {
 
 // advancePast makes the sequence in seqd continue after from, creating it if necessary. of is the corresponding
 // target sequence.
-func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64, of *pginspect.Sequence) error {
+func (s *source) advancePast(ctx context.Context, tx pgx.Tx, name string, from int64, of *pginspect.Sequence) error {
 	var last, increment, lowest, highest int64
 	var called bool
-	var there *string
-	if err := tx.QueryRow(ctx, "SELECT to_regclass($1)::text", name).Scan(&there); err != nil {
+	var existing *string
+	if err := tx.QueryRow(ctx, "SELECT to_regclass($1)::text", name).Scan(&existing); err != nil {
 		return err
 	}
-	if there == nil {
-		start := after(from, of)
+	if existing == nil {
+		start := nextAfter(from, of)
 		bound := "MINVALUE"
 		if !of.Ascending() {
 			bound = "MAXVALUE"
@@ -231,15 +231,15 @@ func (s *source) beyond(ctx context.Context, tx pgx.Tx, name string, from int64,
 	if increment != of.Increment {
 		return fmt.Errorf("the sequence has INCREMENT %d, but the sequence of the same name in seqd has INCREMENT %d; if the two are unrelated, use a separate database in seqd", of.Increment, increment)
 	}
-	if behind := (from - last) / increment; behind > 0 || behind == 0 && from == last && !called {
-		_, err := tx.Exec(ctx, "SELECT seqd.nextval_range($1::text::regclass, $2)", name, behind+1)
+	if lag := (from - last) / increment; lag > 0 || lag == 0 && from == last && !called {
+		_, err := tx.Exec(ctx, "SELECT seqd.nextval_range($1::text::regclass, $2)", name, lag+1)
 		return err
 	}
 	return nil
 }
 
 // nextAfter returns the first value after from that s would reach with its INCREMENT.
-func after(from int64, s *pginspect.Sequence) int64 {
+func nextAfter(from int64, s *pginspect.Sequence) int64 {
 	steps := (from - s.Last) / s.Increment
 	return s.Last + (steps+1)*s.Increment
 }

@@ -16,18 +16,18 @@ import (
 
 // target is a database whose sequences receive blocks.
 type target struct {
-	dsn    string
-	conn   *pgx.Conn
-	db     *pginspect.Database
-	all    map[string]reach // cached result of readExtents; reset by each poll
-	server string           // identity of the running server; see identity
-	notes  map[string]note
-	paces  map[string]*pace
-	told   map[string]string // latest error message, by sequence name
-	warned map[string]time.Time
-	late   map[string]uint64 // margin, in values, for sequences that outran an earlier takeover attempt
-	spare  map[string]Block  // first blocks that were allocated but could not be applied
-	tries  map[string]int    // number of lock timeouts since each sequence was last altered
+	dsn        string
+	conn       *pgx.Conn
+	db         *pginspect.Database
+	extents    map[string]extent // cached result of readExtents; reset by each poll
+	server     string            // identity of the running server; see identity
+	notes      map[string]note
+	rates      map[string]*usageRate
+	lastErrors map[string]string // latest error message, by sequence name
+	warned     map[string]time.Time
+	margins    map[string]uint64 // margin, in values, for sequences that outran an earlier takeover attempt
+	spare      map[string]Block  // first blocks that were allocated but could not be applied
+	tries      map[string]int    // number of lock timeouts since each sequence was last altered
 }
 
 // note is the state that seqd feed stores in a target database for each sequence: the current block, the server
@@ -46,7 +46,7 @@ type note struct {
 }
 
 // notePrefix is the text that precedes a note's JSON. See pginspect.FedMark.
-var marked = strings.TrimSuffix(pginspect.FedMark, "{")
+var notePrefix = strings.TrimSuffix(pginspect.FedMark, "{")
 
 // split separates a comment into the user's text and the note. n is nil if there is no note.
 func split(comment string) (words string, n *note, err error) {
@@ -55,7 +55,7 @@ func split(comment string) (words string, n *note, err error) {
 		return comment, nil, nil
 	}
 	n = &note{}
-	if err := json.Unmarshal([]byte(comment[i+len(marked):]), n); err != nil {
+	if err := json.Unmarshal([]byte(comment[i+len(notePrefix):]), n); err != nil {
 		return "", nil, errors.New("cannot parse the seqd feed note at the end of the sequence's comment")
 	}
 	return strings.TrimSuffix(comment[:i], "\n"), n, nil
@@ -68,7 +68,7 @@ func comment(s *pginspect.Sequence, words string, n *note) string {
 		if words != "" {
 			words += "\n"
 		}
-		words += marked + string(text)
+		words += notePrefix + string(text)
 	}
 	if words == "" {
 		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
@@ -110,18 +110,18 @@ func (t *target) connect(ctx context.Context) error {
 // Every feeder holds a shared advisory lock in the target database. seqd return takes the same lock exclusively, so
 // it cannot detach sequences while a feeder is running.
 const (
-	feeding  = "SELECT pg_advisory_lock_shared(hashtext('seqd_feed'))"
-	nobodyIs = "SELECT pg_try_advisory_lock(hashtext('seqd_feed'))"
+	takeSharedFeedLock   = "SELECT pg_advisory_lock_shared(hashtext('seqd_feed'))"
+	tryExclusiveFeedLock = "SELECT pg_try_advisory_lock(hashtext('seqd_feed'))"
 )
 
 // read reads the positions and notes of the database's sequences.
 func (t *target) read(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if t.db, err = pginspect.ReadSequences(ctx, t.conn); err != nil {
 		return err
 	}
-	t.notes, t.all = map[string]note{}, nil
+	t.notes, t.extents = map[string]note{}, nil
 	for _, s := range t.db.Sequences {
 		if _, n, err := split(s.Comment); err == nil && n != nil {
 			t.notes[s.SQL()] = *n
@@ -137,7 +137,7 @@ var errChanged = errors.New("the sequence was altered concurrently")
 var errPassed = errors.New("the sequence has already advanced past its new block")
 
 // lockSequence locks s until COMMIT and returns its current state. wait is the lock_timeout.
-func hold(ctx context.Context, tx pgx.Tx, s *pginspect.Sequence, wait string) (now pginspect.Sequence, err error) {
+func lockSequence(ctx context.Context, tx pgx.Tx, s *pginspect.Sequence, wait string) (now pginspect.Sequence, err error) {
 	if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL lock_timeout = '%s'; ALTER SEQUENCE %s CACHE %d", wait, s.SQL(), s.Cache)); err != nil {
 		return now, err
 	}
@@ -153,13 +153,13 @@ FROM pg_sequence WHERE seqrelid = $1`, s.OID).Scan(&now.Min, &now.Max, &now.Comm
 //
 // The sequence is read again under the lock, because the caller's state can be stale if another feeder is running
 // or this one was paused. A block that has already been used must never be applied again.
-func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends int64, behind *int64, wait string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends int64, after *int64, wait string) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	lowest, highest := b.bounds()
 	n := &note{}
 	err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
-		now, err := hold(ctx, tx, s, wait)
+		now, err := lockSequence(ctx, tx, s, wait)
 		if err != nil {
 			return err
 		}
@@ -169,10 +169,10 @@ func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends
 		change := fmt.Sprintf("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d", s.SQL(), lowest, highest)
 		if more := lowest == s.Min && s.Ascending() || highest == s.Max && !s.Ascending(); !more {
 			begin := b.First
-			if behind != nil {
-				begin = b.behind(*behind, s.Increment)
+			if after != nil {
+				begin = b.firstAfter(*after, s.Increment)
 				if !s.Later(begin, now.Last) {
-					begin = b.behind(now.Last, s.Increment)
+					begin = b.firstAfter(now.Last, s.Increment)
 				}
 			}
 			if !s.Later(begin, now.Last) || s.Later(begin, b.Last) {
@@ -183,11 +183,11 @@ func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends
 		if _, err := tx.Exec(ctx, change); err != nil {
 			return err
 		}
-		words, there, err := split(now.Comment)
+		words, existing, err := split(now.Comment)
 		if err != nil {
 			return err
 		}
-		if n = there; n == nil {
+		if n = existing; n == nil {
 			n = &note{Start: s.Start, Min: s.Min, Max: s.Max}
 		}
 		n.Server, n.Block, n.Ends = t.server, b, ends
@@ -203,8 +203,8 @@ func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends
 // lockTimeout returns how long ALTER SEQUENCE may wait for transactions that have called nextval on s. New nextval
 // calls queue behind it, so the timeout is short while the block has time left. When the block is about to run out
 // the timeout is longer, because delaying inserts is better than failing them.
-func (t *target) wait(s *pginspect.Sequence, fed bool) string {
-	lasts := t.paces[s.SQL()].lasts(s.Left(s.Limit(nil)))
+func (t *target) lockTimeout(s *pginspect.Sequence, fed bool) string {
+	lasts := t.rates[s.SQL()].lasts(s.Left(s.Limit(nil)))
 	switch {
 	case fed && lasts < 30*time.Second:
 		return "20s"
@@ -216,7 +216,7 @@ func (t *target) wait(s *pginspect.Sequence, fed bool) string {
 
 // extent describes the used and usable range of a sequence. far is the furthest value that it has returned or that
 // its columns contain. limit is the last value permitted by its original bound and by the types of its columns.
-type reach struct {
+type extent struct {
 	far, limit int64
 	unread     string // if not empty, the reason why far and limit could not be determined
 }
@@ -224,9 +224,9 @@ type reach struct {
 // readExtents returns the extent of every sequence, by name. If no index can be used, it scans only tables of up to
 // unindexed bytes. The result is cached until the next poll; apply accounts for values that are allocated in the
 // meantime.
-func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach, error) {
-	if t.all != nil {
-		return t.all, nil
+func (t *target) readExtents(ctx context.Context, unindexed int64) (map[string]extent, error) {
+	if t.extents != nil {
+		return t.extents, nil
 	}
 	db, err := pginspect.Read(ctx, t.conn)
 	if err != nil {
@@ -245,9 +245,9 @@ func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach
 	for _, u := range db.Unread {
 		unread[u.What] = u.Why
 	}
-	all := map[string]reach{}
+	all := map[string]extent{}
 	for _, s := range db.Sequences {
-		r := reach{far: s.Last, limit: s.Limit(nil), unread: unread[s.SQL()]}
+		r := extent{far: s.Last, limit: s.Limit(nil), unread: unread[s.SQL()]}
 		for _, c := range s.Columns {
 			r.unread = cmp.Or(r.unread, unread[c.SQL()])
 			if l := s.Limit(c); c.Draws() && s.Later(r.limit, l) {
@@ -261,6 +261,6 @@ func (t *target) reaches(ctx context.Context, unindexed int64) (map[string]reach
 		}
 		all[s.SQL()] = r
 	}
-	t.all = all
+	t.extents = all
 	return all, nil
 }

@@ -13,7 +13,7 @@ import (
 
 // usesQuery lists the pairs of sequence and column that pg_depend records: ownership, identity columns and defaults
 // that call nextval.
-const drawing = `
+const usesQuery = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
   WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
@@ -25,15 +25,15 @@ const drawing = `
 
 // lockedTables is a subquery for the tables on which a session holds or awaits an ACCESS EXCLUSIVE lock. Functions
 // such as pg_relation_size and pg_get_expr would block on these tables.
-const locked = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
+const lockedTables = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
   AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`
 
 // readColumns reads the columns that own a sequence, are identity columns, or have a default that calls nextval.
 func (r *reader) readColumns(ctx context.Context) error {
-	if err := r.readUses(ctx, drawing); err != nil {
+	if err := r.readUses(ctx, usesQuery); err != nil {
 		return err
 	}
-	byName, err := r.drawingByName(ctx)
+	byName, err := r.usesByName(ctx)
 	if err != nil || len(byName) == 0 {
 		return err
 	}
@@ -47,7 +47,7 @@ var sequenceByName = regexp.MustCompile(`nextval\(\('((?:[^']|'')+)'::text\)::re
 // usesByName finds the defaults that name their sequence as text, as very old dumps do. PostgreSQL records no
 // dependency for them. An unqualified name is looked up in the table's schema and then in public. The result is a
 // list of VALUES rows for readUses.
-func (r *reader) drawingByName(ctx context.Context) (uses []string, err error) {
+func (r *reader) usesByName(ctx context.Context) (uses []string, err error) {
 	var table uint32
 	var column int16
 	var schema, expression string
@@ -55,7 +55,7 @@ func (r *reader) drawingByName(ctx context.Context) (uses []string, err error) {
 SELECT d.adrelid, d.adnum, n.nspname, pg_get_expr(d.adbin, d.adrelid)
 FROM pg_attrdef d JOIN pg_class c ON c.oid = d.adrelid JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind IN ('r', 'p')
-AND CASE WHEN d.adrelid IN `+locked+` THEN false ELSE pg_get_expr(d.adbin, d.adrelid) LIKE '%nextval((%' END`,
+AND CASE WHEN d.adrelid IN `+lockedTables+` THEN false ELSE pg_get_expr(d.adbin, d.adrelid) LIKE '%nextval((%' END`,
 		[]any{&table, &column, &schema, &expression}, func() {
 			m := sequenceByName.FindStringSubmatch(expression)
 			if m == nil {
@@ -100,8 +100,8 @@ func (r *reader) readUses(ctx context.Context, uses string) error {
 	err := r.each(ctx, `
 WITH uses (seq, tab, col, how) AS (`+uses+`)
 SELECT u.seq, u.how, c.oid, n.nspname, c.relname, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory::text,
-  CASE WHEN c.relkind = 'f' THEN 0 WHEN c.relkind = 'p' OR c.oid IN `+locked+` THEN 1 ELSE pg_relation_size(c.oid) END,
-  CASE WHEN u.how NOT IN ('d', 'n') THEN '' WHEN c.oid IN `+locked+` THEN '?' ELSE pg_get_expr(d.adbin, d.adrelid) END
+  CASE WHEN c.relkind = 'f' THEN 0 WHEN c.relkind = 'p' OR c.oid IN `+lockedTables+` THEN 1 ELSE pg_relation_size(c.oid) END,
+  CASE WHEN u.how NOT IN ('d', 'n') THEN '' WHEN c.oid IN `+lockedTables+` THEN '?' ELSE pg_get_expr(d.adbin, d.adrelid) END
 FROM uses u JOIN pg_class c ON c.oid = u.tab AND c.relkind <> 'v' JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = u.tab AND a.attnum = u.col JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_attrdef d ON d.adrelid = u.tab AND d.adnum = u.col
@@ -115,7 +115,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			t := r.table(table)
 			t.Schema, t.Name, t.Bytes = schema, name, size
 			c := Column{Table: t, Number: number, Name: column, Type: r.typeOf(kind), Default: expression}
-			c.Room = room(modifier, category == "S")
+			c.Room = typmodCapacity(modifier, category == "S")
 			switch {
 			case how == "i":
 				c.Formula = &Formula{Factor: 1}
@@ -127,7 +127,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 				}
 			}
 			if r.root(table) == table {
-				s.feeds(c, how)
+				s.addColumn(c, how)
 			} else {
 				inPartitions = append(inPartitions, use{sequence, c, how})
 			}
@@ -138,14 +138,14 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			s.Columns[i].Table.Bytes += u.column.Table.Bytes
 			continue
 		}
-		s.feeds(u.column, u.how)
+		s.addColumn(u.column, u.how)
 	}
 	return err
 }
 
 // addColumn records a column that uses or owns s, merging it with an existing entry. See readUses for the values of
 // how.
-func (s *Sequence) feeds(c Column, how string) {
+func (s *Sequence) addColumn(c Column, how string) {
 	known := s.column(c.Table, c.Number)
 	known.Name, known.Type, known.Room, known.Formula = c.Name, c.Type, c.Room, cmp.Or(known.Formula, c.Formula)
 	known.Identity, known.Owner = known.Identity || how == "i", known.Owner || how == "a" || how == "i"
@@ -156,7 +156,7 @@ func (s *Sequence) feeds(c Column, how string) {
 
 // typmodCapacity decodes the type modifier of numeric(p, s), varchar(n) or char(n). It returns the maximum number
 // of digits before the decimal point, or of characters, or 0 if there is no modifier.
-func room(modifier int32, text bool) int {
+func typmodCapacity(modifier int32, text bool) int {
 	switch modifier -= 4; {
 	case modifier < 0:
 		return 0

@@ -43,7 +43,7 @@ func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
-		return nil, refused(cfg, err)
+		return nil, connectError(cfg, err)
 	}
 	for _, set := range []string{"SET search_path = ''", "SET row_security = off", "SET lock_timeout = '2s'"} {
 		if _, err := conn.Exec(ctx, set); err != nil {
@@ -71,7 +71,7 @@ func NotGranted(conn *pgx.Conn) error {
 
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains
 // the server's message.
-func refused(cfg *pgx.ConnConfig, err error) error {
+func connectError(cfg *pgx.ConnConfig, err error) error {
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", where(cfg), pg.Severity, pg.Message, pg.Code)
 	}

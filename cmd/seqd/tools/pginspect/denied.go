@@ -55,29 +55,29 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, e
 		}
 	}
 	array := func(values []string) string { return strings.Join(values, ",") }
-	rows, err := conn.Query(ctx, fmt.Sprintf(denied, array(seqs), array(tabs), array(rels), array(byName)))
+	rows, err := conn.Query(ctx, fmt.Sprintf(deniedQuery, array(seqs), array(tabs), array(rels), array(byName)))
 	if err != nil {
 		return nil, err
 	}
 	var found []Denied
 	var u use
 	var role, schema, relation, closed string
-	var everybody bool
+	var public bool
 	var members []string
-	told := map[[2]string]bool{}
-	columns := []any{&u.sequence, &u.table, &schema, &relation, &role, &everybody, &closed, &members}
+	reported := map[[2]string]bool{}
+	columns := []any{&u.sequence, &u.table, &schema, &relation, &role, &public, &closed, &members}
 	_, err = pgx.ForEachRow(rows, columns, func() error {
 		d := Denied{Role: Identifier(role), Into: Name(schema, relation), Sequence: sequences[u.sequence], Column: feeds[u]}
-		if everybody {
+		if public {
 			d.Role = "PUBLIC"
 		}
 		if closed != "" {
 			d.Schema = Identifier(closed)
 		}
-		if told[[2]string{role, closed}] {
+		if reported[[2]string{role, closed}] {
 			return nil
 		}
-		told[[2]string{role, closed}] = closed != ""
+		reported[[2]string{role, closed}] = closed != ""
 		for _, m := range members {
 			d.Members = append(d.Members, Identifier(m))
 		}
@@ -89,7 +89,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, e
 
 // deniedQuery lists the roles that have INSERT on a relation but lack the privilege to use its sequence or its
 // schema.
-const denied = `
+const deniedQuery = `
 WITH RECURSIVE uses AS (
   SELECT * FROM unnest('{%s}'::oid[], '{%s}'::oid[], '{%s}'::oid[], '{%s}'::bool[]) AS u (seq, tab, rel, byname)),
 inserters AS (

@@ -49,7 +49,7 @@ func formulaOf(expression string) *Formula {
 		return nil
 	}
 	p := partOf(query.Targets[0].Expr)
-	if p == nil || !p.draws || p.Factor <= 0 {
+	if p == nil || !p.hasNextval || p.Factor <= 0 {
 		return nil
 	}
 	return &p.Formula
@@ -62,10 +62,10 @@ var plainNextval = regexp.MustCompile(`^\(?nextval\('(?:[^']|'')*'::regclass\)\)
 // the sequence value. Otherwise sql is an expression that computes it.
 type part struct {
 	Formula
-	draws  bool
-	sql    string
-	number *int64 // value of an integer constant; nil otherwise
-	text   string // text of a constant
+	hasNextval bool
+	sql        string
+	number     *int64 // value of an integer constant; nil otherwise
+	text       string // text of a constant
 }
 
 // partOf analyzes an expression. It returns nil if the expression is unsupported.
@@ -122,17 +122,17 @@ func cast(p *part, to parser.TypeName) *part {
 	}
 	switch name := to.Names[len(to.Names)-1]; name {
 	case "text", "varchar":
-		if p.draws {
+		if p.hasNextval {
 			p.Text = true
 		}
 	case "int2", "int4", "int8", "numeric", "regclass":
-		if p.number == nil && !p.draws {
+		if p.number == nil && !p.hasNextval {
 			if n, err := strconv.ParseInt(p.text, 10, 64); err == nil {
 				p.number = &n // '-1'::integer
 			}
 		}
 	case "date", "timestamp", "timestamptz":
-		if p.draws {
+		if p.hasNextval {
 			return nil
 		}
 		p.sql, p.text, p.Length = "("+p.sql+")::pg_catalog."+name, "", -1
@@ -144,18 +144,18 @@ func cast(p *part, to parser.TypeName) *part {
 
 func joined(left, right *part) *part {
 	switch {
-	case left.draws && right.draws:
+	case left.hasNextval && right.hasNextval:
 		return nil
-	case left.draws:
-		left.Text, left.After = true, and(left.After, right.asText())
+	case left.hasNextval:
+		left.Text, left.After = true, concatSQL(left.After, right.asText())
 		left.Length = bothLengths(left.Length, right.Length)
 		return left
-	case right.draws:
-		right.Text, right.Before = true, and(left.asText(), right.Before)
+	case right.hasNextval:
+		right.Text, right.Before = true, concatSQL(left.asText(), right.Before)
 		right.Length = bothLengths(left.Length, right.Length)
 		return right
 	}
-	return &part{sql: and(left.asText(), right.asText()), Formula: Formula{Length: bothLengths(left.Length, right.Length)}}
+	return &part{sql: concatSQL(left.asText(), right.asText()), Formula: Formula{Length: bothLengths(left.Length, right.Length)}}
 }
 
 // asText returns an SQL expression for p as text. p must not contain nextval.
@@ -170,7 +170,7 @@ func (p *part) asText() string {
 }
 
 // concatSQL concatenates two SQL text expressions, either of which may be empty.
-func and(a, b string) string {
+func concatSQL(a, b string) string {
 	switch {
 	case a == "":
 		return b
@@ -189,25 +189,25 @@ func bothLengths(a, b int) int {
 }
 
 func calculated(op string, left, right *part) *part {
-	drawing, n := left, right.number
-	if right.draws {
-		drawing, n = right, left.number
+	operand, n := left, right.number
+	if right.hasNextval {
+		operand, n = right, left.number
 	}
-	if left.draws == right.draws || drawing.Text || n == nil || *n > math.MaxInt32 || *n < math.MinInt32 ||
-		drawing.Factor > math.MaxInt32 || max(drawing.Add, -drawing.Add) > math.MaxInt32 {
+	if left.hasNextval == right.hasNextval || operand.Text || n == nil || *n > math.MaxInt32 || *n < math.MinInt32 ||
+		operand.Factor > math.MaxInt32 || max(operand.Add, -operand.Add) > math.MaxInt32 {
 		return nil
 	}
 	switch {
 	case op == "*":
-		drawing.Factor, drawing.Add = drawing.Factor**n, drawing.Add**n
+		operand.Factor, operand.Add = operand.Factor**n, operand.Add**n
 	case op == "+":
-		drawing.Add += *n
-	case op == "-" && left.draws:
-		drawing.Add -= *n
+		operand.Add += *n
+	case op == "-" && left.hasNextval:
+		operand.Add -= *n
 	default:
 		return nil
 	}
-	return drawing
+	return operand
 }
 
 // called analyzes a function call. An unqualified name belongs to pg_catalog, because with an empty search_path
@@ -219,7 +219,7 @@ func called(f *parser.FuncCall) *part {
 	}
 	name := f.Name[len(f.Name)-1]
 	if name == "nextval" && len(f.Args) == 1 {
-		return &part{draws: true, Formula: plain}
+		return &part{hasNextval: true, Formula: plain}
 	}
 	var args []*part
 	for _, a := range f.Args {
@@ -239,18 +239,18 @@ func called(f *parser.FuncCall) *part {
 		}
 		all.Text = true
 		return all
-	case name == "lpad" && len(args) == 3 && args[0].draws && args[0].Before == "" && args[0].After == "" &&
+	case name == "lpad" && len(args) == 3 && args[0].hasNextval && args[0].Before == "" && args[0].After == "" &&
 		args[1].number != nil && args[2].text == "0":
 		args[0].Text, args[0].Zeros, args[0].Most = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
 		return args[0]
-	case name == "to_char" && len(args) == 2 && args[0].draws && !args[0].Text:
+	case name == "to_char" && len(args) == 2 && args[0].hasNextval && !args[0].Text:
 		return formatted(args[0], args[1].text)
-	case name == "format" && len(args) == 2 && args[1].draws && strings.Count(args[0].text, "%") == 1:
+	case name == "format" && len(args) == 2 && args[1].hasNextval && strings.Count(args[0].text, "%") == 1:
 		if before, after, ok := strings.Cut(args[0].text, "%s"); ok {
 			return joined(joined(text(before), args[1]), text(after))
 		}
 	}
-	return ofTime(name, args)
+	return timeCall(name, args)
 }
 
 func text(s string) *part {
@@ -273,10 +273,10 @@ func formatted(p *part, format string) *part {
 }
 
 // timeCall analyzes a call of one of the supported date and time functions. It returns nil for any other function.
-func ofTime(name string, args []*part) *part {
+func timeCall(name string, args []*part) *part {
 	var sql []string
 	for _, a := range args {
-		if a.draws {
+		if a.hasNextval {
 			return nil
 		}
 		sql = append(sql, a.sql)
@@ -293,7 +293,7 @@ func ofTime(name string, args []*part) *part {
 
 // apply returns the number that the column stores for a sequence value. For a text column, that is the number
 // embedded in the text. The result is clamped to the range of int64.
-func (f *Formula) of(value int64) int64 {
+func (f *Formula) apply(value int64) int64 {
 	n := big.NewInt(value)
 	n.Add(n.Mul(n, big.NewInt(f.Factor)), big.NewInt(f.Add))
 	switch {
@@ -306,13 +306,13 @@ func (f *Formula) of(value int64) int64 {
 }
 
 // invert returns the sequence value for which the column stores number.
-func (f *Formula) from(number int64) int64 {
+func (f *Formula) invert(number int64) int64 {
 	return new(big.Int).Div(new(big.Int).Sub(big.NewInt(number), big.NewInt(f.Add)), big.NewInt(f.Factor)).Int64()
 }
 
 // valueRange returns the smallest and largest sequence values for which the column's number is between lowest and
 // highest.
-func (f *Formula) values(lowest, highest int64) (first, last int64) {
+func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
 	quotient := func(n int64, up bool) int64 {
 		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)), big.NewInt(f.Factor), new(big.Int))
 		if up && rest.Sign() > 0 {
@@ -331,7 +331,7 @@ func (f *Formula) values(lowest, highest int64) (first, last int64) {
 
 // numberSQL returns an SQL expression that extracts the number from column. It yields NULL for strings that the
 // default cannot have produced.
-func (f *Formula) number(column string) string {
+func (f *Formula) numberSQL(column string) string {
 	if !f.Text {
 		return column
 	}

@@ -40,10 +40,10 @@ func TestFormula(t *testing.T) {
 		}
 	}
 	f := Formula{Factor: 10, Add: 3}
-	if first, last := f.values(0, 100); first != 0 || last != 9 || f.of(9) != 93 || f.from(93) != 9 || f.of(1<<62) != 1<<63-1 {
-		t.Errorf("of %d to %d, %d, %d, %d", first, last, f.of(9), f.from(93), f.of(1<<62))
+	if first, last := f.valueRange(0, 100); first != 0 || last != 9 || f.apply(9) != 93 || f.invert(93) != 9 || f.apply(1<<62) != 1<<63-1 {
+		t.Errorf("of %d to %d, %d, %d, %d", first, last, f.apply(9), f.invert(93), f.apply(1<<62))
 	}
-	if sql := (&Formula{Text: true, Before: "'a'", After: "'b'"}).number(`"c"`); strings.Count(sql, "'a'") != 4 {
+	if sql := (&Formula{Text: true, Before: "'a'", After: "'b'"}).numberSQL(`"c"`); strings.Count(sql, "'a'") != 4 {
 		t.Error(sql)
 	}
 }

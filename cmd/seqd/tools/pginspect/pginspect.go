@@ -153,7 +153,7 @@ func (c *Column) bounds() (lowest, highest int64) {
 		highest = int64(math.Pow10(digits)) - 1
 		lowest = max(lowest, -highest)
 	}
-	return f.values(lowest, highest)
+	return f.valueRange(lowest, highest)
 }
 
 // UsesSequence reports whether inserts fill the column from the sequence, as an identity column or through its
@@ -242,7 +242,7 @@ func Name(schema, name string) string { return Identifier(schema) + "." + Identi
 // Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
 // sequences.
 func Identifier(name string) string {
-	if !strings.ContainsFunc(name, hidden) {
+	if !strings.ContainsFunc(name, unprintable) {
 		return parser.QuoteIdent(name)
 	}
 	return escaped(`U&"`, name, '"', `\%04x`)
@@ -250,7 +250,7 @@ func Identifier(name string) string {
 
 // Literal returns text as an SQL string literal. Like Identifier, it escapes unprintable characters.
 func Literal(text string) string {
-	if !strings.ContainsFunc(text, hidden) && !strings.Contains(text, `\`) {
+	if !strings.ContainsFunc(text, unprintable) && !strings.Contains(text, `\`) {
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
 	return escaped("E'", text, '\'', `\u%04x`)
@@ -263,7 +263,7 @@ func escaped(open, text string, quote rune, format string) string {
 	b.WriteString(open)
 	for _, r := range text {
 		switch {
-		case hidden(r):
+		case unprintable(r):
 			fmt.Fprintf(&b, format, r)
 			continue
 		case r == quote, r == '\\':
@@ -275,6 +275,6 @@ func escaped(open, text string, quote rune, format string) string {
 	return b.String()
 }
 
-func hidden(r rune) bool {
+func unprintable(r rune) bool {
 	return r < ' ' || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029 || r >= 0x202a && r <= 0x202e
 }

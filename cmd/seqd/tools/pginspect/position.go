@@ -11,7 +11,7 @@ import (
 
 // batchSize is the number of sequences or tables that one query reads. With batching, ten thousand of them take
 // only seconds.
-const together = 100
+const batchSize = 100
 
 // ReadPositions reads the current position of each sequence. It selects from the sequences themselves, because
 // pg_sequences shows no last_value for a sequence that was reset or never used.
@@ -20,7 +20,7 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences
 	for _, s := range sequences {
 		byOID[s.OID], s.Read = s, false
 	}
-	return db.all(ctx, conn, len(sequences), func(i int) (name, query string) {
+	return db.queryAll(ctx, conn, len(sequences), func(i int) (name, query string) {
 		s := sequences[i]
 		return s.SQL(), fmt.Sprintf("SELECT %d::int8, last_value, is_called FROM %s", s.OID, s.SQL())
 	}, func(rows pgx.Rows) error {
@@ -36,7 +36,7 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences
 
 // queryAll runs n queries that return the same columns, batched with UNION ALL, and calls row for each result row.
 // If a batch fails, its queries are retried one by one, and those that fail again are recorded in db.Unread.
-func (db *Database) all(ctx context.Context, conn *pgx.Conn, n int, query func(i int) (name, query string), row func(pgx.Rows) error) error {
+func (db *Database) queryAll(ctx context.Context, conn *pgx.Conn, n int, query func(i int) (name, query string), row func(pgx.Rows) error) error {
 	ask := func(sql string) error {
 		rows, err := conn.Query(ctx, sql)
 		if err != nil {
@@ -50,9 +50,9 @@ func (db *Database) all(ctx context.Context, conn *pgx.Conn, n int, query func(i
 		}
 		return rows.Err()
 	}
-	for from := 0; from < n; from += together {
-		to := min(from+together, n)
-		parts := make([]string, 0, together)
+	for from := 0; from < n; from += batchSize {
+		to := min(from+batchSize, n)
+		parts := make([]string, 0, batchSize)
 		for i := from; i < to; i++ {
 			_, sql := query(i)
 			parts = append(parts, "("+sql+")")
@@ -97,7 +97,7 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 			if !c.Formula.Plain() && !c.Table.Unique(c.Number) {
 				continue // in a non-unique column, a matching label need not come from the sequence
 			}
-			if why := c.slow(); why != "" && c.Table.Bytes > unindexed {
+			if why := c.scanReason(); why != "" && c.Table.Bytes > unindexed {
 				why = fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, c.Table.Bytes>>20)
 				db.Unread = append(db.Unread, Unread{c.SQL(), why})
 				continue
@@ -105,15 +105,15 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 			asked = append(asked, Beyond{Sequence: s, Column: c})
 		}
 	}
-	if err := db.farthest(ctx, conn, asked, func(b *Beyond) (string, *int64) { return b.query(true), &b.Last }); err != nil {
+	if err := db.queryValues(ctx, conn, asked, func(b *Beyond) (string, *int64) { return b.query(true), &b.Last }); err != nil {
 		return nil, err
 	}
-	return db.stillBeyond(ctx, conn, slices.DeleteFunc(asked, func(b Beyond) bool { return !b.found }))
+	return db.confirmConflicts(ctx, conn, slices.DeleteFunc(asked, func(b Beyond) bool { return !b.found }))
 }
 
 // scanReason explains why finding the column's largest number requires a full table scan. It returns "" if an index
 // can be used.
-func (c *Column) slow() string {
+func (c *Column) scanReason() string {
 	switch {
 	case c.Formula.Text:
 		return "the column embeds its numbers in text, so no index can find the largest one"
@@ -125,8 +125,8 @@ func (c *Column) slow() string {
 
 // queryValues runs one query for each element of asked. The function query returns the SQL and the field that
 // receives the result, converted to a sequence value. A NULL result is ignored.
-func (db *Database) farthest(ctx context.Context, conn *pgx.Conn, asked []Beyond, query func(*Beyond) (string, *int64)) error {
-	return db.all(ctx, conn, len(asked), func(i int) (name, sql string) {
+func (db *Database) queryValues(ctx context.Context, conn *pgx.Conn, asked []Beyond, query func(*Beyond) (string, *int64)) error {
+	return db.queryAll(ctx, conn, len(asked), func(i int) (name, sql string) {
 		sql, _ = query(&asked[i])
 		return asked[i].Column.SQL(), fmt.Sprintf("SELECT %d::int8, (%s)::int8", i, sql)
 	}, func(rows pgx.Rows) error {
@@ -135,7 +135,7 @@ func (db *Database) farthest(ctx context.Context, conn *pgx.Conn, asked []Beyond
 		err := rows.Scan(&i, &value)
 		if err == nil && value != nil {
 			_, to := query(&asked[i])
-			*to, asked[i].found = asked[i].Column.Formula.from(*value), true
+			*to, asked[i].found = asked[i].Column.Formula.invert(*value), true
 		}
 		return err
 	})
@@ -148,11 +148,11 @@ func (b *Beyond) query(farthest bool) string {
 	s, f, from := b.Sequence, b.Column.Formula, b.Column.Table.SQL()
 	column := Identifier(b.Column.Name)
 	if f.Text {
-		from = fmt.Sprintf("(SELECT %s AS number FROM %s) AS numbers", f.number(column), from)
+		from = fmt.Sprintf("(SELECT %s AS number FROM %s) AS numbers", f.numberSQL(column), from)
 		column = "number"
 	}
 	next, _ := s.Next()
-	begin, end := f.of(next), f.of(s.Limit(nil)) // the sequence never reaches values past its limit
+	begin, end := f.apply(next), f.apply(s.Limit(nil)) // the sequence never reaches values past its limit
 	function := "min"
 	if s.Ascending() == farthest {
 		function = "max"
@@ -167,7 +167,7 @@ func (b *Beyond) query(farthest bool) string {
 // confirmConflicts removes false positives from suspects and sets First in the rest. Rows inserted after the
 // positions were first read may have taken their values from the sequence, so it reads the positions again. A value
 // that was already in the table and is still ahead of the sequence is a real conflict.
-func (db *Database) stillBeyond(ctx context.Context, conn *pgx.Conn, suspects []Beyond) ([]Beyond, error) {
+func (db *Database) confirmConflicts(ctx context.Context, conn *pgx.Conn, suspects []Beyond) ([]Beyond, error) {
 	var sequences []*Sequence
 	for _, b := range suspects {
 		if !slices.Contains(sequences, b.Sequence) {
@@ -181,6 +181,6 @@ func (db *Database) stillBeyond(ctx context.Context, conn *pgx.Conn, suspects []
 		next, more := b.Sequence.Next()
 		return !b.Sequence.Read || !more || b.Sequence.Ascending() && b.Last < next || !b.Sequence.Ascending() && b.Last > next
 	})
-	err := db.farthest(ctx, conn, suspects, func(b *Beyond) (string, *int64) { return b.query(false), &b.First })
+	err := db.queryValues(ctx, conn, suspects, func(b *Beyond) (string, *int64) { return b.query(false), &b.First })
 	return suspects, err
 }

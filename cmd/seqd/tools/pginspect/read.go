@@ -212,7 +212,7 @@ func (r *reader) readInserts(ctx context.Context) error {
 	err := r.conn.QueryRow(ctx, `
 SELECT coalesce(extract(epoch FROM now() - stats_reset), 0)::float8 FROM pg_stat_database
 WHERE datname = current_database()`).Scan(&seconds)
-	if err != nil || seconds < enoughToCount.Seconds() {
+	if err != nil || seconds < minStatsAge.Seconds() {
 		return err
 	}
 	var table uint32
@@ -238,4 +238,4 @@ WHERE d.classoid = 'pg_class'::regclass AND d.objsubid = 0`, []any{&oid, &text},
 }
 
 // minStatsAge is how long statistics must have been collected before an insert rate is derived from them.
-const enoughToCount = time.Hour
+const minStatsAge = time.Hour

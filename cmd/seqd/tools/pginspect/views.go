@@ -21,7 +21,7 @@ AND NOT EXISTS (SELECT FROM pg_rewrite r WHERE r.ev_class = c.oid AND r.rulename
 AND NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid)
 AND NOT EXISTS (
   SELECT FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
-  WHERE r.ev_class = c.oid AND d.refclassid = 'pg_class'::regclass AND d.refobjid IN `+locked+`))
+  WHERE r.ev_class = c.oid AND d.refclassid = 'pg_class'::regclass AND d.refobjid IN `+lockedTables+`))
 SELECT oid, nspname, relname, pg_get_viewdef(oid) FROM simple WHERE pg_relation_is_updatable(oid, false) & 8 = 8`)
 	if err != nil {
 		return nil, err

@@ -73,12 +73,12 @@ func (c *conn) cancel() { _ = c.net.SetDeadline(time.Unix(1, 0)) }
 
 // roundTrip sends a message and reads the complete response. An ErrorResponse from the server is returned in
 // answer, not in err.
-func (c *conn) ask(message []byte, deadline time.Time) (answer result.Error, err error) {
+func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Error, err error) {
 	if err := c.net.SetDeadline(deadline); err != nil {
 		return answer, err
 	}
 	if _, err := c.net.Write(message); err != nil {
-		return answer, c.told(err)
+		return answer, c.writeError(err)
 	}
 	var r received
 	for !r.ready && err == nil {
@@ -110,7 +110,7 @@ func (c *conn) receive(r *received, binaryValues bool) error {
 	}
 	n, err := c.in.Read(c.buf[c.w:])
 	if err != nil {
-		return c.lost(r, err)
+		return c.readError(r, err)
 	}
 	c.w += n
 	return c.messages(r, binaryValues)
@@ -164,7 +164,7 @@ var errNoAnswer = fmt.Errorf("no response within %v", answerTimeout)
 
 // readError returns a descriptive error for a failed read. If the server sent an error before it closed the
 // connection, that error is the reason.
-func (c *conn) lost(r *received, err error) error {
+func (c *conn) readError(r *received, err error) error {
 	switch {
 	case r.failed != nil:
 		return fmt.Errorf("%s (SQLSTATE %s)", r.failed.Message, r.failed.SQLState)
@@ -178,7 +178,7 @@ func (c *conn) lost(r *received, err error) error {
 
 // writeError is like readError, for a failed write. It first reads any pending input, which may contain the
 // server's error.
-func (c *conn) told(err error) error {
+func (c *conn) writeError(err error) error {
 	var r received
 	_ = c.net.SetReadDeadline(time.Now().Add(time.Second))
 	for !r.ready {
@@ -186,7 +186,7 @@ func (c *conn) told(err error) error {
 			break
 		}
 	}
-	return c.lost(&r, err)
+	return c.readError(&r, err)
 }
 
 // row counts the value in a DataRow message.

@@ -74,7 +74,7 @@ type Tally struct {
 const answerTimeout = 30 * time.Second
 
 // closeTimeout is how long a client waits for the server to close a session.
-const goodbyeTimeout = 5 * time.Second
+const closeTimeout = 5 * time.Second
 
 // Fleet is a set of connected clients that run the same load.
 type Fleet struct {
@@ -205,12 +205,12 @@ type client struct {
 	fleet  *Fleet
 	server *pgconn.Config
 	*messages
-	conn  *conn
-	open  atomic.Pointer[conn] // copy of conn for the goroutine that cancels the run
-	since int                  // statements since the session was opened or discarded
-	share int                  // value of since at which to reconnect or discard; 0 means never
-	drawn bool                 // whether a value was received since the session was opened or discarded
-	tally Tally                // counters since the last Take
+	conn     *conn
+	open     atomic.Pointer[conn] // copy of conn for the goroutine that cancels the run
+	since    int                  // statements since the session was opened or discarded
+	renewAt  int                  // value of since at which to reconnect or discard; 0 means never
+	gotValue bool                 // whether a value was received since the session was opened or discarded
+	tally    Tally                // counters since the last Take
 }
 
 // connect opens a session.
@@ -224,14 +224,14 @@ func (c *client) connect(ctx context.Context) (err error) {
 
 // prepare initializes a new or discarded session and creates its prepared statement, if the protocol uses one.
 func (c *client) prepare(deadline time.Time) error {
-	c.since, c.drawn = 0, false
+	c.since, c.gotValue = 0, false
 	if every := c.fleet.load.Every; every > 0 {
-		c.share = 1 + rand.IntN(2*every-1)
+		c.renewAt = 1 + rand.IntN(2*every-1)
 	}
 	if c.parse == nil {
 		return nil
 	}
-	answer, err := c.conn.ask(c.parse, deadline)
+	answer, err := c.conn.roundTrip(c.parse, deadline)
 	if err == nil && answer.SQLState != "" {
 		err = fmt.Errorf("%s (SQLSTATE %s)", answer.Message, answer.SQLState)
 	}
@@ -244,14 +244,14 @@ func (c *client) run(ctx context.Context, until time.Time) {
 	case c.tally.Failure != nil:
 		return
 	case c.conn == nil:
-		c.fails(errors.New("the session is already closed"))
+		c.fail(errors.New("the session is already closed"))
 		return
 	}
 	// Stop waiting for responses when ctx is canceled.
 	defer context.AfterFunc(ctx, func() { c.open.Load().cancel() })()
 	err := c.conn.net.SetDeadline(until.Add(answerTimeout))
 	for now := time.Now(); err == nil && now.Before(until) && ctx.Err() == nil; {
-		if c.share > 0 && c.since >= c.share {
+		if c.renewAt > 0 && c.since >= c.renewAt {
 			err = c.renew(ctx, until)
 			now = time.Now()
 		} else {
@@ -259,11 +259,11 @@ func (c *client) run(ctx context.Context, until time.Time) {
 		}
 	}
 	if err != nil {
-		c.fails(err)
+		c.fail(err)
 	}
 }
 
-func (c *client) fails(err error) {
+func (c *client) fail(err error) {
 	c.tally.Failure = err
 	c.tally.Errors = append(c.tally.Errors, result.Error{Message: err.Error(), Count: 1})
 	if c.conn != nil {
@@ -276,8 +276,8 @@ func (c *client) fails(err error) {
 func (c *client) round(sent time.Time) (now time.Time, err error) {
 	highest := &c.fleet.highest
 	floor := highest.Load()
-	if _, err := c.conn.net.Write(c.draw); err != nil {
-		return sent, c.conn.told(err)
+	if _, err := c.conn.net.Write(c.request); err != nil {
+		return sent, c.conn.writeError(err)
 	}
 	r := received{floor: floor, top: floor}
 	for !r.ready {
@@ -292,7 +292,7 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 		}
 	}
 	c.since += c.fleet.load.Depth
-	c.drawn = c.drawn || r.values > 0
+	c.gotValue = c.gotValue || r.values > 0
 	c.tally.Values += r.values
 	c.tally.Statements += r.statements
 	c.tally.OutOfOrder += r.below
@@ -339,17 +339,17 @@ func (c *client) renew(ctx context.Context, until time.Time) error {
 }
 
 func (c *client) discard(deadline time.Time) error {
-	answer, err := c.conn.ask(discardAll, deadline)
+	answer, err := c.conn.roundTrip(discardAll, deadline)
 	if err != nil {
 		return err
 	}
 	if answer.SQLState != "" {
 		return fmt.Errorf("DISCARD ALL: %s (SQLSTATE %s)", answer.Message, answer.SQLState)
 	}
-	if c.drawn {
+	if c.gotValue {
 		c.tally.Discards++
 	}
-	c.drawn = false
+	c.gotValue = false
 	return nil
 }
 
@@ -359,13 +359,13 @@ func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return
 	}
-	deadline := now.Add(goodbyeTimeout)
-	if c.fleet.load.Session == result.Discard && c.drawn {
+	deadline := now.Add(closeTimeout)
+	if c.fleet.load.Session == result.Discard && c.gotValue {
 		_ = c.discard(deadline) // if this fails, the session is counted in SessionEnds instead
 	}
-	if c.drawn {
+	if c.gotValue {
 		c.tally.SessionEnds++
 	}
 	c.conn.close(deadline)
-	c.conn, c.drawn = nil, false
+	c.conn, c.gotValue = nil, false
 }

@@ -61,18 +61,18 @@ func Preset(name string, given Axes) (Axes, error) {
 	if len(a.Nodes) == 0 {
 		a.Nodes = []int{1}
 	}
-	instead(&a.Cache, given.Cache)
-	instead(&a.Clients, given.Clients)
-	instead(&a.Protocol, given.Protocol)
-	instead(&a.Depth, given.Depth)
-	instead(&a.Batch, given.Batch)
-	instead(&a.Session, given.Session)
-	instead(&a.Prelog, given.Prelog)
-	instead(&a.Nodes, given.Nodes)
+	override(&a.Cache, given.Cache)
+	override(&a.Clients, given.Clients)
+	override(&a.Protocol, given.Protocol)
+	override(&a.Depth, given.Depth)
+	override(&a.Batch, given.Batch)
+	override(&a.Session, given.Session)
+	override(&a.Prelog, given.Prelog)
+	override(&a.Nodes, given.Nodes)
 	return a, nil
 }
 
-func instead[T any](axis *[]T, given []T) {
+func override[T any](axis *[]T, given []T) {
 	if len(given) > 0 {
 		*axis = given
 	}

@@ -8,8 +8,8 @@ import (
 
 // apply configures the plot axis a to show the range from low to high with scale s.
 func (s scale) apply(a *plot.Axis, low, high float64) {
-	if s.form == logged && low <= 0 { // A log scale cannot show zero, which occurs if a round received no values.
-		s.form = loggedUp
+	if s.form == logarithmic && low <= 0 { // A log scale cannot show zero, which occurs if a round received no values.
+		s.form = logarithmic1p
 	}
 	switch s.form {
 	case linear:
@@ -17,27 +17,27 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 		if high <= 0 {
 			a.Max = 1
 		}
-		a.Tick.Marker = relabelled{s.show}
-	case logged:
+		a.Tick.Marker = relabeled{s.show}
+	case logarithmic:
 		a.Scale = plot.LogScale{}
 		a.Min, a.Max = low, high
 		if s.ticks == nil {
 			a.Min, a.Max = low/1.15, high*1.15
 			a.Tick.Marker = plot.ConstantTicks(decades(a.Min, a.Max, s.show))
 		}
-	case loggedUp:
-		a.Scale = logUp{}
+	case logarithmic1p:
+		a.Scale = log1pScale{}
 		a.Min, a.Max = 0, max(high*1.15, 1)
 		ticks := append([]plot.Tick{{Value: 0, Label: s.show(0)}}, decades(1, a.Max, s.show)...)
 		a.Tick.Marker = plot.ConstantTicks(ticks)
-	case named:
+	case categorical:
 		a.Min, a.Max = -0.5, float64(len(s.ticks))-0.5
-	case nines:
+	case percentiles:
 		a.Min, a.Max = nine(0.5), max(high, nine(0.99))
 		var ticks []plot.Tick
 		for _, q := range []float64{0.5, 0.9, 0.99, 0.999, 0.9999} {
 			if nine(q) <= a.Max+1e-9 {
-				ticks = append(ticks, plot.Tick{Value: nine(q), Label: shareSaid(q)})
+				ticks = append(ticks, plot.Tick{Value: nine(q), Label: formatQuantile(q)})
 			}
 		}
 		a.Tick.Marker = plot.ConstantTicks(ticks)
@@ -47,7 +47,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 		every := (len(s.ticks) + 9) / 10 // show at most ten labels
 		for i, t := range s.ticks {
 			label := t.label
-			if i%every > 0 && s.form != named {
+			if i%every > 0 && s.form != categorical {
 				label = ""
 			}
 			ticks = append(ticks, plot.Tick{Value: t.at, Label: label})
@@ -57,16 +57,16 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 }
 
 // log1pScale is a log(1+x) scale, which unlike a log scale can show zero.
-type logUp struct{}
+type log1pScale struct{}
 
-func (logUp) Normalize(min, max, x float64) float64 {
+func (log1pScale) Normalize(min, max, x float64) float64 {
 	return (math.Log1p(x) - math.Log1p(min)) / (math.Log1p(max) - math.Log1p(min))
 }
 
 // relabeled is a plot.Ticker that keeps gonum's major ticks but formats their labels with show.
-type relabelled struct{ show func(float64) string }
+type relabeled struct{ show func(float64) string }
 
-func (r relabelled) Ticks(min, max float64) []plot.Tick {
+func (r relabeled) Ticks(min, max float64) []plot.Tick {
 	ticks := plot.DefaultTicks{}.Ticks(min, max)
 	kept := ticks[:0]
 	for _, t := range ticks {

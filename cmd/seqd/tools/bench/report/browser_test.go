@@ -55,11 +55,11 @@ const examine = `(() => {
 // can be read, and nothing is fetched or complained of.
 func TestPageInBrowser(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "report.html")
-	var page bytes.Buffer
-	if err := HTML(&page, made()); err != nil {
+	var doc bytes.Buffer
+	if err := HTML(&doc, syntheticRun()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, page.Bytes(), 0o600); err != nil {
+	if err := os.WriteFile(file, doc.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	b := browser.Start(t)

@@ -20,7 +20,7 @@ func numeric(header, about string, show func(float64) string, of func(*cell) flo
 		func(c *cell) bool { return known(of(c)) }}
 }
 
-func ratioColumn(about string, of func(*cell) comparedTo) column {
+func ratioColumn(about string, of func(*cell) relative) column {
 	return column{"ratio", about,
 		func(c *cell) string {
 			r := of(c)
@@ -51,13 +51,13 @@ func groups(first string, targets int) []group {
 		numeric("±", "largest deviation of a round from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
 	}
 	if targets > 1 {
-		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence)", func(c *cell) comparedTo { return c.ratio }))
+		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence)", func(c *cell) relative { return c.ratio }))
 	}
 	cost := []column{
 		numeric("CPU s/M", "server CPU seconds per million values", digits, func(c *cell) float64 { return c.cpu }),
 	}
 	if targets > 1 {
-		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) comparedTo { return c.cpuRatio }))
+		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) relative { return c.cpuRatio }))
 	}
 	cost = append(cost,
 		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 values", digits, func(c *cell) float64 { return c.records }),
@@ -99,7 +99,7 @@ func shown(list []group, cells []cell) []group {
 }
 
 // curve returns a target's cells for a family of points, omitting those that were not measured.
-func (v *view) curve(target int, f family) []*cell {
+func (v *page) curve(target int, f family) []*cell {
 	var list []*cell
 	for _, p := range f.points {
 		if c := v.at(target, p); c != nil && known(c.rate.median) {
@@ -110,7 +110,7 @@ func (v *view) curve(target int, f family) []*cell {
 }
 
 // kneeAlong returns the knee of a curve that is ordered by CACHE.
-func (v *view) kneeAlong(curve []*cell) knee {
+func (v *page) kneeAlong(curve []*cell) knee {
 	var medians []float64
 	var rounds [][]float64
 	for _, c := range curve {
@@ -124,6 +124,6 @@ func (v *view) kneeAlong(curve []*cell) knee {
 	return kneeOf(medians, rounds)
 }
 
-func (v *view) cacheOf(c *cell) string {
+func (v *page) cacheOf(c *cell) string {
 	return cacheAxis.label(v.Points[c.point])
 }

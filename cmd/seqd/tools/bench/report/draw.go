@@ -57,7 +57,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 		}
 		c.Max.Y -= 4
 	}
-	c.Max.Y -= names(c, f)
+	c.Max.Y -= drawLegend(c, f)
 	c.FillText(small, vg.Point{X: c.Min.X, Y: c.Max.Y - 9}, f.y.label)
 	c.Max.Y -= 17
 	p := newPlot(f)
@@ -74,7 +74,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 }
 
 // drawLegend draws the legend, in as many rows as needed, and returns its height.
-func names(c draw.Canvas, f figure) vg.Length {
+func drawLegend(c draw.Canvas, f figure) vg.Length {
 	const row, sample, gap = 15, 22, 14
 	x, y := c.Min.X, c.Max.Y-9
 	put := func(name string, sampleOf func(from, to vg.Length, y vg.Length)) {
@@ -87,9 +87,9 @@ func names(c draw.Canvas, f figure) vg.Length {
 		x += width + gap
 	}
 	for _, s := range f.series {
-		k := lookOf(s.target)
+		k := styleOf(s.target)
 		put(s.name, func(from, to, y vg.Length) {
-			if f.x.form != named {
+			if f.x.form != categorical {
 				c.StrokeLine2(k.line(), from, y, to, y)
 			}
 			c.DrawGlyph(k.marker(), vg.Point{X: (from + to) / 2, Y: y})
@@ -156,14 +156,14 @@ func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
 
 // plottersOf returns the plotters for a series: range bars, a connecting line and markers.
 func plottersOf(f figure, s series) []plot.Plotter {
-	k := lookOf(s.target)
+	k := styleOf(s.target)
 	var list []plot.Plotter
 	list = append(list, bars{s.marks, k.light})
 	var points plotter.XYs
 	for _, m := range s.marks {
 		points = append(points, plotter.XY{X: m.x, Y: m.y})
 	}
-	if f.x.form != named && len(points) > 1 {
+	if f.x.form != categorical && len(points) > 1 {
 		list = append(list, &plotter.Line{XYs: points, LineStyle: k.line()})
 	}
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})

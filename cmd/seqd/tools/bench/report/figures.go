@@ -44,11 +44,11 @@ type mark struct {
 type form int
 
 const (
-	linear   form = iota // linear, starting at zero
-	logged               // logarithmic
-	loggedUp             // log(1+x), so that zero can be shown
-	named                // one position per category
-	nines                // percentiles, with 90%, 99%, 99.9% and so on evenly spaced
+	linear        form = iota // linear, starting at zero
+	logarithmic               // logarithmic
+	logarithmic1p             // log(1+x), so that zero can be shown
+	categorical               // one position per category
+	percentiles               // percentiles, with 90%, 99%, 99.9% and so on evenly spaced
 )
 
 type scale struct {
@@ -64,7 +64,7 @@ type tick struct {
 }
 
 // sections returns all figures for the run, grouped by topic.
-func (v *view) sections() []section {
+func (v *page) sections() []section {
 	cacheAbout := "Each marker is the median of the rounds. Bars span the slowest to the fastest round. " + kneeRule
 	list := []section{
 		{"throughput", "Throughput vs. CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
@@ -92,9 +92,9 @@ func (v *view) sections() []section {
 var axisNames = map[string]string{"clients": "clients", "batch": "values per statement", "protocol": "protocol", "session": "session style"}
 
 // alongCache returns one figure for each family of points that differ only in CACHE.
-func (v *view) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
+func (v *page) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
 
-func (v *view) along(x axis, f func(family) figure) []figure {
+func (v *page) along(x axis, f func(family) figure) []figure {
 	if !v.axes.varies(x) {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (v *view) along(x axis, f func(family) figure) []figure {
 		if len(fig.series) == 0 {
 			continue
 		}
-		fig.subtitle = said(v.Points[fam.points[0]], fam.rest)
+		fig.subtitle = describe(v.Points[fam.points[0]], fam.rest)
 		for _, r := range fam.rest {
 			fig.id += "-" + r.id + "-" + r.label(v.Points[fam.points[0]])
 		}
@@ -136,7 +136,7 @@ func slug(s string) string {
 
 // eachTarget returns one series per target. It calls of to convert each of the target's cells in the family to a
 // mark.
-func (v *view) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []series {
+func (v *page) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []series {
 	var list []series
 	for t, target := range v.Targets {
 		s := series{target: t, name: target.Name}
@@ -152,17 +152,17 @@ func (v *view) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []seri
 	return list
 }
 
-func (v *view) tip(c *cell, what string) string {
+func (v *page) tip(c *cell, what string) string {
 	where := v.Targets[c.target].Name
 	if len(v.axes.varying) > 0 {
-		where += ", " + said(v.Points[c.point], v.axes.varying)
+		where += ", " + describe(v.Points[c.point], v.axes.varying)
 	}
 	return where + ": " + what
 }
 
-func (v *view) rateMark(c *cell, x float64) mark {
+func (v *page) rateMark(c *cell, x float64) mark {
 	return mark{x: x, y: c.rate.median, low: c.rate.low, high: c.rate.high,
-		tip: v.tip(c, whole(c.rate.median)+" values/s"+c.rate.spreadSaid())}
+		tip: v.tip(c, whole(c.rate.median)+" values/s"+c.rate.formatSpread())}
 }
 
 func rates(list []series) scale {
@@ -175,13 +175,13 @@ func rates(list []series) scale {
 	}
 	y := scale{label: "values per second", show: short}
 	if lowest > 0 && highest > 30*lowest {
-		y.form = logged
+		y.form = logarithmic
 	}
 	return y
 }
 
-func (v *view) cacheScale(f family) scale {
-	x := scale{label: "CACHE", form: logged, show: short}
+func (v *page) cacheScale(f family) scale {
+	x := scale{label: "CACHE", form: logarithmic, show: short}
 	for _, p := range f.points {
 		c := float64(v.Points[p].Cache)
 		x.ticks = append(x.ticks, tick{c, short(c)})
@@ -190,7 +190,7 @@ func (v *view) cacheScale(f family) scale {
 }
 
 // isKnee returns a function that reports whether a cell is its target's knee within the family.
-func (v *view) isKnee(f family) func(*cell) bool {
+func (v *page) isKnee(f family) func(*cell) bool {
 	at := map[[2]int]bool{}
 	for t := range v.Targets {
 		curve := v.curve(t, f)
@@ -201,7 +201,7 @@ func (v *view) isKnee(f family) func(*cell) bool {
 	return func(c *cell) bool { return at[[2]int{c.target, c.point}] }
 }
 
-func (v *view) throughputAlongCache(f family) figure {
+func (v *page) throughputAlongCache(f family) figure {
 	isKnee := v.isKnee(f)
 	fig := figure{id: "throughput", title: "Throughput vs. CACHE", x: v.cacheScale(f)}
 	fig.series = v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
@@ -213,10 +213,10 @@ func (v *view) throughputAlongCache(f family) figure {
 	return fig
 }
 
-func (v *view) tradeOff(f family) figure {
+func (v *page) tradeOff(f family) figure {
 	isKnee := v.isKnee(f)
 	fig := figure{id: "trade-off", title: "Throughput vs. values lost",
-		x: scale{label: "values lost per disconnect or DISCARD ALL", form: loggedUp, show: short}}
+		x: scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short}}
 	fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) {
 		m := v.rateMark(c, c.perLoss)
 		m.tip += ", loses " + pluralOf(c.perLoss, "value")
@@ -233,35 +233,35 @@ func (v *view) tradeOff(f family) figure {
 
 // flat returns a mark without a range bar, for a value that is aggregated over all rounds instead of being their
 // median.
-func (v *view) flat(c *cell, y float64, what string) (mark, bool) {
+func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }
 
-func (v *view) lossAlongCache(f family) figure {
+func (v *page) lossAlongCache(f family) figure {
 	return figure{id: "loss", title: "Values lost vs. CACHE", x: v.cacheScale(f),
-		y:      scale{label: "values lost per disconnect or DISCARD ALL", form: loggedUp, show: short},
+		y:      scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value")) })}
 }
 
-func (v *view) killsAlongCache(f family) figure {
+func (v *page) killsAlongCache(f family) figure {
 	return figure{id: "kill", title: "Values lost when the server is killed", x: v.cacheScale(f),
-		y: scale{label: "values lost per kill (kill -9) under this load", form: loggedUp, show: short},
+		y: scale{label: "values lost per kill (kill -9) under this load", form: logarithmic1p, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
 			return v.flat(c, c.perKill, "a kill loses "+pluralOf(c.perKill, "value"))
 		})}
 }
 
-func (v *view) cpuAlongCache(f family) figure {
+func (v *page) cpuAlongCache(f family) figure {
 	return figure{id: "cpu", title: "Server CPU time", x: v.cacheScale(f),
 		y:      scale{label: "CPU seconds per million values", show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.cpu, digits(c.cpu)+" CPU s per million values") })}
 }
 
-func (v *view) throughputAlong(x axis) func(family) figure {
+func (v *page) throughputAlong(x axis) func(family) figure {
 	return func(f family) figure {
-		fig := figure{id: x.id, title: "Throughput by " + axisNames[x.id], x: scale{label: axisNames[x.id], form: named}}
+		fig := figure{id: x.id, title: "Throughput by " + axisNames[x.id], x: scale{label: axisNames[x.id], form: categorical}}
 		if x.number != nil {
-			fig.x.form = logged
+			fig.x.form = logarithmic
 		}
 		for i, p := range f.points {
 			fig.x.ticks = append(fig.x.ticks, tick{float64(i), x.label(v.Points[p])})
@@ -276,8 +276,8 @@ func (v *view) throughputAlong(x axis) func(family) figure {
 }
 
 // throughputByTarget returns the throughput figure for a run that has only one point.
-func (v *view) throughputByTarget() []figure {
-	fig := figure{id: "targets", title: "Throughput", subtitle: said(v.Points[0], v.axes.fixed), x: scale{form: named}}
+func (v *page) throughputByTarget() []figure {
+	fig := figure{id: "targets", title: "Throughput", subtitle: describe(v.Points[0], v.axes.fixed), x: scale{form: categorical}}
 	for i := range v.cells {
 		c := &v.cells[i]
 		fig.x.ticks = append(fig.x.ticks, tick{float64(i), v.Targets[c.target].Name})
@@ -288,11 +288,11 @@ func (v *view) throughputByTarget() []figure {
 }
 
 // quantiles are the quantiles shown in latency figures.
-var shares = []float64{0.5, 0.75, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9995, 0.9999}
+var quantiles = []float64{0.5, 0.75, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9995, 0.9999}
 
 // latencies returns the latency figures: for each combination of the other axes, one for the smallest CACHE and one
 // for the largest.
-func (v *view) latencies() []figure {
+func (v *page) latencies() []figure {
 	var points []int
 	for _, f := range v.families(cacheAxis) {
 		points = append(points, f.points[0])
@@ -302,9 +302,9 @@ func (v *view) latencies() []figure {
 	}
 	var list []figure
 	for _, p := range points {
-		fig := figure{id: "latency", title: "Statement latency", subtitle: said(v.Points[p], v.axes.varying),
-			x: scale{label: "percentile", form: nines},
-			y: scale{label: "latency", form: logged, show: roundTime}}
+		fig := figure{id: "latency", title: "Statement latency", subtitle: describe(v.Points[p], v.axes.varying),
+			x: scale{label: "percentile", form: percentiles},
+			y: scale{label: "latency", form: logarithmic, show: roundTime}}
 		for _, x := range v.axes.varying {
 			fig.id += "-" + x.id + "-" + x.label(v.Points[p])
 		}
@@ -323,13 +323,13 @@ func (v *view) latencies() []figure {
 
 func latencyMarks(name string, l *result.Latency) []mark {
 	var list []mark
-	for _, q := range shares {
+	for _, q := range quantiles {
 		if q > 0.5 && float64(l.TotalCount())*(1-q) < 10 {
 			break
 		}
 		y := l.Quantile(q).Seconds()
 		list = append(list, mark{x: nine(q), y: y, low: y, high: y,
-			tip: fmt.Sprintf("%s: %s of statements took at most %s", name, shareSaid(q), secondsShown(y))})
+			tip: fmt.Sprintf("%s: %s of statements took at most %s", name, formatQuantile(q), formatSeconds(y))})
 	}
 	return list
 }
@@ -337,4 +337,4 @@ func latencyMarks(name string, l *result.Latency) []mark {
 // nine returns the position of quantile q on a percentile axis: 1 for 90%, 2 for 99%, and so on.
 func nine(q float64) float64 { return -math.Log10(1 - q) }
 
-func shareSaid(q float64) string { return fmt.Sprintf("%.4g%%", 100*q) }
+func formatQuantile(q float64) string { return fmt.Sprintf("%.4g%%", 100*q) }

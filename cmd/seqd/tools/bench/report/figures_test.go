@@ -16,7 +16,7 @@ import (
 )
 
 func TestSections(t *testing.T) {
-	v := newView(made())
+	v := newPage(syntheticRun())
 	count := map[string]int{}
 	ids := map[string]bool{}
 	for _, s := range v.sections() {
@@ -42,7 +42,7 @@ func TestSections(t *testing.T) {
 // The marks of a figure say what the run says, the knee is marked, and a target that
 // died has the marks it lived for.
 func TestTradeOff(t *testing.T) {
-	v := newView(made())
+	v := newPage(syntheticRun())
 	f := v.families(cacheAxis)[1] // eight clients
 	fig := v.tradeOff(f)
 	if len(fig.series) != 4 || len(fig.series[1].marks) != 6 || len(fig.series[2].marks) != 3 || len(fig.series[3].marks) != 0 {
@@ -73,7 +73,7 @@ func TestRateScale(t *testing.T) {
 		}
 		return rates([]series{s}).form
 	}
-	if of(10, 290) != linear || of(10, 310) != logged || of(0, 310) != linear || of() != linear {
+	if of(10, 290) != linear || of(10, 310) != logarithmic || of(0, 310) != linear || of() != linear {
 		t.Error("the form of the scale")
 	}
 }
@@ -147,13 +147,13 @@ func TestAnyShape(t *testing.T) {
 		}, "<table>"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := made()
+			r := syntheticRun()
 			tt.change(r)
-			page := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
-			if !strings.Contains(page, tt.want) {
+			doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
+			if !strings.Contains(doc, tt.want) {
 				t.Errorf("no %s", tt.want)
 			}
-			if strings.Contains(page, "NaN") || strings.Contains(page, "Inf") {
+			if strings.Contains(doc, "NaN") || strings.Contains(doc, "Inf") {
 				t.Error("a number that is none")
 			}
 			if _, err := Images(r, SVG); err != nil {
@@ -165,7 +165,7 @@ func TestAnyShape(t *testing.T) {
 
 // Nothing that a server or a user says becomes markup.
 func TestPageEscapes(t *testing.T) {
-	r := made()
+	r := syntheticRun()
 	evil := `<script>alert(1)</script>"'&`
 	for i := range r.Targets {
 		target := &r.Targets[i]
@@ -175,12 +175,12 @@ func TestPageEscapes(t *testing.T) {
 	r.Machine.Model = evil
 	r.Command = []string{evil, "password='x y'"}
 	r.Samples[0].Errors = []result.Error{{SQLState: "XX000", Message: evil, Count: 1}}
-	page := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
-	if strings.Contains(page, "<script") {
+	doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
+	if strings.Contains(doc, "<script") {
 		t.Error("a script in the page")
 	}
 	for _, banned := range []string{"http://", "https://", "url(", "@import", "src="} {
-		if rest := strings.ReplaceAll(page, "http://www.w3.org/2000/svg", ""); strings.Contains(rest, banned) {
+		if rest := strings.ReplaceAll(doc, "http://www.w3.org/2000/svg", ""); strings.Contains(rest, banned) {
 			t.Errorf("the page has %q", banned)
 		}
 	}
@@ -203,7 +203,7 @@ func TestCommand(t *testing.T) {
 }
 
 func TestImages(t *testing.T) {
-	r := made()
+	r := syntheticRun()
 	images, err := Images(r, SVG)
 	if err != nil || len(images) != 20 {
 		t.Fatalf("%d images: %v", len(images), err)
@@ -288,7 +288,7 @@ func linearOf(c color.RGBA) [3]float64 {
 // The first four targets' colours stay apart for eyes that lack a kind of cones
 // (Machado, Oliveira and Fernandes 2009, severity 1), by distance in CIE Lab; a
 // difference of about 2 is seen side by side, one of 10 at a glance.
-func TestColourBlindness(t *testing.T) {
+func TestColorBlindness(t *testing.T) {
 	for name, m := range map[string][9]float64{
 		"all cones":     {1, 0, 0, 0, 1, 0, 0, 0, 1},
 		"no red cones":  {0.152286, 1.052583, -0.204868, 0.114503, 0.786281, 0.099216, -0.003882, -0.048116, 1.051998},
@@ -326,10 +326,10 @@ func labDistance(seen [9]float64, a, b color.RGBA) float64 {
 	return math.Hypot(math.Hypot(p[0]-q[0], p[1]-q[1]), p[2]-q[2])
 }
 
-func TestLooksDiffer(t *testing.T) {
+func TestStylesDiffer(t *testing.T) {
 	for i := range 30 {
 		for j := range i {
-			a, b := lookOf(i), lookOf(j)
+			a, b := styleOf(i), styleOf(j)
 			if a.paint == b.paint && a.glyph == b.glyph {
 				t.Errorf("targets %d and %d look alike", i, j)
 			}

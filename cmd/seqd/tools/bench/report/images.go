@@ -34,7 +34,7 @@ const pixelsPerInch = 192
 // Images renders each plot of a run as a separate image.
 func Images(r *result.Run, format string) ([]Image, error) {
 	var list []Image
-	for _, s := range newView(r).sections() {
+	for _, s := range newPage(r).sections() {
 		for _, f := range s.figures {
 			i := Image{Name: f.id + "." + format, Title: f.title}
 			if f.subtitle != "" {
@@ -78,12 +78,12 @@ func (f figure) svg(alone bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %g %g" role="img" aria-labelledby="%s-title %s-desc" font-family="%s">`,
 		figureWidth.Points(), height.Points(), f.id, f.id, fonts)
-	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, f.id, html.EscapeString(f.fullTitle()), f.id, html.EscapeString(f.inWords()))
+	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, f.id, html.EscapeString(f.fullTitle()), f.id, html.EscapeString(f.altText()))
 	if alone {
 		fmt.Fprintf(&b, `<style>svg{%s}@media (prefers-color-scheme:dark){svg{%s}}</style>`, variables(false), variables(true))
 		fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="var(%s)"/>`, background.variable)
 	}
-	b.WriteString(unfonted.Replace(themed(bodyOf(canvas))))
+	b.WriteString(stripFonts.Replace(themed(bodyOf(canvas))))
 	for _, s := range spots {
 		fmt.Fprintf(&b, `<circle cx="%.1f" cy="%.1f" r="9" fill="transparent"><title>%s</title></circle>`,
 			s.X.Points(), (height - s.Y).Points(), html.EscapeString(s.tip))
@@ -97,7 +97,7 @@ func sampleSVG(target int) string {
 	const width, height = 36, 14
 	canvas := vgsvg.New(width, height)
 	c := draw.New(canvas)
-	k := lookOf(target)
+	k := styleOf(target)
 	c.StrokeLine2(k.line(), 0, height/2, width, height/2)
 	c.DrawGlyph(k.marker(), vg.Point{X: width / 2, Y: height / 2})
 	return fmt.Sprintf(`<svg viewBox="0 0 %d %d" aria-hidden="true">%s</svg>`, width, height, themed(bodyOf(canvas)))
@@ -121,7 +121,7 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 const fonts = "Liberation Sans,Arimo,Arial,Helvetica,sans-serif"
 
 // stripFonts removes the font attributes that gonum repeats on every text element.
-var unfonted = strings.NewReplacer(
+var stripFonts = strings.NewReplacer(
 	"font-family:Liberation Sans;", "", "font-variant:normal;", "", "font-style:normal;", "", "font-weight:normal;", "", "font-style:normal", "")
 
 func (f figure) fullTitle() string {
@@ -132,7 +132,7 @@ func (f figure) fullTitle() string {
 }
 
 // altText returns a description of the figure for screen readers: its axes and the value of each mark.
-func (f figure) inWords() string {
+func (f figure) altText() string {
 	var b strings.Builder
 	if f.x.label != "" {
 		fmt.Fprintf(&b, "X axis: %s. ", f.x.label)

@@ -43,18 +43,18 @@ var hues = []paint{
 }
 
 // seriesStyle distinguishes a target's series from the others, by color and also by marker and dash pattern.
-type look struct {
+type seriesStyle struct {
 	paint
 	glyph  draw.GlyphDrawer
 	dashes []vg.Length
 	scale  vg.Length
 }
 
-func (k look) line() draw.LineStyle {
+func (k seriesStyle) line() draw.LineStyle {
 	return draw.LineStyle{Color: k.light, Width: 1.7 * k.scale, Dashes: k.dashes}
 }
 
-func (k look) marker() draw.GlyphStyle {
+func (k seriesStyle) marker() draw.GlyphStyle {
 	return draw.GlyphStyle{Color: k.light, Radius: markerRadius * k.scale, Shape: k.glyph}
 }
 
@@ -65,16 +65,16 @@ var (
 
 // styleOf returns a target's style, which is the same in all figures. The first thirty styles are distinct. Series
 // that are drawn first are thicker, so that they stay visible under a later series with equal values.
-func lookOf(target int) look {
+func styleOf(target int) seriesStyle {
 	scale := max(0.9, 1.3-0.2*vg.Length(target))
-	return look{hues[target%len(hues)], glyphs[target%len(glyphs)], dashes[target%len(dashes)], scale}
+	return seriesStyle{hues[target%len(hues)], glyphs[target%len(glyphs)], dashes[target%len(dashes)], scale}
 }
 
 // polygon is a marker in the shape of a filled regular polygon, whose first corner is at an angle of rotation
 // degrees. gonum's outlined markers are too thin to distinguish.
 type polygon struct {
-	corners int
-	turn    float64
+	corners  int
+	rotation float64
 }
 
 func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
@@ -82,7 +82,7 @@ func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 	radius := float64(sty.Radius) * (1 + 1/float64(g.corners)) // makes it look about as large as a circle marker
 	var p vg.Path
 	for i := range g.corners {
-		sin, cos := math.Sincos(g.turn*math.Pi/180 + 2*math.Pi*float64(i)/float64(g.corners))
+		sin, cos := math.Sincos(g.rotation*math.Pi/180 + 2*math.Pi*float64(i)/float64(g.corners))
 		corner := vg.Point{X: at.X + vg.Length(radius*cos), Y: at.Y + vg.Length(radius*sin)}
 		if i == 0 {
 			p.Move(corner)

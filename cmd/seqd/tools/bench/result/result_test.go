@@ -34,7 +34,7 @@ func full() *Run {
 	}
 }
 
-func TestEveryFieldIsCarried(t *testing.T) {
+func TestEveryFieldRoundTrips(t *testing.T) {
 	want := full()
 	var unset func(path string, v reflect.Value)
 	unset = func(path string, v reflect.Value) {
@@ -74,7 +74,7 @@ func TestEveryFieldIsCarried(t *testing.T) {
 	}
 }
 
-func TestDamagedFiles(t *testing.T) {
+func TestCorruptFiles(t *testing.T) {
 	var whole bytes.Buffer
 	if err := Write(&whole, full()); err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestDamagedFiles(t *testing.T) {
 }
 
 // Whatever a bit that fell over makes of a file: it is refused, or it is a run.
-func TestFallenBits(t *testing.T) {
+func TestBitFlips(t *testing.T) {
 	var whole bytes.Buffer
 	if err := Write(&whole, full()); err != nil {
 		t.Fatal(err)
@@ -146,7 +146,7 @@ func TestRecordBounds(t *testing.T) {
 	}
 }
 
-func TestPointInWords(t *testing.T) {
+func TestPointString(t *testing.T) {
 	for want, p := range map[string]Point{
 		"cache 1, 1 client, simple": {Cache: 1, Clients: 1, Protocol: Simple, Depth: 1, Batch: 1, Session: Long},
 		"cache 20, 8 clients, pipelined (depth 50), 3 values per statement, discard every 7": {Cache: 20, Clients: 8, Protocol: Pipelined, Depth: 50, Batch: 3, Session: Discard, Every: 7},

@@ -49,8 +49,8 @@ var errNoProc = errors.New("the server's processes are not visible in /proc")
 func (t *Target) findProcesses() (*cpuMeter, error) {
 	m := newCPUMeter()
 	switch {
-	case t.own != nil:
-		m.roots = t.own.PIDs()
+	case t.spawned != nil:
+		m.roots = t.spawned.PIDs()
 	case !t.Info.Local:
 		return nil, errors.New("the server is on another machine")
 	default:
@@ -186,27 +186,27 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 	if len(holders) == 0 {
 		return 0, fmt.Errorf("cannot find the process listening on port %d; it may belong to another user or run in a container", port)
 	}
-	return m.eldest(holders)
+	return m.commonAncestor(holders)
 }
 
 // commonAncestor returns the one process in pids from which all the others descend. A server's children can inherit
 // its listening socket.
-func (m *cpuMeter) eldest(pids []int) (int, error) {
+func (m *cpuMeter) commonAncestor(pids []int) (int, error) {
 	all, err := m.processes()
 	if err != nil {
 		return 0, err
 	}
-	eldest := 0
+	root := 0
 	for _, pid := range pids {
-		if pid == eldest || descends(all, pid, pids) {
+		if pid == root || descends(all, pid, pids) {
 			continue
 		}
-		if eldest != 0 {
-			return 0, fmt.Errorf("processes %d and %d both listen on the server's address", eldest, pid)
+		if root != 0 {
+			return 0, fmt.Errorf("processes %d and %d both listen on the server's address", root, pid)
 		}
-		eldest = pid
+		root = pid
 	}
-	return eldest, nil
+	return root, nil
 }
 
 // descends reports whether pid has an ancestor in others.

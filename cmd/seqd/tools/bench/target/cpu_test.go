@@ -24,13 +24,13 @@ func fakeProc(t *testing.T) *cpuMeter {
 		}
 	}
 	for _, p := range []struct{ pid, parent, utime, socket int }{{10, 1, 100, 555}, {11, 10, 200, 555}, {12, 10, 300, 0}, {13, 12, 400, 555}, {20, 1, 5000, 777}} {
-		folder := strconv.Itoa(p.pid)
-		write(folder+"/stat", folder+" (a b) c) S "+strconv.Itoa(p.parent)+" 0 0 0 0 0 0 0 0 0 "+strconv.Itoa(p.utime)+" 10 20 30 20 0")
-		if err := os.MkdirAll(filepath.Join(dir, folder, "fd"), 0o700); err != nil {
+		pid := strconv.Itoa(p.pid)
+		write(pid+"/stat", pid+" (a b) c) S "+strconv.Itoa(p.parent)+" 0 0 0 0 0 0 0 0 0 "+strconv.Itoa(p.utime)+" 10 20 30 20 0")
+		if err := os.MkdirAll(filepath.Join(dir, pid, "fd"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if p.socket > 0 {
-			if err := os.Symlink("socket:["+strconv.Itoa(p.socket)+"]", filepath.Join(dir, folder, "fd", "3")); err != nil {
+			if err := os.Symlink("socket:["+strconv.Itoa(p.socket)+"]", filepath.Join(dir, pid, "fd", "3")); err != nil {
 				t.Fatal(err)
 			}
 		}

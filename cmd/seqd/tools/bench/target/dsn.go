@@ -97,18 +97,18 @@ func (d DSN) Place() string {
 // Remote returns the first host that is neither a loopback address nor a Unix socket, or "" if there is none. Host
 // names are not resolved, because they could resolve differently when the connection is made.
 func (d DSN) Remote() string {
-	if !here(d.Config.Host) {
+	if !isLocal(d.Config.Host) {
 		return d.Config.Host
 	}
 	for _, f := range d.Config.Fallbacks {
-		if !here(f.Host) {
+		if !isLocal(f.Host) {
 			return f.Host
 		}
 	}
 	return ""
 }
 
-func here(host string) bool {
+func isLocal(host string) bool {
 	if socket(host) || host == "localhost" {
 		return true
 	}

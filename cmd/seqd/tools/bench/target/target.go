@@ -19,13 +19,13 @@ import (
 type Target struct {
 	Info    result.Target
 	Servers []*pgconn.Config // nodes to which clients connect, round-robin
-	own     *spawn.Servers   // nil unless the benchmark spawned the server
+	spawned *spawn.Servers   // nil unless the benchmark spawned the server
 
-	admin  *pgconn.PgConn
-	schema string
-	made   bool            // whether the benchmark may have created the schema
-	kept   map[string]bool // sequences that the benchmark created and has not dropped
-	cpu    *cpuMeter
+	admin     *pgconn.PgConn
+	schema    string
+	created   bool            // whether the benchmark may have created the schema
+	sequences map[string]bool // sequences that the benchmark created and has not dropped
+	cpu       *cpuMeter
 }
 
 // answerTimeout limits each setup or statistics query.
@@ -33,12 +33,12 @@ const answerTimeout = 15 * time.Second
 
 // New returns a target for a server that is already running.
 func New(name string, d DSN) *Target {
-	return &Target{Info: result.Target{Name: name, DSN: d.Redacted(), Local: d.Remote() == ""}, Servers: []*pgconn.Config{d.Config}, kept: map[string]bool{}}
+	return &Target{Info: result.Target{Name: name, DSN: d.Redacted(), Local: d.Remote() == ""}, Servers: []*pgconn.Config{d.Config}, sequences: map[string]bool{}}
 }
 
 // Spawned returns a target for servers that were started for the benchmark.
 func Own(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Target, error) {
-	t := &Target{Info: result.Target{Name: name, Local: true, Own: true, Nodes: nodes, PrelogMax: prelog}, own: servers, kept: map[string]bool{}}
+	t := &Target{Info: result.Target{Name: name, Local: true, Own: true, Nodes: nodes, PrelogMax: prelog}, spawned: servers, sequences: map[string]bool{}}
 	for _, dsn := range servers.DSNs() {
 		c, err := pgconn.ParseConfig(dsn)
 		if err != nil {
@@ -59,7 +59,7 @@ func (t *Target) Open(ctx context.Context, schema string) error {
 		return err
 	}
 	t.Info.Kind, t.Info.Version = kindOf(version)
-	if t.made, err = t.make(ctx, "CREATE SCHEMA "+schema); err != nil {
+	if t.created, err = t.create(ctx, "CREATE SCHEMA "+schema); err != nil {
 		return err
 	}
 	name, err := t.NewSequence(ctx, "probe", 1)
@@ -105,9 +105,9 @@ func kindOf(text string) (kind, version string) {
 // NewSequence creates a sequence in the benchmark's schema and returns its qualified name.
 func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (string, error) {
 	name = t.schema + "." + name
-	made, err := t.make(ctx, fmt.Sprintf("CREATE SEQUENCE %s CACHE %d", name, cache))
+	made, err := t.create(ctx, fmt.Sprintf("CREATE SEQUENCE %s CACHE %d", name, cache))
 	if made {
-		t.kept[name] = true
+		t.sequences[name] = true
 	}
 	return name, err
 }
@@ -115,7 +115,7 @@ func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (str
 // create runs a CREATE statement and reports whether the object may exist afterward. After an error response it
 // does not exist; after a lost connection it may. Once sent, the statement is not canceled with ctx, because its
 // outcome would be unknown.
-func (t *Target) make(ctx context.Context, sql string) (made bool, err error) {
+func (t *Target) create(ctx context.Context, sql string) (made bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
@@ -128,13 +128,13 @@ func (t *Target) make(ctx context.Context, sql string) (made bool, err error) {
 
 // DropSequence drops a sequence created by NewSequence.
 func (t *Target) DropSequence(ctx context.Context, name string) error {
-	if !t.kept[name] {
+	if !t.sequences[name] {
 		return fmt.Errorf("sequence %s was not created by this benchmark", name)
 	}
 	if _, err := t.query(ctx, "DROP SEQUENCE "+name); err != nil {
 		return err
 	}
-	delete(t.kept, name)
+	delete(t.sequences, name)
 	return nil
 }
 
@@ -193,8 +193,8 @@ func (t *Target) Related(ctx context.Context, earlier *Target) bool {
 
 // Ping returns nil if the server responds, and otherwise the reason why it does not.
 func (t *Target) Answers(ctx context.Context) error {
-	if t.own != nil {
-		if ended := t.own.Ended(); ended != "" {
+	if t.spawned != nil {
+		if ended := t.spawned.Ended(); ended != "" {
 			return errors.New(ended)
 		}
 	}
@@ -206,11 +206,11 @@ func (t *Target) Answers(ctx context.Context) error {
 }
 
 // Killable reports whether Kill may be called, which is the case for spawned servers.
-func (t *Target) Killable() bool { return t.own != nil }
+func (t *Target) Killable() bool { return t.spawned != nil }
 
 // Kill kills a spawned server with SIGKILL.
 func (t *Target) Kill() error {
-	err := t.own.Kill()
+	err := t.spawned.Kill()
 	if t.admin != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 		defer cancel()
@@ -221,7 +221,7 @@ func (t *Target) Kill() error {
 
 // Restart restarts a spawned server after Kill.
 func (t *Target) Restart(ctx context.Context) (err error) {
-	if err = t.own.Restart(ctx); err == nil {
+	if err = t.spawned.Restart(ctx); err == nil {
 		t.cpu, err = t.findProcesses()
 	}
 	return err
@@ -231,10 +231,10 @@ func (t *Target) Restart(ctx context.Context) (err error) {
 // instead.
 func (t *Target) Close(ctx context.Context) error {
 	var errs []error
-	if t.own != nil { // This also deletes the server's data.
-		errs = append(errs, t.own.Close())
-	} else if t.made {
-		for name := range t.kept {
+	if t.spawned != nil { // This also deletes the server's data.
+		errs = append(errs, t.spawned.Close())
+	} else if t.created {
+		for name := range t.sequences {
 			_ = t.DropSequence(ctx, name) // a failure is reported by DROP SCHEMA below
 		}
 		// No CASCADE: objects that other users created in the schema must survive.
@@ -299,8 +299,8 @@ func (e *oneLine) Error() string {
 		lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' })
 		last := strings.TrimSpace(lines[len(lines)-1])
 		for _, noise := range []string{"server error: ", "dial error: ", "hostname resolving error: "} {
-			if _, said, ok := strings.Cut(last, noise); ok {
-				last = said
+			if _, reason, ok := strings.Cut(last, noise); ok {
+				last = reason
 			}
 		}
 		text = "cannot connect: " + last

@@ -9,10 +9,10 @@ import (
 
 func pointer[T any](v T) *T { return &v }
 
-// made is a run that nobody measured, with the shapes that real ones have: rates that
+// syntheticRun is a run that nobody measured, with the shapes that real ones have: rates that
 // grow with CACHE up to a knee, losses that grow with it, a target that dies in the
 // middle and one that was never reached. Equal calls give equal runs.
-func made() *result.Run {
+func syntheticRun() *result.Run {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	r := &result.Run{
 		Format: result.Format, Seqd: "0.1.0", Started: at, Finished: at.Add(100 * time.Second),
@@ -41,14 +41,14 @@ func made() *result.Run {
 				if t == 2 && (p > 8 || round > 3) {
 					continue // dead
 				}
-				r.Samples = append(r.Samples, madeSample(r.Points[p], t, p, round))
+				r.Samples = append(r.Samples, syntheticSample(r.Points[p], t, p, round))
 			}
 		}
 	}
 	return r
 }
 
-func madeSample(at result.Point, target, point, round int) result.Sample {
+func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	// A rate that a fixed cost per fetch limits: v/(own + fetch/CACHE).
 	own, fetch := 22.0, 3.0 // µs
 	switch target {

@@ -10,12 +10,12 @@ import (
 
 // Role describes a role that is to be granted privileges, as it currently exists on a server.
 type Role struct {
-	Name    string // role name, quoted for SQL
-	Super   bool   // whether the role is a superuser, which needs no grants
-	version int    // server_version_num, such as 140005
-	missing bool
-	inherit bool
-	sees    bool // whether the role bypasses row-level security
+	Name      string // role name, quoted for SQL
+	Super     bool   // whether the role is a superuser, which needs no grants
+	version   int    // server_version_num, such as 140005
+	missing   bool
+	inherit   bool
+	bypassRLS bool // whether the role bypasses row-level security
 }
 
 // ReadRole reads the attributes of the named role. It is not an error if the role does not exist.
@@ -26,7 +26,7 @@ func ReadRole(ctx context.Context, conn *pgx.Conn, name string) (*Role, error) {
 SELECT current_setting('server_version_num'), r.oid IS NULL, coalesce(r.rolsuper, false),
   coalesce(r.rolinherit, true), coalesce(r.rolbypassrls, false)
 FROM (SELECT $1::text AS name) AS asked LEFT JOIN pg_roles r ON r.rolname = asked.name`, name).
-		Scan(&version, &r.missing, &r.Super, &r.inherit, &r.sees)
+		Scan(&version, &r.missing, &r.Super, &r.inherit, &r.bypassRLS)
 	if err == nil {
 		_, err = fmt.Sscan(version, &r.version)
 	}
@@ -47,7 +47,7 @@ func (r *Role) Make() (sql []string) {
 
 // GrantsToRead returns the statements that let the role read the sequences and the tables that use them.
 func (r *Role) ToRead(ctx context.Context, conn *pgx.Conn) (sql []string, err error) {
-	var schemas, hiding []string
+	var schemas, rlsTables []string
 	if err := conn.QueryRow(ctx, `
 WITH fed AS (
   SELECT d.refobjid AS seq, a.adrelid AS tab FROM pg_depend d JOIN pg_attrdef a ON a.oid = d.objid
@@ -58,7 +58,7 @@ used AS (SELECT seqrelid AS rel FROM pg_sequence UNION SELECT f.tab FROM fed f J
 SELECT coalesce(array_agg(DISTINCT n.nspname::text ORDER BY n.nspname::text), '{}'),
   coalesce(array_agg(n.nspname || '.' || c.relname) FILTER (WHERE c.relrowsecurity), '{}')
 FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relpersistence <> 't'`).
-		Scan(&schemas, &hiding); err != nil {
+		Scan(&schemas, &rlsTables); err != nil {
 		return nil, err
 	}
 	if r.version >= 140000 {
@@ -73,7 +73,7 @@ FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.re
 			fmt.Sprintf("GRANT SELECT ON ALL TABLES IN SCHEMA %s TO %s", all, r.Name),
 			fmt.Sprintf("GRANT SELECT ON ALL SEQUENCES IN SCHEMA %s TO %s", all, r.Name))
 	}
-	if len(hiding) > 0 && !r.sees {
+	if len(rlsTables) > 0 && !r.bypassRLS {
 		sql = append(sql, fmt.Sprintf("ALTER ROLE %s BYPASSRLS", r.Name)) // rows hidden by a policy can conflict, too
 	}
 	return sql, nil

@@ -18,8 +18,8 @@ type Shard struct{ Number, Of int64 }
 
 // first returns the shard's first value that comes later than after. The shard that a value belongs to does not
 // depend on after, so shards that are detached at different times do not overlap either.
-func (s Shard) first(behind, increment int64) int64 {
-	for v := behind + increment; ; v += increment {
+func (s Shard) first(after, increment int64) int64 {
+	for v := after + increment; ; v += increment {
 		steps := (v - mod(v, increment)) / increment
 		if mod(steps, s.Of) == s.Number%s.Of {
 			return v
@@ -47,13 +47,13 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 	}
 	defer func() { _ = t.conn.Close(context.WithoutCancel(ctx)) }()
 	alone := false
-	if err := t.conn.QueryRow(ctx, nobodyIs).Scan(&alone); err != nil || !alone {
+	if err := t.conn.QueryRow(ctx, tryExclusiveFeedLock).Scan(&alone); err != nil || !alone {
 		return cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", pginspect.Where(t.conn)))
 	}
 	if err := t.read(ctx); err != nil {
 		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
 	}
-	all, err := t.reaches(ctx, scan)
+	all, err := t.readExtents(ctx, scan)
 	if err != nil {
 		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
 	}
@@ -75,7 +75,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 			return fmt.Errorf("%s: %s", s.SQL(), r.unread)
 		}
 		if shard.Of > 1 {
-			at, err := seqd.end(ctx, s.SQL())
+			at, err := seqd.freeze(ctx, s.SQL())
 			if err != nil {
 				return fmt.Errorf("%s: %s", s.SQL(), pginspect.Reason(err))
 			}
@@ -83,7 +83,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 				r.far = at
 			}
 		}
-		if err := t.giveBack(ctx, s, n, shard, r.far); t.conn.IsClosed() || ctx.Err() != nil {
+		if err := t.detach(ctx, s, n, shard, r.far); t.conn.IsClosed() || ctx.Err() != nil {
 			return fmt.Errorf("%s: %s; %d sequences were detached, run the command again to detach the rest", s.SQL(), pginspect.Reason(err), returned)
 		} else if err != nil {
 			log.Warn("cannot detach sequence", "database", t.db.Server, "sequence", s.SQL(), "error", pginspect.Reason(err))
@@ -104,10 +104,10 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 
 // detach restores the original definition of one sequence and removes its note, in one transaction. The sequence
 // continues after far. Lock timeouts are retried.
-func (t *target) giveBack(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
+func (t *target) detach(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
 	for try := 1; ; try++ {
 		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
-			now, err := hold(ctx, tx, s, "1s")
+			now, err := lockSequence(ctx, tx, s, "1s")
 			if err != nil {
 				return err
 			}

@@ -46,8 +46,8 @@ func SourceRights(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, 
 	}
 	each("SELECT quote_ident(nspname) FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'seqd') ORDER BY 1",
 		"GRANT USAGE, CREATE ON SCHEMA %s TO %s")
-	var there *string
-	if failed := conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&there); failed != nil || there == nil {
+	var existing *string
+	if failed := conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&existing); failed != nil || existing == nil {
 		return sql, nil, failed
 	}
 	each("SELECT DISTINCT sequence FROM seqd_feed.blocks ORDER BY 1", "ALTER SEQUENCE %s OWNER TO %s")

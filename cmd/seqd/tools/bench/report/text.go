@@ -9,7 +9,7 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-func (v *view) firstName() string {
+func (v *page) firstName() string {
 	if len(v.Targets) == 0 {
 		return ""
 	}
@@ -17,7 +17,7 @@ func (v *view) firstName() string {
 }
 
 // about returns the report's header lines, which describe the settings, the machine and the targets.
-func (v *view) about() []string {
+func (v *page) about() []string {
 	s := v.Settings
 	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and point", v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
 		plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
@@ -29,15 +29,15 @@ func (v *view) about() []string {
 	}
 	lines := []string{how + ".", "Machine: " + v.machine() + "."}
 	for _, t := range v.Targets {
-		lines = append(lines, "Target "+t.Name+": "+targetSaid(t)+".")
+		lines = append(lines, "Target "+t.Name+": "+describeTarget(t)+".")
 	}
 	if len(v.Points) > 0 && len(v.axes.fixed) > 0 {
-		lines = append(lines, "Fixed parameters: "+said(v.Points[0], v.axes.fixed)+".")
+		lines = append(lines, "Fixed parameters: "+describe(v.Points[0], v.axes.fixed)+".")
 	}
 	return lines
 }
 
-func (v *view) machine() string {
+func (v *page) machine() string {
 	m := v.Machine
 	parts := []string{plural(int64(m.CPUs), "CPU")}
 	if m.Model != "" {
@@ -53,7 +53,7 @@ func (v *view) machine() string {
 	return strings.Join(parts, ", ")
 }
 
-func targetSaid(t result.Target) string {
+func describeTarget(t result.Target) string {
 	if t.Kind == "" {
 		return "unreachable at " + t.DSN
 	}
@@ -82,7 +82,7 @@ func targetSaid(t result.Target) string {
 type finding struct{ Name, Where, Text string }
 
 // findings returns a finding for each knee in the run.
-func (v *view) findings() []finding {
+func (v *page) findings() []finding {
 	if !v.axes.varies(cacheAxis) {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (v *view) findings() []finding {
 	for _, f := range v.families(cacheAxis) {
 		for t := range v.Targets {
 			curve := v.curve(t, f)
-			if text := v.kneeSaid(curve, v.kneeAlong(curve)); text != "" {
-				list = append(list, finding{v.Targets[t].Name, said(v.Points[f.points[0]], f.rest), text})
+			if text := v.describeKnee(curve, v.kneeAlong(curve)); text != "" {
+				list = append(list, finding{v.Targets[t].Name, describe(v.Points[f.points[0]], f.rest), text})
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (v *view) findings() []finding {
 }
 
 // describeKnee describes the throughput gained and the values lost at the knee of a curve.
-func (v *view) kneeSaid(curve []*cell, k knee) string {
+func (v *page) describeKnee(curve []*cell, k knee) string {
 	if k.at < 0 || len(curve) < 2 {
 		return ""
 	}
@@ -122,7 +122,7 @@ func (v *view) kneeSaid(curve []*cell, k knee) string {
 	return s + "."
 }
 
-func (v *view) inRounds(curve []*cell, k knee) string {
+func (v *page) inRounds(curve []*cell, k knee) string {
 	if k.low == k.high {
 		return ""
 	}
@@ -137,17 +137,17 @@ func pluralOf(f float64, word string) string {
 }
 
 // notes returns the caveats of the run: interruptions, noise, failures and missing measurements.
-func (v *view) notes() []string {
+func (v *page) notes() []string {
 	var list []string
 	if v.Interrupted {
 		list = append(list, "The run was interrupted, so some rounds or points are missing.")
 	}
-	if s := v.restless(); s > restlessAt {
+	if s := v.noise(); s > noiseThreshold {
 		list = append(list, fmt.Sprintf("The results are noisy: in half of the measurements, a round deviates from the median by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
 	}
 	for t, target := range v.Targets {
 		if target.Problem != "" {
-			list = append(list, fmt.Sprintf("%s failed: %s. %s", target.Name, strings.TrimSuffix(target.Problem, "."), v.keptOf(t)))
+			list = append(list, fmt.Sprintf("%s failed: %s. %s", target.Name, strings.TrimSuffix(target.Problem, "."), v.describeKept(t)))
 		}
 	}
 	for _, target := range v.Targets {
@@ -165,7 +165,7 @@ func (v *view) notes() []string {
 		c := &v.cells[i]
 		where := v.Targets[c.target].Name
 		if len(v.axes.varying) > 0 {
-			where += ", " + said(v.Points[c.point], v.axes.varying)
+			where += ", " + describe(v.Points[c.point], v.axes.varying)
 		}
 		for _, e := range c.errors {
 			list = append(list, fmt.Sprintf("%s: %s: %s", where, plural(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
@@ -176,10 +176,10 @@ func (v *view) notes() []string {
 
 // noiseThreshold is the spread above which the report warns that the results are noisy. On an otherwise idle
 // machine, rounds stay within 10% of their median.
-const restlessAt = 0.15
+const noiseThreshold = 0.15
 
 // noise returns the median spread of all cells.
-func (v *view) restless() float64 {
+func (v *page) noise() float64 {
 	var spreads []float64
 	for _, c := range v.cells {
 		if s := c.rate.spread(); known(s) {
@@ -190,7 +190,7 @@ func (v *view) restless() float64 {
 }
 
 // describeKept returns a sentence that states how many samples of a failed target were completed.
-func (v *view) keptOf(target int) string {
+func (v *page) describeKept(target int) string {
 	have, of := 0, len(v.Points)*v.Settings.Rounds
 	for i := range v.Samples {
 		if v.Samples[i].Target == target {

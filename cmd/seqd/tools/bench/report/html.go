@@ -21,7 +21,7 @@ var pageText string
 var pageTemplate = template.Must(template.New("page").Parse(pageText))
 
 // pageData is the input of the HTML template.
-type page struct {
+type pageData struct {
 	Light, Dark template.CSS
 	Seqd        string
 	When, Took  string
@@ -71,8 +71,8 @@ type pageRow struct {
 
 // HTML writes a run as a self-contained web page, with no scripts and no external fonts or images.
 func HTML(w io.Writer, r *result.Run) error {
-	v := newView(r)
-	p := page{
+	v := newPage(r)
+	p := pageData{
 		Light: template.CSS(variables(false)), Dark: template.CSS(variables(true)),
 		Seqd: r.Seqd, When: r.Started.UTC().Format("2 January 2006, 15:04 MST"), Started: r.Started.UTC().Format(time.RFC3339),
 		Took:     r.Finished.Sub(r.Started).Round(time.Second).String(),
@@ -99,7 +99,7 @@ func HTML(w io.Writer, r *result.Run) error {
 	return pageTemplate.Execute(w, p)
 }
 
-func (v *view) how() []fact {
+func (v *page) how() []fact {
 	s, m := v.Settings, v.Machine
 	list := []fact{{"Machine", v.machine()}}
 	measured := fmt.Sprintf("%s of %s s per target and point, alternating between targets", plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
@@ -112,7 +112,7 @@ func (v *view) how() []fact {
 	list = append(list, fact{"Method", measured})
 	if len(v.Points) > 0 {
 		if len(v.axes.fixed) > 0 {
-			list = append(list, fact{"Fixed parameters", said(v.Points[0], v.axes.fixed)})
+			list = append(list, fact{"Fixed parameters", describe(v.Points[0], v.axes.fixed)})
 		}
 		if len(v.axes.varying) > 0 {
 			var names []string
@@ -125,15 +125,15 @@ func (v *view) how() []fact {
 	return append(list, fact{"Load generator", fmt.Sprintf("seqd %s, built with %s", v.Seqd, m.Go)})
 }
 
-func (v *view) pageTargets() []pageTarget {
+func (v *page) pageTargets() []pageTarget {
 	var list []pageTarget
 	for i, t := range v.Targets {
-		list = append(list, pageTarget{t.Name, targetSaid(t), t.Problem, i == 0 && len(v.Targets) > 1, template.HTML(sampleSVG(i))})
+		list = append(list, pageTarget{t.Name, describeTarget(t), t.Problem, i == 0 && len(v.Targets) > 1, template.HTML(sampleSVG(i))})
 	}
 	return list
 }
 
-func (v *view) pageTable() pageTable {
+func (v *page) pageTable() pageTable {
 	t := pageTable{Before: len(v.axes.varying) + 1}
 	list := shown(groups(v.firstName(), len(v.Targets)), v.cells)
 	for _, x := range v.axes.varying {
