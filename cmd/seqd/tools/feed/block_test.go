@@ -75,7 +75,8 @@ func TestStep(t *testing.T) {
 		"nearly all is used":     {state{sequence: at(one, 950), recorded: &one, applied: &one}, next},
 		"all is used":            {state{sequence: at(one, 1000), recorded: &one, applied: &one}, next},
 	} {
-		if c.state.want = 1000; c.step() != c.want {
+		c.state.want = 1000
+		if c.step() != c.want {
 			t.Errorf("%s: %d, want %d", name, c.step(), c.want)
 		}
 	}

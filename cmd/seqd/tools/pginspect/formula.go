@@ -266,7 +266,8 @@ func formatted(p *part, format string) *part {
 	if m == nil || m[3]+m[4] == "" {
 		return nil
 	}
-	if p.Most = len(m[3] + m[4]); m[3] != "" { // A leading 0 in the format pads to the full width.
+	p.Most = len(m[3] + m[4])
+	if m[3] != "" { // A leading 0 in the format pads to the full width.
 		p.Zeros = p.Most
 	}
 	return joined(joined(text(m[1]+m[2]), p), text(m[5]))

@@ -143,7 +143,8 @@ func (c *Column) bounds() (lowest, highest int64) {
 	lowest, highest = math.MinInt64, math.MaxInt64
 	digits := c.Room
 	if f.Text {
-		if digits = f.Most; c.Room > 0 && f.Length >= 0 && (digits == 0 || c.Room-f.Length < digits) {
+		digits = f.Most
+		if c.Room > 0 && f.Length >= 0 && (digits == 0 || c.Room-f.Length < digits) {
 			digits = max(c.Room-f.Length, 1)
 		}
 	} else {
