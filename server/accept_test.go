@@ -13,7 +13,7 @@ import (
 	"seqd/protocol/wire"
 )
 
-// script is a listener whose Accept goes by a list of errors; nil is a connection.
+// script is a listener whose Accept returns the listed errors in order. A nil entry accepts a real connection.
 type script struct {
 	net.Listener
 	errs []error
@@ -28,7 +28,7 @@ func (s *script) Accept() (net.Conn, error) {
 	return s.Listener.Accept()
 }
 
-// TestAcceptErrors: Serve retries every error, except those of a listener that is unusable.
+// TestAcceptErrors checks that Serve retries after every error except those that mean the listener is unusable.
 func TestAcceptErrors(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -41,7 +41,7 @@ func TestAcceptErrors(t *testing.T) {
 	}
 }
 
-// TestAcceptWaitEndsByShutdown: nobody waits for descriptors of a server that closes.
+// TestAcceptWaitEndsByShutdown checks that Shutdown interrupts the backoff after EMFILE.
 func TestAcceptWaitEndsByShutdown(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -96,7 +96,7 @@ func TestProcessIDs(t *testing.T) {
 	if pids[0] != math.MaxInt32-1 || pids[1] != math.MaxInt32 || pids[2] != 1 {
 		t.Errorf("got %d", pids)
 	}
-	r.lastPID = math.MaxInt32 - 2 // all of these are taken
+	r.lastPID = math.MaxInt32 - 2 // the next few IDs are all in use
 	c := nobody()
 	if _, err := r.add(c); err != nil || c.PID != 2 {
 		t.Errorf("got %d, %v; want 2", c.PID, err)

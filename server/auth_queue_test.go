@@ -11,7 +11,7 @@ import (
 
 var here, there = netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32")
 
-// comes has a client enter a line, and tells its turn when that begins.
+// comes adds a client to the queue. The returned channel receives its slot, or is closed if the client is refused.
 func comes(l *authQueue, from netip.Prefix) chan *slot {
 	began := make(chan *slot, 1)
 	go func() {
@@ -31,8 +31,8 @@ func testLine(places, waiting int) *authQueue {
 	return l
 }
 
-// TestLineInOrder: who came first has its turn first; a crowd of one network keeps up only
-// itself.
+// TestAuthQueueOrder checks that slots are granted in arrival order, and that a flood from one network delays only
+// that network.
 func TestLineInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLine(1, 100)
@@ -57,8 +57,8 @@ func TestLineInOrder(t *testing.T) {
 	})
 }
 
-// TestLineOfTheLate: who does not answer keeps the next waiting for a moment only; the more
-// are late, the longer.
+// TestAuthQueueLateClients checks that an unresponsive client delays the next one only briefly, and that the delay
+// grows with the number of late clients.
 func TestLineOfTheLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLine(2, 100)
@@ -80,7 +80,8 @@ func TestLineOfTheLate(t *testing.T) {
 	})
 }
 
-// TestLineFull: the last of the longest lane is refused; who leaves the line is passed over.
+// TestAuthQueueFull checks that a full queue refuses the newest client in the longest lane, and that canceled
+// requests are skipped.
 func TestLineFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLine(1, 3)

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// BenchmarkNullSession is the floor under every figure of the product: queries
-// sent in batches over loopback to a session that only acknowledges them. The
-// client prepares its bytes beforehand, so allocations are the server's.
+// BenchmarkNullSession measures the baseline cost included in every other benchmark. It sends batches of queries
+// over loopback to a session that only acknowledges them. The client's bytes are prepared in advance, so all
+// reported allocations are the server's.
 func BenchmarkNullSession(b *testing.B) {
 	for _, batch := range []int{1, 10, 100} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {

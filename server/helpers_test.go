@@ -15,10 +15,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// patience is how long a test waits for what must happen.
+// testTimeout is how long a test waits for an expected event.
 const patience = 20 * time.Second
 
-// handlerFunc is a Handler.
+// handlerFunc adapts a function to the Handler interface.
 type handlerFunc func(ctx context.Context, c *Client) error
 
 func (f handlerFunc) Begin(c *Client) (Session, error) {
@@ -27,13 +27,12 @@ func (f handlerFunc) Begin(c *Client) (Session, error) {
 	return sessionFunc(func() (bool, error) { return false, f(ctx, c) }), nil
 }
 
-// sessionFunc is a Session.
+// sessionFunc adapts a function to the Session interface.
 type sessionFunc func() (bool, error)
 
 func (f sessionFunc) Run() (bool, error) { return f() }
 
-// nullSession answers every Query with the same two messages: all that a session
-// costs beyond its own work.
+// nullSession answers every Query with the same two messages, so its cost is pure protocol overhead.
 func nullSession(ctx context.Context, c *Client) error {
 	greet(c)
 	complete := &pgproto3.CommandComplete{CommandTag: []byte("SELECT 0")}
@@ -66,12 +65,12 @@ func greet(c *Client) {
 	c.Conn.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 }
 
-// running is a server on a loopback port.
+// running is a test server listening on a loopback port.
 type running struct {
 	*Server
 	t      testing.TB
 	addr   net.Addr
-	served chan error // what Serve returned
+	served chan error // receives the result of Serve
 }
 
 func start(t testing.TB, cfg Config) *running {
@@ -115,7 +114,7 @@ func (r *running) terminate(pid uint32) {
 	c.terminate(adminShutdown())
 }
 
-// peer is a client, message by message.
+// peer is a low-level client that sends and receives individual messages.
 type peer struct {
 	t    testing.TB
 	conn net.Conn
@@ -136,7 +135,7 @@ func (r *running) dial() *peer {
 	return &peer{t: r.t, conn: conn, Frontend: pgproto3.NewFrontend(conn, conn)}
 }
 
-// connect sends a start-up packet.
+// connect connects and sends a startup packet.
 func (r *running) connect(version uint32) *peer {
 	r.t.Helper()
 	p := r.dial()
@@ -176,7 +175,7 @@ func expect[M pgproto3.BackendMessage](p *peer) M {
 	return m
 }
 
-// expectFatal receives a FATAL error and the end of the connection.
+// expectFatal expects a FATAL error, after which the server must close the connection.
 func (p *peer) expectFatal(code, message string) {
 	p.t.Helper()
 	e := expect[*pgproto3.ErrorResponse](p)
@@ -186,7 +185,7 @@ func (p *peer) expectFatal(code, message string) {
 	p.expectEnd()
 }
 
-// expectEnd: the server closes without another byte.
+// expectEnd expects the server to close the connection without sending anything more.
 func (p *peer) expectEnd() {
 	p.t.Helper()
 	if n, err := p.conn.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
@@ -194,7 +193,7 @@ func (p *peer) expectEnd() {
 	}
 }
 
-// eventually waits for what another goroutine brings about.
+// eventually polls until f returns true, and fails the test on timeout.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !f(); time.Sleep(time.Millisecond) {
@@ -204,7 +203,7 @@ func eventually(t testing.TB, what string, f func() bool) {
 	}
 }
 
-// wait receives from a channel.
+// wait receives from a channel, and fails the test on timeout.
 func wait[T any](t testing.TB, ch <-chan T) T {
 	t.Helper()
 	select {

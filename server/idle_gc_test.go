@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestSettling: a crowd is followed by a collection once it is in, a few sessions by none.
+// TestIdleGC checks that a collection runs after a burst of sessions has ended, but not after only a few sessions.
 func TestSettling(t *testing.T) {
 	collected := make(chan struct{}, 1000)
 	s := &idleGC{quiet: time.Hour, collect: func() { collected <- struct{}{} }}

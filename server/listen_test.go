@@ -18,8 +18,8 @@ func listen(t *testing.T, addresses ...string) Listeners {
 	return all
 }
 
-// TestListenLocalhost: both families that the machine has get the same port, and naming one of
-// them again is no mistake.
+// TestListenLocalhost checks that IPv4 and IPv6 get the same port, and that listing one of the addresses again is
+// not an error.
 func TestListenLocalhost(t *testing.T) {
 	all := listen(t, "localhost:0")
 	_, port, _ := net.SplitHostPort(all[0].Addr().String())
@@ -40,7 +40,7 @@ func TestListenLocalhost(t *testing.T) {
 	}
 }
 
-// TestListenAllOrNone: an address that can't be had is named, and the others are free again.
+// TestListenAllOrNone checks that the error names the unavailable address, and that the other listeners are closed.
 func TestListenAllOrNone(t *testing.T) {
 	taken := listen(t, "127.0.0.1:0")[0].Addr().String()
 	free := listen(t, "127.0.0.1:0")
@@ -53,8 +53,8 @@ func TestListenAllOrNone(t *testing.T) {
 	listen(t, address)
 }
 
-// TestListenFamilies: 0.0.0.0 is IPv4 alone, as in PostgreSQL. Whoever has a firewall for IPv4 only
-// must not be open on IPv6.
+// TestListenFamilies checks that 0.0.0.0 means IPv4 only, as in PostgreSQL. Otherwise a host whose firewall covers
+// only IPv4 would be exposed over IPv6.
 func TestListenFamilies(t *testing.T) {
 	six, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {

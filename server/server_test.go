@@ -53,7 +53,7 @@ func TestUnixSocket(t *testing.T) {
 	var log bytes.Buffer
 	s := startOn(t, Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}, ln)
 	s.login(v30)
-	if err := s.Shutdown(t.Context()); err != nil { // then nobody writes to the log any more
+	if err := s.Shutdown(t.Context()); err != nil { // after Shutdown, nothing else writes to the log
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "client=[local]") {
@@ -89,7 +89,7 @@ func TestCancelRequest(t *testing.T) {
 	p := s.dial()
 	p.send(&pgproto3.CancelRequest{ProcessID: key.ProcessID, SecretKey: key.SecretKey})
 	p.expectEnd()
-	// When the connection is closed the request has been carried out: libpq counts on it.
+	// libpq relies on the cancel request having been processed by the time the connection closes.
 	if len(canceled) != 1 || <-canceled != key.ProcessID {
 		t.Error("the right key did not cancel")
 	}
@@ -113,8 +113,7 @@ func TestMaxConnections(t *testing.T) {
 	s.login(v30)
 }
 
-// TestPending: those who connect and say nothing make room for those who do, the
-// oldest first.
+// TestPending checks that silent connections are evicted, oldest first, to make room for clients that log in.
 func TestPending(t *testing.T) {
 	s := start(t, Config{MaxPending: 2})
 	var idle []*peer
@@ -137,7 +136,7 @@ func TestAuthTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	dripping.expectEnd()
-	// The session that began before them has outlived the timeout.
+	// The session that started earlier must not be affected by the timeout.
 	p.send(&pgproto3.Query{})
 	expect[*pgproto3.CommandComplete](p)
 }
@@ -172,14 +171,14 @@ func TestAuthenticator(t *testing.T) {
 	login(&pgproto3.PasswordMessage{Password: "x"}).expectFatal("28P01", `password authentication failed for user "u"`)
 	login(&pgproto3.Query{String: "select 1"}).expectFatal("08P01", "expected password response, got message type 81")
 
-	// PostgreSQL does not say a word either to a client that took too long.
+	// Like PostgreSQL, the server closes the connection without a message when authentication times out.
 	s = start(t, Config{Authenticator: passwordAuth{}, AuthTimeout: 30 * time.Millisecond})
 	p := s.connect(v30)
 	expect[*pgproto3.AuthenticationCleartextPassword](p)
 	p.expectEnd()
 }
 
-// TestShutdown: whatever a connection is doing, it hears of it.
+// TestShutdown checks that Shutdown ends connections in every state: idle, busy and not yet authenticated.
 func TestShutdown(t *testing.T) {
 	const message = "terminating connection due to administrator command"
 	inStatement := make(chan struct{})
@@ -225,14 +224,14 @@ func TestShutdown(t *testing.T) {
 	}
 }
 
-// TestShutdownForces: a session that hears nothing loses its connection.
+// TestShutdownForces checks that Shutdown closes the connection of a session that ignores termination.
 func TestShutdownForces(t *testing.T) {
 	s := start(t, Config{Handler: handlerFunc(func(_ context.Context, c *Client) error {
 		greet(c)
 		if err := c.Conn.Flush(); err != nil {
 			return err
 		}
-		c.OnTerminate(func(*sqlstate.Error) {}) // and that is all
+		c.OnTerminate(func(*sqlstate.Error) {}) // ignore the request
 		for {
 			if _, err := c.Conn.Receive(); errors.Is(err, net.ErrClosed) {
 				return err
@@ -259,7 +258,7 @@ func TestTerminate(t *testing.T) {
 		defer end(nil)
 		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause; end(cause) })
 		err := nullSession(ctx, c)
-		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // late, and still told
+		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // a callback registered after termination is still called
 		return err
 	})})
 	p, key := s.login(v30)
@@ -275,13 +274,13 @@ func TestTerminate(t *testing.T) {
 	expect[*pgproto3.CommandComplete](bystander)
 }
 
-// TestSessionErrors: what a session returns, and what the client hears.
+// TestSessionErrors checks what the client receives for each kind of error that a session returns.
 func TestSessionErrors(t *testing.T) {
 	refusal := sqlstate.New(sqlstate.InvalidCatalogName, "no such database")
 	tests := []struct {
 		name  string
 		serve func(c *Client) error
-		code  string // "" for a connection that just ends
+		code  string // empty if the connection closes without an error message
 		text  string
 	}{
 		{"nothing", func(*Client) error { return nil }, "", ""},
@@ -308,7 +307,7 @@ func TestSessionErrors(t *testing.T) {
 			} else {
 				p.expectFatal(tt.code, tt.text)
 			}
-			if err := s.Shutdown(context.Background()); err != nil { // the log is complete afterwards
+			if err := s.Shutdown(context.Background()); err != nil { // wait until the log is complete
 				t.Fatal(err)
 			}
 			if tt.name == "a panic" && !strings.Contains(log.String(), "TestSessionErrors") {

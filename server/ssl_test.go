@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The names are those of `openssl ciphers -s -v`.
+// The expected names come from `openssl ciphers -s -v`.
 func TestCipherNames(t *testing.T) {
 	for suite, want := range map[uint16]string{
 		tls.TLS_AES_128_GCM_SHA256:                        "TLS_AES_128_GCM_SHA256",

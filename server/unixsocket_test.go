@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// socketFolder is a folder with a short name: paths of sockets have about 100 bytes.
+// socketDir returns a temporary directory with a short path, because socket paths are limited to about 100 bytes.
 func socketFolder(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "s")
@@ -20,7 +20,8 @@ func socketFolder(t *testing.T) string {
 	return dir
 }
 
-// TestListenUnix: the socket is as PostgreSQL's, with its lock, and both go with the server.
+// TestListenUnix checks that the socket and its lock file match PostgreSQL's, and that closing the listener removes
+// both.
 func TestListenUnix(t *testing.T) {
 	dir := socketFolder(t)
 	path := filepath.Join(dir, ".s.PGSQL.5433")
@@ -44,7 +45,8 @@ func TestListenUnix(t *testing.T) {
 	}
 }
 
-// TestListenUnixAfterOthers: what a dead server has left is replaced, and nothing of a live one.
+// TestListenUnixAfterOthers checks that the files of a dead server are replaced, and that those of a running server
+// are not.
 func TestListenUnixAfterOthers(t *testing.T) {
 	over := exec.Command("true")
 	if err := over.Run(); err != nil {
@@ -57,9 +59,9 @@ func TestListenUnixAfterOthers(t *testing.T) {
 	defer func() { _, _ = live.Process.Kill(), live.Wait() }()
 	for _, c := range []struct {
 		name     string
-		pid      int // in the lock file; 0: there is none
+		pid      int // PID in the lock file; 0 means no lock file
 		socket   string
-		alone    bool // no other server can use the folder
+		alone    bool // no other server can use the directory
 		replaced bool
 	}{
 		{"dead", over.Process.Pid, "left", false, true},

@@ -17,7 +17,7 @@ import (
 	"seqd/protocol/wire"
 )
 
-// lazySession answers one Query each time that it is run, and then has nothing to do.
+// lazySession answers one Query per call to Run, and then waits for more input.
 type lazySession struct {
 	*Client
 	runs chan int
@@ -53,8 +53,8 @@ func (h lazyHandler) Begin(c *Client) (Session, error) {
 	return &lazySession{Client: c, runs: h.runs}, nil
 }
 
-// TestWaitingSessions: a session with nothing to do has no goroutine; it goes on with its
-// client's next message, and ends as others do.
+// TestWaitingSessions checks that an idle session has no goroutine, resumes on the next message, and terminates
+// normally.
 func TestWaitingSessions(t *testing.T) {
 	h := lazyHandler{make(chan int, 100)}
 	s := start(t, Config{Handler: h})
@@ -84,7 +84,7 @@ func TestWaitingSessions(t *testing.T) {
 	last.expectFatal("57P01", "terminating connection due to administrator command")
 }
 
-// A client that has connected and says nothing has no goroutine either.
+// A client that has connected but sent nothing must not have a goroutine.
 func TestSilentClients(t *testing.T) {
 	s := start(t, Config{})
 	const silent = 50
@@ -95,7 +95,8 @@ func TestSilentClients(t *testing.T) {
 	eventually(t, "no goroutine of theirs", func() bool { return !strings.Contains(goroutines(), "(*connection).open") })
 }
 
-// When descriptors run out, a client whose start-up packet the server has yet to read keeps its connection.
+// When file descriptors run out, a connection whose startup packet has arrived but is still unread must not be
+// evicted.
 func TestRoomIsMadeOfTheSilent(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// checksum is one of all characters of the first plane, both ways.
+// checksum returns a checksum of both mapping tables, covering the Basic Multilingual Plane.
 func checksum(e *Encoding, t *tables) string {
 	h := sha256.New()
 	for _, code := range e.candidates() {
@@ -27,7 +27,7 @@ func checksum(e *Encoding, t *tables) string {
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
-// TestEveryCharacter compares each character of each encoding with PostgreSQL's.
+// TestEveryCharacter compares every character mapping of every encoding with PostgreSQL's.
 func TestEveryCharacter(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/checksums.txt")
 	if err != nil {
@@ -93,7 +93,8 @@ func TestConvert(t *testing.T) {
 	}
 }
 
-// TestInvalidUTF8: each was put to PostgreSQL 15 as text that ends there.
+// TestInvalidUTF8 checks the byte sequences shown in errors. The expected values were recorded from PostgreSQL 15,
+// with each input at the end of the text.
 func TestInvalidUTF8(t *testing.T) {
 	for in, want := range map[string]string{
 		"a\xc3(":               "0xc3 0x28",

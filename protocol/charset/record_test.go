@@ -28,14 +28,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The functions ask PostgreSQL for one character, and say NULL where it has an error.
+// setUp creates SQL functions that convert one character, and return NULL instead of raising an error.
 const setUp = `
 CREATE FUNCTION pg_temp.decoded(b bytea, e text) RETURNS text LANGUAGE plpgsql AS
  $$ BEGIN RETURN convert_from(b, e); EXCEPTION WHEN OTHERS THEN RETURN NULL; END $$;
 CREATE FUNCTION pg_temp.encoded(c int, e text) RETURNS bytea LANGUAGE plpgsql AS
  $$ BEGIN RETURN convert_to(chr(c), e); EXCEPTION WHEN OTHERS THEN RETURN NULL; END $$`
 
-// record writes what PostgreSQL has other than x/text, and a checksum of all that it has.
+// record writes the differences between PostgreSQL and x/text, and a checksum of each of PostgreSQL's tables.
 func record(ctx context.Context) error {
 	c, err := pgconn.Connect(ctx, os.Getenv("SEQD_PG_DSN"))
 	if err != nil {
@@ -64,7 +64,7 @@ func record(ctx context.Context) error {
 	return os.WriteFile("testdata/checksums.txt", sums.Bytes(), 0o644)
 }
 
-// ask returns PostgreSQL's tables of an encoding.
+// ask queries PostgreSQL for the mapping tables of an encoding.
 func ask(ctx context.Context, c *pgconn.PgConn, e *Encoding) (*tables, error) {
 	t := &tables{toRune: map[uint32]rune{}, fromRune: map[rune]uint32{}}
 	var codes bytes.Buffer
@@ -119,7 +119,7 @@ func writeDifferences(b *bytes.Buffer, e *Encoding, asked *tables) {
 		fmt.Fprintf(b, "%s %x-%x %s\n", e.Name, candidates[i], candidates[end-1], char)
 		i = end
 	}
-	// What follows from the table of the other direction need not be said.
+	// Omit mappings that are implied by the table for the opposite direction.
 	follows := map[rune]uint32{}
 	for _, code := range candidates {
 		if r, ok := asked.toRune[code]; ok {

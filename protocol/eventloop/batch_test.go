@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// An answer that a leader has taken over arrives whole and in its place, even if the socket is full.
+// A batched response must arrive complete and in order, even if the socket's send buffer is full.
 func TestSendBackToAFullSocket(t *testing.T) {
 	client, c := pair(t)
-	l := &poller{n: 2} // in the middle of a round
+	l := &poller{n: 2} // simulate a poller in the middle of a round
 	var sent []byte
 	written := make(chan error, 1)
 	serve := func() {
@@ -28,7 +28,7 @@ func TestSendBackToAFullSocket(t *testing.T) {
 			t.Fatal("the leader has not taken the answer")
 		}
 		clear(answer)
-		if l.send(); !c.notify() { // it was not given back: serve has the rest
+		if l.send(); !c.notify() { // the connection was not parked, so serve writes the rest
 			break
 		}
 		c.drained = true

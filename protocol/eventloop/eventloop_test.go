@@ -35,7 +35,8 @@ func pair(t *testing.T) (client net.Conn, c *Conn) {
 	return client, c
 }
 
-// echo serves a connection: it answers each byte after work on it, until the client leaves.
+// echo serves a connection. For each byte, it calls work and then sends the byte back, until the client
+// disconnects.
 type echo struct {
 	*Conn
 	work  func(*Conn, byte)
@@ -86,7 +87,8 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 	return time.Since(began)
 }
 
-// TestWhoWaitsHoldsNobodyUp: others are served while one waits, says so or not, or computes.
+// TestBlockedOwnerDoesNotStallOthers checks that other connections are served while one owner is blocked or
+// computing, whether or not it calls HandOff.
 func TestWhoWaitsHoldsNobodyUp(t *testing.T) {
 	for name, wait := range map[string]func(c *Conn, until chan struct{}){
 		"PassOn":    func(c *Conn, until chan struct{}) { c.PassOn(); <-until },
@@ -119,8 +121,8 @@ func TestWhoWaitsHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// TestCrowd: clients that come and go, and ask at random, alone and many at once, are all answered in
-// order, and nobody serves a connection that somebody else serves.
+// TestCrowd runs many clients that connect, send random single and pipelined requests, and disconnect. Responses
+// must arrive in order, and no connection may have two owners at once.
 func TestCrowd(t *testing.T) {
 	var crowd sync.WaitGroup
 	for i := range 50 {
@@ -155,7 +157,7 @@ func TestCrowd(t *testing.T) {
 	crowd.Wait()
 }
 
-// TestReadWaits: who reads as a net.Conn waits, up to the deadline or to Close.
+// TestReadWaits checks that a blocking Read waits until input arrives, the deadline expires or Close is called.
 func TestReadWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
@@ -180,7 +182,8 @@ func TestReadWaits(t *testing.T) {
 	}
 }
 
-// TestWriteWaits: who writes as a net.Conn waits for the client, up to the deadline or to Hurry.
+// TestWriteWaits checks that Write blocks until the client reads, the deadline expires or InterruptWrites is
+// called.
 func TestWriteWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
@@ -190,7 +193,7 @@ func TestWriteWaits(t *testing.T) {
 			t.Errorf("what was written has not arrived: %v", err)
 		}
 	}
-	b := make([]byte, 16<<20) // more than the buffers of a socket take
+	b := make([]byte, 16<<20) // larger than the socket buffers
 	for i := range 2 {
 		_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
 		var reader sync.WaitGroup
@@ -225,7 +228,7 @@ func TestWriteWaits(t *testing.T) {
 	}
 }
 
-// A deadline that comes during a Read ends that one, or keeps the connection from waiting.
+// A deadline that is set during a Read must either fail that Read or prevent the connection from being parked.
 func TestDeadlineDuringRead(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()

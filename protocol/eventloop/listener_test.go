@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A listener loses no client between two who accept from it, and frees its port with Close.
+// A listener must not lose connections between two accept loops, and Close must free its port.
 func TestListener(t *testing.T) {
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ringOrSkip returns a ring, unless the system itself refuses one.
+// ringOrSkip returns a ring, or skips the test if the kernel does not allow io_uring.
 func ringOrSkip(t *testing.T) *ring {
 	t.Helper()
 	p := ringParameters{flags: setupSubmitAll}
@@ -32,8 +32,8 @@ func ringOrSkip(t *testing.T) *ring {
 	return r
 }
 
-// Each client gets exactly what the ring says that it has sent, beside sockets that are full or closed, and
-// if the kernel refuses a round.
+// Each client must receive exactly the bytes that the ring reports as sent, even if other sockets are full or
+// closed, or the kernel rejects a whole batch.
 func TestRing(t *testing.T) {
 	r := ringOrSkip(t)
 	var clients [eventsMax]net.Conn

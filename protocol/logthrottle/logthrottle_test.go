@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestRepeats: what happens all the time is told at once, and then once in a while with its number.
+// TestThrottle checks that a repeated event is reported immediately, and then once per interval with a count.
 func TestRepeats(t *testing.T) {
 	r := Repeats[string]{Every: time.Hour}
 	start := time.Now()

@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/loopback/otheruser"
 )
 
-// pair is a connection: the end that was accepted, and the one that was dialled by dial.
+// pair returns both ends of a TCP connection. The dial runs inside the function as, which may switch users.
 func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", listen)
@@ -53,7 +53,7 @@ func TestPeer(t *testing.T) {
 	}
 }
 
-// TestStranger: another user is known at either end, and named.
+// TestOtherUser checks that another user is identified at either end of a connection.
 func TestStranger(t *testing.T) {
 	as := func(f func()) { otheruser.Do(t, f) }
 	for _, address := range [][2]string{{"127.0.0.1:0", "127.0.0.1"}, {"[::1]:0", "::1"}} {
@@ -76,7 +76,8 @@ func TestStranger(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dialled.Close()
-	// Nobody has accepted yet: it is not known, and so not root, as whom it shows.
+	// The connection has not been accepted yet. The kernel shows it as root's, but its owner must be reported as
+	// unknown.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if u, err := loopback.Peer(ctx, dialled); !errors.Is(err, loopback.ErrUnknown) {
@@ -94,8 +95,8 @@ func TestStranger(t *testing.T) {
 	}
 }
 
-// TestEnded: an end that is closed shows as root's, and is never taken for it; what it
-// has sent before stays there to be read.
+// TestClosedPeer checks that a closed socket, which the kernel shows as root's, is never attributed to root. This
+// matters because the data that it sent can still be read.
 func TestEnded(t *testing.T) {
 	for name, end := range map[string]func(*net.TCPConn) error{
 		"closed": func(c *net.TCPConn) error { return c.Close() },

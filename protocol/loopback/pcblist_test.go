@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// record is one of a macOS list: words at places.
+// record returns one record of a macOS connection list. set fills in its fields.
 func record(size, kind uint32, set func(b []byte)) []byte {
 	b := make([]byte, (size+7)&^7)
 	binary.NativeEndian.PutUint32(b, size)
@@ -17,7 +17,7 @@ func record(size, kind uint32, set func(b []byte)) []byte {
 	return b
 }
 
-// listed is a connection as the list has it, seen from own.
+// listed returns the records for one connection whose local address is own.
 func listed(own, other netip.AddrPort, u User) []byte {
 	b := record(104, recordAddresses, func(b []byte) {
 		binary.BigEndian.PutUint16(b[16:], other.Port())
@@ -30,7 +30,7 @@ func listed(own, other netip.AddrPort, u User) []byte {
 		copy(b[80-len(own.Addr().AsSlice()):], own.Addr().AsSlice())
 	})
 	b = append(b, record(104, recordSocket, func(b []byte) { binary.NativeEndian.PutUint32(b[64:], uint32(u)) })...)
-	for kind := uint32(2); kind <= 8; kind *= 2 { // buffers and counters
+	for kind := uint32(2); kind <= 8; kind *= 2 { // records for buffers and statistics
 		b = append(b, record(36, kind, nil)...)
 	}
 	return append(b, record(204, 0x20, nil)...)
@@ -40,7 +40,7 @@ func TestFindInList(t *testing.T) {
 	server, four := netip.MustParseAddrPort("127.0.0.1:5533"), netip.MustParseAddrPort("127.0.0.1:50000")
 	server6, six := netip.MustParseAddrPort("[::1]:5533"), netip.MustParseAddrPort("[::1]:50000")
 	other := netip.MustParseAddrPort("127.0.0.1:50001")
-	edge := record(24, recordAddresses, nil) // its second word counts connections
+	edge := record(24, recordAddresses, nil) // the header; its second word is a connection count
 	list := append([]byte(nil), edge...)
 	for _, c := range []struct {
 		own, other netip.AddrPort

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestIPv4ByIPv6: a socket of IPv6 that speaks IPv4, as Java makes them, is found as well.
+// TestIPv4ByIPv6 checks that an IPv4 connection on an IPv6 socket is found. Java creates such sockets.
 func TestIPv4ByIPv6(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -41,8 +41,7 @@ func TestIPv4ByIPv6(t *testing.T) {
 	}
 }
 
-// TestTable: where the kernel can't be asked for one connection, the list of all says the
-// same.
+// TestTable checks that the /proc fallback gives the same result as sock_diag.
 func TestTable(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
 		l, err := net.Listen("tcp", address)

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// helperSocket names the socket that this test's program connects to as another process.
+// helperSocket is the environment variable that makes the test binary act as a client process and connect to the
+// given socket.
 const helperSocket = "LOOPBACK_TEST_SOCKET"
 
 func init() {
@@ -22,12 +23,11 @@ func init() {
 	if err != nil {
 		os.Exit(1)
 	}
-	_, _ = conn.Read(make([]byte, 1)) // until the test has looked
+	_, _ = conn.Read(make([]byte, 1)) // stay connected until the test has finished its checks
 	os.Exit(0)
 }
 
-// TestUnixPeer: the system tells who connects to a Unix socket, and whether from another
-// network namespace.
+// TestUnixPeer checks that the user and the network namespace of a Unix socket client are identified.
 func TestUnixPeer(t *testing.T) {
 	dir, err := os.MkdirTemp("", "s")
 	if err != nil {
@@ -50,7 +50,7 @@ func TestUnixPeer(t *testing.T) {
 		{"another user", 4321, syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 4321, Gid: 4321}}, nil},
 		{"another network", 0, syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}, errOtherNetwork},
 	}
-	if os.Geteuid() != 0 { // only root can be another
+	if os.Geteuid() != 0 { // only root can switch users or namespaces
 		tests = tests[:1]
 		tests[0].user = uint32(os.Geteuid())
 	}
@@ -60,7 +60,7 @@ func TestUnixPeer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// The test's own program lies where other users may not go: they inherit it open.
+		// Other users cannot access the test binary's directory, so pass it as an open file.
 		self, err := os.Open("/proc/self/exe")
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ var (
 	every   = flag.Int("every", 1000, "with -rewrite: also compare each character whose number is a multiple of this, which writes nothing")
 )
 
-// odd are characters that SASLprep maps, normalizes or prohibits, and some beside them.
+// odd lists characters that SASLprep maps, normalizes or prohibits, and some of their neighbors.
 var odd = []rune{
 	0x80, 0x9f, 0xa0, 0xa1, 0xaa, 0xad, 0xbc, 0xdf, 0x130, 0x149, 0x220, 0x221, 0x222, 0x2b0, 0x300, 0x340, 0x341, 0x345, 0x34f, 0x374, 0x37e,
 	0x3b1, 0x5be, 0x5d0, 0x627, 0x661, 0x66b, 0x6dd, 0x70f, 0x710, 0x712, 0x958, 0xe33, 0x1100, 0x1680, 0x1806, 0x180b, 0x180e, 0x1e9b, 0x2000, 0x2007,
@@ -36,7 +36,7 @@ func oddPasswords() (list []string) {
 		"e\u0301\u0327", "\u1e9b\u0323", "\u0344", "\ufdfa", "\u200f\u05d0", "a\x07\u00e4", "\x7f", "\u20ac\u00a0", "\ufb2a\u05d0")
 }
 
-// TestSASLprep compares with verifiers that PostgreSQL has made.
+// TestSASLprep compares the results with verifiers created by PostgreSQL.
 func TestSASLprep(t *testing.T) {
 	const file = "testdata/verifiers.txt"
 	if *rewrite {
@@ -58,7 +58,7 @@ func TestSASLprep(t *testing.T) {
 	}
 }
 
-// fitsNow does not accept what release 0.1.0 made.
+// fitsNow reports whether password matches verifier, without the fallback for release 0.1.0.
 func fitsNow(password, verifier string) bool {
 	v, ok := ParseVerifier(verifier)
 	return ok && derive(prepare(password), v.Salt, v.Iterations).String() == verifier
@@ -96,9 +96,9 @@ func recordVerifiers(t *testing.T, file string) {
 	}
 }
 
-// TestVerifiersOfReleases: what release 0.1.0 made of an odd password still fits.
+// TestVerifiersOfReleases checks that a verifier created by release 0.1.0 for an unusual password still matches.
 func TestVerifiersOfReleases(t *testing.T) {
-	v := derive("ab", []byte("salt"), 10) // it took U+200B away
+	v := derive("ab", []byte("salt"), 10) // release 0.1.0 removed U+200B
 	if !v.Matches("a\u200bb") || v.Matches("a b") {
 		t.Error("a verifier that the release before has made")
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestVerifiersOfPostgres: verifiers that PostgreSQL 15 made of these passwords.
+// TestVerifiersOfPostgres checks passwords against verifiers created by PostgreSQL 15.
 func TestVerifiersOfPostgres(t *testing.T) {
 	for password, text := range map[string]string{
 		"pencil":                         "SCRAM-SHA-256$4096:shVZV1SwRf1SCiP2wScIAQ==$4XETfgHn03q58rjgH1f+JCkspfjaSWZ2m0GbvrR/1JQ=:lOzHjSqPU0KdlvlriQzwitHEJTykHuCQqiQUdA4D+0Q=",

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestBorrow: only who waits can be borrowed, and input that comes meanwhile is served afterwards.
+// TestBorrow checks that only a parked connection can be borrowed, and that input that arrives in the meantime is
+// served afterward.
 func TestBorrow(t *testing.T) {
 	client, c := socketPair(t, "tcp")
 	if c.Borrow(func() { t.Error("somebody serves it") }) {
@@ -43,7 +44,7 @@ func (w waking) Read(b []byte) (int, error) {
 	return w.Reader.Read(b)
 }
 
-// With TLS Next reads before it gives the connection back. That read must not swallow a Wake.
+// With TLS, Next reads before it parks the connection. That read must not lose a Wake.
 func TestWakeDuringTheLastRead(t *testing.T) {
 	_, c := socketPair(t, "tcp")
 	c.tls, c.in.src = new(TLS), waking{c.in.src, c}

@@ -14,7 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestMemoryFollowsInput: a client that announces 64 MiB and sends little costs little.
+// TestMemoryFollowsInput checks that memory use depends on the bytes received, even if the header claims 64 MiB.
 func TestMemoryFollowsInput(t *testing.T) {
 	for _, sent := range []int{0, 100, 5000, 100_000, 3_000_000} {
 		in := join(announce('Q', 64<<20), bytes.Repeat([]byte("x"), sent))
@@ -28,7 +28,7 @@ func TestMemoryFollowsInput(t *testing.T) {
 	}
 }
 
-// TestBuffersAreGivenBack: a large message does not stay.
+// TestBuffersAreReleased checks that the buffer for a large message is not retained.
 func TestBuffersAreGivenBack(t *testing.T) {
 	in := message('Q', strings.Repeat("x", 1<<20), "\x00")
 	for range maxShortReads + 2 {
@@ -42,7 +42,7 @@ func TestBuffersAreGivenBack(t *testing.T) {
 	if len(c.in.buf) < 1<<20 {
 		t.Fatalf("the message is in a buffer of %d bytes", len(c.in.buf))
 	}
-	conn.chunk = 5 // one message a read from here on
+	conn.chunk = 5 // from here on, each read returns one message
 	for {
 		if _, err := c.Receive(); err == io.EOF {
 			break
@@ -65,7 +65,7 @@ func TestBuffersAreGivenBack(t *testing.T) {
 	}
 }
 
-// TestOversizeMessage: the client learns why even if it is still sending.
+// TestOversizeMessage checks that the client receives the error even if it is still sending.
 func TestOversizeMessage(t *testing.T) {
 	conn := dial(t, Config{MaxMessageSize: 1000}, serveNothing)
 	if judge != "" {
@@ -74,7 +74,7 @@ func TestOversizeMessage(t *testing.T) {
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
-		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000)))) // the server may close
+		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000)))) // the server may close the connection first
 	}()
 	got := transcript(conn, func(string) bool { return false })
 	<-sent
@@ -121,7 +121,7 @@ func TestLongResultIsWrittenInPieces(t *testing.T) {
 	}
 }
 
-// TestWriteTimeout: a client that does not read holds nobody for ever.
+// TestWriteTimeout checks that a client that does not read cannot block a write forever.
 func TestWriteTimeout(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
@@ -137,7 +137,8 @@ func TestWriteTimeout(t *testing.T) {
 	c.Close()
 }
 
-// TestReadDeadlineLosesNothing: a message that a deadline cut in two is received whole.
+// TestReadDeadlineLosesNothing checks that a message is received intact when a deadline expires in the middle of
+// it.
 func TestReadDeadlineLosesNothing(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
@@ -167,8 +168,7 @@ func TestReadDeadlineLosesNothing(t *testing.T) {
 	}
 }
 
-// TestInterrupt: it wakes a Receive that waits, and a deadline set later does not
-// undo it.
+// TestInterrupt checks that Interrupt wakes a blocked Receive, and that a later SetReadDeadline does not undo it.
 func TestInterrupt(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
@@ -270,7 +270,7 @@ func TestPeerGone(t *testing.T) {
 	}
 }
 
-// TestNoAllocations: a prepared statement and a repeated query cost none.
+// TestNoAllocations checks that prepared statements and repeated queries do not allocate.
 func TestNoAllocations(t *testing.T) {
 	in := join(
 		message('Q', "select nextval('s')\x00"),
@@ -306,7 +306,7 @@ func TestNoAllocations(t *testing.T) {
 	}
 }
 
-// discardConn is a fakeConn that does not keep what is written.
+// discardConn is a fakeConn that discards its output.
 type discardConn struct{ fakeConn }
 
 func (*discardConn) Write(b []byte) (int, error) { return len(b), nil }

@@ -16,13 +16,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// judge, if set, is the host:port of a PostgreSQL 15 that the tables of this
-// package are put to instead of to Conn: that is how their expectations are
-// checked. It needs superuser postgres with trust authentication.
+// judge is the optional host:port of a PostgreSQL 15 server. If it is set, the table-driven tests run against that
+// server instead of Conn, which validates their expected results. The server must allow trust authentication for
+// the superuser postgres.
 var judge = os.Getenv("SEQD_WIRE_JUDGE")
 
-// dial connects to the judge, or to a server of one connection that has no more
-// to it than a Conn and serve.
+// dial connects to the judge if there is one. Otherwise it starts a minimal server that passes a single connection
+// to serve.
 func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 	t.Helper()
 	addr := judge
@@ -42,7 +42,7 @@ func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 			}
 			c := New(conn, cfg)
 			serve(c)
-			_ = c.Hangup() // the client may be gone
+			_ = c.Hangup() // the client may have disconnected
 		}()
 	}
 	conn, err := net.Dial("tcp", addr)
@@ -56,8 +56,7 @@ func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 	return conn.(*net.TCPConn)
 }
 
-// transcript reads messages until the connection ends or stop says so, one line
-// each.
+// transcript returns one line for each message received, until the connection closes or stop returns true.
 func transcript(r io.Reader, stop func(line string) bool) []string {
 	var lines []string
 	for {
@@ -72,20 +71,20 @@ func transcript(r io.Reader, stop func(line string) bool) []string {
 	}
 }
 
-// readMessage reads one message, or the single byte that answers an encryption
-// request, as a line of text.
+// readMessage reads one message, or the one-byte response to an encryption request, and formats it as a line of
+// text.
 func readMessage(r io.Reader) (string, error) {
 	var header [5]byte
 	if _, err := io.ReadFull(r, header[:1]); err != nil {
 		return "", err
 	}
 	if header[0] == 'N' {
-		return "N", nil // NoticeResponse has the same letter, but none is expected here
+		return "N", nil // NoticeResponse has the same type byte, but these tests expect none
 	}
 	if _, err := io.ReadFull(r, header[1:]); err != nil {
 		return "", err
 	}
-	if string(header[:]) == "EFATA" { // the error form of protocol 2
+	if string(header[:]) == "EFATA" { // an error in the format of protocol 2
 		rest, err := io.ReadAll(r)
 		return fmt.Sprintf("%q", "EFATA"+string(rest)), err
 	}
@@ -123,7 +122,7 @@ func describe(typ byte, body []byte) string {
 	return string(typ)
 }
 
-// serveStartup answers start-up packets as a server would.
+// serveStartup responds to startup packets as a server would.
 func serveStartup(c *Conn) (*Startup, bool) {
 	startup, _, err := c.Startup()
 	if err != nil {
@@ -139,18 +138,18 @@ func serveStartup(c *Conn) (*Startup, bool) {
 	return startup, startup != nil
 }
 
-// packet is a start-up packet of the words and texts given.
+// packet builds a startup packet from integers and strings.
 func packet(parts ...any) []byte {
 	body := raw(parts...)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4)), body...)
 }
 
-// message is a message of the type and the parts given.
+// message builds a message of the given type from integers and strings.
 func message(typ byte, parts ...any) []byte {
 	return append([]byte{typ}, packet(parts...)...)
 }
 
-// announce is a header alone, with a length of one's own.
+// announce builds a message header with an arbitrary length and no body.
 func announce(typ byte, length uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{typ}, length)
 }

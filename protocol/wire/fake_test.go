@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// fakeConn is a connection whose input is known beforehand. It arrives in pieces
-// of chunk bytes at the most; what is written is kept, and the writes are counted.
+// fakeConn is a connection with predefined input, of which each read returns at most chunk bytes. It records the
+// output and counts the writes.
 type fakeConn struct {
 	in     []byte
 	chunk  int
-	again  int // how often the input comes once more
+	again  int // number of times to repeat the input
 	whole  []byte
 	out    []byte
 	writes int

@@ -12,9 +12,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// FuzzStartup: whatever arrives, start-up ends with just one of a Startup, a
-// CancelRequest and an error. testdata holds what psql, pgbench, pgx and lib/pq
-// send to PostgreSQL 15.
+// FuzzStartup checks that any input yields exactly one of a Startup, a CancelRequest and an error. The corpus in
+// testdata was captured from psql, pgbench, pgx and lib/pq connecting to PostgreSQL 15.
 func FuzzStartup(f *testing.F) {
 	for _, seed := range [][]byte{
 		ordinary, join(sslRequest, ordinary), join(gssRequest, ordinary), packet(v32+7, "user\x00u\x00_pq_.x\x00\x00\x00"),
@@ -76,8 +75,8 @@ func checkFatal(t *testing.T, err error) {
 	}
 }
 
-// FuzzPassword: whatever answers a request for a password, it is a message of the
-// kind asked for or an error that ends the connection.
+// FuzzPassword checks that any response to a password request yields either a message of the requested type or a
+// fatal error.
 func FuzzPassword(f *testing.F) {
 	for _, seed := range [][]byte{
 		message('p', "secret\x00"), message('p', "SCRAM-SHA-256\x00", 10, "n,,n=,r=xy"), message('p', "SCRAM-SHA-256\x00", -1),
@@ -109,9 +108,9 @@ func FuzzPassword(f *testing.F) {
 	})
 }
 
-// FuzzMessages: a message is accepted only if encoding it gives the very bytes
-// that came; texts are valid UTF-8; after a malformed one the stream goes on; and
-// the cuts in the input make no difference.
+// FuzzMessages checks that accepted messages re-encode to the same bytes, that their strings are valid UTF-8, that
+// reading continues after a malformed message, and that the result does not depend on how the input is split into
+// reads.
 func FuzzMessages(f *testing.F) {
 	for _, seed := range [][]byte{
 		message('Q', "select nextval('s')\x00"),
@@ -132,14 +131,14 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// reception is what became of an input.
+// reception summarizes the result of receiving one input.
 type reception struct {
 	messages, malformed int
 	consumed            int
 	end                 string
 }
 
-// receiveAll receives messages to the end of in.
+// receiveAll receives messages until in is exhausted.
 func receiveAll(t *testing.T, c *Conn, in []byte) reception {
 	var r reception
 	for {
@@ -183,7 +182,7 @@ func checkMessage(t *testing.T, msg pgproto3.FrontendMessage, frame []byte) {
 	var texts []string
 	switch m := msg.(type) {
 	case *pgproto3.CopyDone, *pgproto3.CopyFail, *pgproto3.Terminate, *pgproto3.FunctionCall:
-		return // their bodies are not looked at, or not to the end
+		return // the bodies of these messages are partly or entirely ignored
 	case *pgproto3.Query:
 		texts = []string{m.String}
 	case *pgproto3.Parse:

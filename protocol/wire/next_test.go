@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// pairs are connections that event loops wait for, and one that has none.
+// pairs runs do for TCP and Unix socket connections, which use the event loop, and for a pipe, which does not.
 func pairs(t *testing.T, do func(t *testing.T, client net.Conn, c *Conn)) {
 	for _, network := range []string{"tcp", "unix", "pipe"} {
 		t.Run(network, func(t *testing.T) {
@@ -28,7 +28,7 @@ func pairs(t *testing.T, do func(t *testing.T, client net.Conn, c *Conn)) {
 	}
 }
 
-// next waits as a server does.
+// next calls Next as the server does, and returns when the connection has work to do.
 func next(t *testing.T, c *Conn) {
 	t.Helper()
 	called := make(chan struct{})
@@ -41,8 +41,8 @@ func next(t *testing.T, c *Conn) {
 	}
 }
 
-// TestNext: who waits goes on at input, at the client's end, and at Wake, Interrupt and Close,
-// whether that comes before or after.
+// TestNext checks that a waiting connection resumes on input, disconnect, Wake, Interrupt and Close, whether the
+// event occurs before or after the call to Next.
 func TestNext(t *testing.T) {
 	for _, x := range []struct {
 		name string
@@ -82,7 +82,8 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// TestWake: it ends one Next, and no Receive, even in the middle of a message.
+// TestWake checks that Wake ends exactly one call to Next and never interrupts Receive, even in the middle of a
+// message.
 func TestWake(t *testing.T) {
 	pairs(t, func(t *testing.T, client net.Conn, c *Conn) {
 		for range 100 {
@@ -110,7 +111,7 @@ func TestWake(t *testing.T) {
 	})
 }
 
-// TestNextAgain: who gives the connection back each time loses nothing, and gets nothing twice.
+// TestNextAgain checks that parking the connection after every read neither loses nor duplicates input.
 func TestNextAgain(t *testing.T) {
 	pairs(t, func(t *testing.T, client net.Conn, c *Conn) {
 		const rounds = 2000

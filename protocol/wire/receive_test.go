@@ -13,8 +13,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestMalformed: a session receives the bytes, a Sync, and the end of the input.
-// All answers, and the end, are PostgreSQL's.
+// TestMalformed sends an invalid message, then a Sync, then EOF. The expected responses are PostgreSQL's.
 func TestMalformed(t *testing.T) {
 	const (
 		badFormat    = "ERROR 08P01 invalid message format"
@@ -24,8 +23,8 @@ func TestMalformed(t *testing.T) {
 		badUTF8      = `ERROR 22021 invalid byte sequence for encoding "UTF8": 0xff`
 		badLength    = "FATAL 08P01 invalid message length"
 	)
-	// After an error in an extended query message one ReadyForQuery comes, for the
-	// Sync; after one in any other message another comes first.
+	// An error in an extended query message is followed by one ReadyForQuery, for the Sync. An error in any other
+	// message gets an additional ReadyForQuery of its own.
 	extended := func(line string) []string { return []string{line, "Z", "closed"} }
 	simple := func(line string) []string { return []string{line, "Z", "Z", "closed"} }
 	end := func(line string) []string { return []string{line, "closed"} }
@@ -38,7 +37,7 @@ func TestMalformed(t *testing.T) {
 		name string
 		in   []byte
 		want []string
-		// silent: PostgreSQL closes without a word. seqd says why first.
+		// silent is true if PostgreSQL closes the connection without a message. seqd sends the error first.
 		silent bool
 	}{
 		{name: "unknown type", in: message('y'), want: end("FATAL 08P01 invalid frontend message type 121")},
@@ -135,8 +134,8 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// serveNothing is the least of a session: it treats broken messages as one has to
-// and knows of the others no more than their acknowledgement.
+// serveNothing is a minimal session. It handles invalid messages as the protocol requires, and only acknowledges
+// valid ones.
 func serveNothing(c *Conn) {
 	if _, ok := serveStartup(c); !ok {
 		return
@@ -178,8 +177,7 @@ func serveNothing(c *Conn) {
 	}
 }
 
-// TestReceive: messages come out as pgproto3 encodes them, whatever the pieces in
-// which they arrive.
+// TestReceive checks that messages encoded by pgproto3 are decoded correctly, however they are split into reads.
 func TestReceive(t *testing.T) {
 	messages := []pgproto3.FrontendMessage{
 		&pgproto3.Query{String: "select nextval('é')"},
@@ -259,7 +257,7 @@ func TestInputWaiting(t *testing.T) {
 		{join(sync, sync), true},
 		{join(sync, sync, sync[:1]), true},
 		{join(sync, message('Q', "select 1\x00")[:8]), false},
-		{join(sync, message('y')), true}, // an error is an answer too
+		{join(sync, message('y')), true}, // Receive would return an error without blocking
 	}
 	for _, tt := range tests {
 		c := New(&fakeConn{in: tt.in}, Config{})

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// TestSocketWaitsWithoutBuffer: input of a socket has a buffer only while there is
-// some, of the size that the client needs; no byte is lost between the buffers.
+// TestSocketWaitsWithoutBuffer checks that a socket has an input buffer only while input is pending, that the
+// buffer is sized for the client's messages, and that no bytes are lost when buffers are switched.
 func TestSocketWaitsWithoutBuffer(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		t.Run(network, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 				send(lengths...)
 				idle(t, c)
 			}
-			for range 30 { // pipelines of the same size need one read each
+			for range 30 { // once the buffer size has adapted, each pipeline needs only one read
 				go func() { _, _ = client.Write(append(message('Q', strings.Repeat("x", 5000), "\x00"), message('S')...)) }()
 				for range 2 {
 					if _, err := c.Receive(); err != nil {
@@ -71,7 +71,7 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 	}
 }
 
-// idle has a Receive wait in vain.
+// idle lets a read time out, and checks that the connection then holds no buffer.
 func idle(t *testing.T, c *Conn) {
 	t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(2 * time.Millisecond)); err != nil {
@@ -112,7 +112,8 @@ func socketPair(t *testing.T, network string) (net.Conn, *Conn) {
 	return client, c
 }
 
-// TestSlowReader: what a socket does not take at once is written when the client reads, however late that is.
+// TestSlowReader checks that output that does not fit in the socket buffer is delivered, however late the client
+// reads.
 func TestSlowReader(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		client, c := socketPair(t, network)

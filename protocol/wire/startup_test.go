@@ -28,10 +28,9 @@ const (
 	mitmDetail    = " | This could be either a client-software bug or evidence of an attempted man-in-the-middle attack."
 )
 
-// TestStartup: what is sent, and what comes back up to the end of the
-// authentication or of the connection. A step is sent when the one before was
-// answered. postgres is what PostgreSQL 15 answers where it is something else,
-// with the reason in why.
+// TestStartup checks the responses to startup packets, until authentication ends or the connection closes. Each
+// step is sent after the previous one has been answered. Where PostgreSQL 15 responds differently, the field
+// postgres holds its response and the field why gives the reason.
 func TestStartup(t *testing.T) {
 	const ok = "Authentication 0"
 	tests := []struct {
@@ -120,9 +119,8 @@ func TestStartup(t *testing.T) {
 	}
 }
 
-// TestStartupGSS is apart from the table because a PostgreSQL that has GSSAPI
-// accepts the request on TCP. The answers are those it gives on a Unix socket,
-// where it declines.
+// TestStartupGSS is separate from TestStartup because a PostgreSQL server with GSSAPI support accepts the request
+// over TCP. The expected responses were recorded on a Unix socket, where it declines.
 func TestStartupGSS(t *testing.T) {
 	const refused = "FATAL 0A000 unsupported frontend protocol 1234.5680: server supports 3.0 to 3.2"
 	tests := []struct {
@@ -241,7 +239,8 @@ func TestParseBool(t *testing.T) {
 	}
 }
 
-// TestStartupTimeout: an absolute deadline ends a start-up packet that drips.
+// TestStartupTimeout checks that the deadline is absolute, so that sending a startup packet byte by byte does not
+// extend it.
 func TestStartupTimeout(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
@@ -263,8 +262,8 @@ func TestStartupTimeout(t *testing.T) {
 	c.Close()
 }
 
-// TestReceivePassword: the errors were seen on PostgreSQL 15 asking for a password
-// and for SCRAM (lengths: it closes without a word, seqd says why first).
+// TestReceivePassword checks the errors for invalid password and SCRAM responses, which were recorded from
+// PostgreSQL 15. For an invalid length, PostgreSQL just closes the connection, whereas seqd sends an error first.
 func TestReceivePassword(t *testing.T) {
 	tests := []struct {
 		name string

@@ -63,11 +63,11 @@ func TestBackupRoundTrip(t *testing.T) {
 	}
 }
 
-// TestDamagedBackups: every byte counts, and nothing may lack or follow.
+// TestDamagedBackups checks that flipped bits, truncation and trailing data are all detected.
 func TestDamagedBackups(t *testing.T) {
 	every := 1
 	if testing.Short() {
-		every = 50 // for the race detector, which has little to see here
+		every = 50 // short mode is used with the race detector, which gains little from this test
 	}
 	_, _, b := backup(t)
 	refused := func(what string, i int, b []byte) {

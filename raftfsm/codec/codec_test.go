@@ -33,7 +33,7 @@ func encode(t testing.TB, e Entry) []byte {
 	return b
 }
 
-// goldenEntries is one entry of each type with every field set.
+// goldenEntries returns entries of every type, which together set every field.
 func goldenEntries() map[string]Entry {
 	id := engine.SequenceID{Database: 5, Sequence: 16384}
 	state := sequence.State{LastValue: -9223372036854775808, LogCount: 32, IsCalled: true}
@@ -92,7 +92,7 @@ func goldenEntries() map[string]Entry {
 	}
 }
 
-// TestGoldenEntries: the bytes of every format stay what they are, and stay readable.
+// TestGoldenEntries checks that the encoding of every format is unchanged and can still be decoded.
 func TestGoldenEntries(t *testing.T) {
 	for name, e := range goldenEntries() {
 		path := filepath.Join("testdata", fmt.Sprintf("entry-v%d-%s.hex", FormatOf(e), name))
@@ -138,7 +138,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEveryBitCounts: no changed or missing byte of an entry goes unnoticed.
+// TestEveryBitCounts checks that any flipped bit or truncation of an entry is detected.
 func TestEveryBitCounts(t *testing.T) {
 	for name, e := range goldenEntries() {
 		b := encode(t, e)
@@ -157,7 +157,7 @@ func TestEveryBitCounts(t *testing.T) {
 	}
 }
 
-// seal gives a hand-made entry its checksum.
+// seal appends the checksum to a handcrafted entry.
 func seal(b ...byte) []byte {
 	sum := crc32.Checksum(b, castagnoli)
 	return append(b, byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24))
@@ -167,7 +167,7 @@ func TestUnknownEntries(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		b    []byte
-		want string // "": may be skipped
+		want string // expected error; empty if decoding must succeed
 	}{
 		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid lease"},
 		{"lease that lacks one", seal(1, typeLease, 0x08, 0x03), "malformed"},
@@ -199,17 +199,17 @@ func TestUnknownEntries(t *testing.T) {
 	}
 }
 
-// someStore is what a random log leads to.
+// someStore returns the store that results from applying a random log.
 func someStore(seed uint64, entries int) (*engine.Store, Header) {
 	g := logtest.New(seed)
-	g.Objects, g.Rows = seed%2 == 1, seed%2 == 1 // goes with someCluster, which has a format that says so
+	g.Objects, g.Rows = seed%2 == 1, seed%2 == 1 // these features need a recent format, which someCluster has
 	for range entries {
 		g.Next()
 	}
 	return g.Store(), Header{Index: uint64(entries), Term: 2, Cluster: "golden"}
 }
 
-// someCluster has every field set, and results of every shape.
+// someCluster returns a Cluster with every field set and every kind of result.
 func someCluster() *Cluster {
 	id := engine.SequenceID{Database: 5, Sequence: 16384}
 	return &Cluster{
@@ -264,7 +264,7 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestClusterRecordsInDisorder: what no FSM writes is refused.
+// TestClusterRecordsInDisorder checks that cluster state that the FSM could never have written is rejected.
 func TestClusterRecordsInDisorder(t *testing.T) {
 	s, h := someStore(1, 10)
 	for name, change := range map[string]func(*Cluster){
@@ -282,8 +282,7 @@ func TestClusterRecordsInDisorder(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshots: snapshots that this and earlier programs wrote are read, and
-// say what they said.
+// TestGoldenSnapshots checks that snapshots from this and earlier releases still decode to the same state.
 func TestGoldenSnapshots(t *testing.T) {
 	for version := oldestSnapshot; version <= SnapshotVersion; version++ {
 		name := filepath.Join("testdata", fmt.Sprintf("snapshot-v%d", version))
@@ -341,13 +340,13 @@ func describeCluster(c *Cluster) string {
 	return b.String()
 }
 
-// describe is a store for people to read.
+// describe returns a human-readable dump of a store.
 func describe(h Header, s *engine.Store) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%+v next OID %d\n", h, s.Catalog().NextOID())
 	say := func(o engine.Object) bool {
 		text, err := json.Marshal(o)
-		// Columns and tables have more fields now than when the first of these were written.
+		// Omit the column and table fields that were added after the oldest golden files were written.
 		text = bytes.ReplaceAll(text, []byte(`,"Domain":0,"Generated":false,"From":null`), nil)
 		text = bytes.ReplaceAll(text, []byte(`,"View":null`), nil)
 		fmt.Fprintf(&b, "%T %s\n", o, text)

@@ -16,9 +16,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestEveryFieldIsEncoded: a field that is added to the engine and forgotten here
-// would be lost on the way through the log. The golden entries come back equal
-// (TestGoldenEntries), so it is enough that they set every field there is.
+// TestEveryFieldIsEncoded catches a field that is added to the engine but not to the codec, which would be lost in
+// the Raft log. TestGoldenEntries checks that the golden entries survive a round trip, so this test only checks
+// that they set every field.
 func TestEveryFieldIsEncoded(t *testing.T) {
 	set := fields{}
 	for _, e := range goldenEntries() {
@@ -27,7 +27,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 	set.check(t)
 }
 
-// fields is, by struct type, which fields were seen with a value.
+// fields records, for each struct type, which fields have been seen with a nonzero value.
 type fields map[reflect.Type]map[string]bool
 
 func (f fields) walk(v reflect.Value) {
@@ -64,7 +64,8 @@ func (f fields) check(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsEncoded reads the engine for types that are commands or writes.
+// TestEveryCommandIsEncoded parses the engine's source and checks that the golden entries cover every command and
+// write type.
 func TestEveryCommandIsEncoded(t *testing.T) {
 	have := fields{}
 	for _, e := range goldenEntries() {
@@ -95,9 +96,9 @@ func TestEveryCommandIsEncoded(t *testing.T) {
 	}
 }
 
-// TestEveryObjectIsEncoded reads the engine for types that are objects.
+// TestEveryObjectIsEncoded parses the engine's source and checks that every object type is covered.
 func TestEveryObjectIsEncoded(t *testing.T) {
-	known := map[string]bool{"Sequence": true} // has writes of its own
+	known := map[string]bool{"Sequence": true} // sequences have their own write types
 	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		known[reflect.TypeOf(w.(*engine.Put).Object).Elem().Name()] = true
 	}
@@ -131,7 +132,7 @@ func someDatabase() *engine.DatabaseInfo {
 	return &engine.DatabaseInfo{OID: 16399, Name: "d", Owner: 16385, ACL: acl.ACL{}, AllowConnections: true, ConnectionLimit: -1, IsTemplate: true, Version: 12}
 }
 
-// everyObject is one object of each kind (but sequences) with every field set.
+// everyObject returns one object of each kind except sequences, with every field set.
 func everyObject() []engine.Write {
 	some := acl.ACL{{Grantee: 16385, Grantor: 10, Held: acl.Usage | acl.Create, Option: acl.Create}}
 	var writes []engine.Write
@@ -167,7 +168,7 @@ func everyObject() []engine.Write {
 	return writes
 }
 
-// everyType is what format 4 has added to objects, with every field set.
+// everyType returns the kinds of objects that format 4 added, with every field set.
 func everyType() []engine.Write {
 	var writes []engine.Write
 	for _, o := range []engine.Object{
@@ -188,8 +189,8 @@ func everyType() []engine.Write {
 	return writes
 }
 
-// TestSnapshotKeepsEveryField builds a store with every field of every object set:
-// that everyObject sets them all is known from TestEveryFieldIsEncoded.
+// TestSnapshotKeepsEveryField checks a snapshot round trip of a store in which every field of every object is set.
+// TestEveryFieldIsEncoded ensures that everyObject sets all fields.
 func TestSnapshotKeepsEveryField(t *testing.T) {
 	seq := engine.Sequence{OID: 16384, Schema: 16390, Name: "s", Owner: 16385, Persistence: engine.Temporary, Order: engine.OrderNode, Version: 5,
 		Params:  sequence.Params{Type: sequence.SmallInt, Start: 2, Increment: 3, Min: 1, Max: 99, Cache: 4, Cycle: true},
@@ -203,11 +204,11 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		set.walk(reflect.ValueOf(w))
 	}
-	set.walk(reflect.ValueOf(someCluster()))               // comes back equal in TestSnapshotsRoundTrip
-	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // for logs alone: no result of a command has one
+	set.walk(reflect.ValueOf(someCluster()))               // TestSnapshotsRoundTrip checks its round trip
+	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // only for logging; command results never have a Cause
 	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
 	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint"} {
-		set[reflect.TypeFor[sqlstate.Error]()][name] = true // added where a session is told
+		set[reflect.TypeFor[sqlstate.Error]()][name] = true // set only by the session that reports the error
 	}
 	set.check(t)
 
@@ -259,7 +260,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	}
 }
 
-// someView is a view with every field set, on a table of everyObject.
+// someView returns a view with every field set. It refers to a table from everyObject.
 func someView() engine.Write {
 	return &engine.Put{Expect: 2, Object: &engine.Table{OID: 16409, Schema: 16390, Name: "v", Owner: 16385, Persistence: engine.Permanent, Version: 9,
 		Columns: []engine.Column{{Name: "id", Type: 20, Typmod: -1}},

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// FuzzDecodeEntry mends the checksum, since no fuzzer would find it, and checks
-// that what can be read survives a round trip.
+// FuzzDecodeEntry checks that any decodable entry survives a round trip. It repairs the checksum, which the fuzzer
+// could not guess.
 func FuzzDecodeEntry(f *testing.F) {
 	for _, e := range goldenEntries() {
 		f.Add(encode(f, e))
@@ -37,7 +37,8 @@ func FuzzDecodeEntry(f *testing.F) {
 	})
 }
 
-// FuzzReadSnapshot mends the checksum too; it stands at the very end.
+// FuzzReadSnapshot checks that any decodable snapshot survives a round trip. It repairs the checksum in the last
+// four bytes.
 func FuzzReadSnapshot(f *testing.F) {
 	for seed := range uint64(3) {
 		s, h := someStore(seed, 10*int(seed))

@@ -12,7 +12,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// manySequences is what one transaction makes of many CREATE SEQUENCE.
+// manySequences returns the entry for a transaction that creates n sequences.
 func manySequences(n int) Entry {
 	c := &engine.Commit{Database: 5}
 	for i := range n {
@@ -44,7 +44,8 @@ func TestPackedEntries(t *testing.T) {
 	}
 }
 
-// TestGoldenPackedEntry: what was packed once stays readable, whatever packs today.
+// TestGoldenPackedEntry checks that a stored compressed entry remains readable, even if the compressor's output
+// changes.
 func TestGoldenPackedEntry(t *testing.T) {
 	const path = "testdata/entry-v3-packed.hex"
 	e := manySequences(400)

@@ -16,7 +16,7 @@ import (
 
 var newest = &Cluster{Format: EntryVersion}
 
-// world is a cluster whose databases are branched, changed and dropped.
+// world is a test store whose databases are branched, modified and dropped.
 type world struct {
 	t     testing.TB
 	store *engine.Store
@@ -64,7 +64,7 @@ func (w *world) sequences(database engine.OID, n int) {
 	w.apply(c)
 }
 
-// change does something to a database: draws, DDL of every kind, comments.
+// change makes a random change to a database: a new sequence position, DDL or a comment.
 func (w *world) change(rng *rand.Rand, database engine.OID) {
 	w.t.Helper()
 	d, _ := w.store.Catalog().DatabaseByOID(database)
@@ -108,7 +108,7 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 				Columns: []engine.IndexColumn{{Number: 1}}})
 		}
 	case 8:
-		for _, s := range list { // all of them
+		for _, s := range list { // change every sequence at once
 			next := *s
 			next.ACL = acl.ACL{{Grantee: acl.Public, Grantor: engine.BootstrapSuperuser, Held: acl.Usage}}
 			if err == nil {
@@ -122,7 +122,7 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	w.apply(tx.Commit())
 }
 
-// randomWorld has databases that were branched from each other and grew apart.
+// randomWorld returns a world whose databases were branched from each other and then modified.
 func randomWorld(t testing.TB, seed uint64, steps int) *world {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	w := newWorld(t)
@@ -152,12 +152,12 @@ func restored(t testing.TB, b []byte) *engine.Store {
 	return s
 }
 
-// A state is the same after a snapshot, also for what comes then, and its bytes don't tell
-// how it came about: not whether it was ever restored, nor from which version.
+// A restored snapshot must equal the original state and behave the same afterward. The snapshot bytes must not
+// depend on whether the state was restored before, or from which snapshot version.
 func TestBranchesComeBack(t *testing.T) {
 	seeds := uint64(15)
 	if testing.Short() {
-		seeds = 1 // for the race detector, which has little to see here
+		seeds = 1 // short mode is used with the race detector, which gains little from this test
 	}
 	for seed := range seeds {
 		w := randomWorld(t, seed, 40)
@@ -172,7 +172,8 @@ func TestBranchesComeBack(t *testing.T) {
 				t.Fatalf("seed %d: equal states, other bytes", seed)
 			}
 		}
-		// It goes on alike: names, references and indexes are as they were.
+		// Apply the same changes to both stores, to check that names, references and indexes were restored
+		// correctly.
 		twin := &world{t: t, store: restored(t, b), index: w.index, oid: w.oid}
 		for _, x := range []*world{w, twin} {
 			rng := rand.New(rand.NewPCG(seed, 2))
@@ -195,8 +196,8 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-// Branches cost what differs in them, in a snapshot and in memory after it, whatever
-// became of the database they come from.
+// A branch must take space only for its differences, both in a snapshot and in memory after a restore, whatever has
+// happened to its template.
 func TestBranchesCostWhatDiffers(t *testing.T) {
 	const sequences, branches = 5000, 300
 	draw := func(w *world, d engine.OID) {
@@ -294,7 +295,7 @@ func TestPartsThatCantBe(t *testing.T) {
 	}
 }
 
-// BenchmarkBranches has 1,000 branches of 10,000 sequences.
+// BenchmarkBranches writes and reads a snapshot with 1,000 branches of a database that has 10,000 sequences.
 func BenchmarkBranches(b *testing.B) {
 	w := newWorld(b)
 	template := w.branch(engine.PostgresDatabase)

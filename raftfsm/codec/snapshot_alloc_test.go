@@ -10,7 +10,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// sequences is a store with n sequences.
+// sequences returns a store with n sequences.
 func sequences(t testing.TB, n int) *engine.Store {
 	t.Helper()
 	const database, schema, first = 1000, 1001, 2000
@@ -33,8 +33,8 @@ func sequences(t testing.TB, n int) *engine.Store {
 	return s
 }
 
-// A snapshot that made garbage for each sequence would have it collected while clients
-// wait: of a million that is half a gigabyte.
+// Writing a snapshot must not allocate per sequence. With a million sequences, that would create half a gigabyte of
+// garbage, and collecting it would delay clients.
 func TestSnapshotAllocatesNothingPerSequence(t *testing.T) {
 	cost := func(n int) float64 {
 		s := sequences(t, n)
@@ -50,7 +50,8 @@ func TestSnapshotAllocatesNothingPerSequence(t *testing.T) {
 	}
 }
 
-// The first record that is not taken is named, however many follow before that is known.
+// The error must name the first record that failed to restore, however many more were queued before the failure was
+// noticed.
 func TestFeedNamesTheFirstBadRecord(t *testing.T) {
 	for _, bad := range []uint64{0, 1, pipelineBatch - 1, pipelineBatch, 5000, 9999} {
 		const n = 10_000

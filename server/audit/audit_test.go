@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestLine: one line for each event, whatever names hold, and what it is stands first.
+// TestLine checks that each event produces exactly one log line, whatever characters the names contain.
 func TestLine(t *testing.T) {
 	for _, newHandler := range []func(*bytes.Buffer) slog.Handler{
 		func(b *bytes.Buffer) slog.Handler { return slog.NewTextHandler(b, nil) },

@@ -17,10 +17,10 @@ import (
 	"seqd/server"
 )
 
-// encrypted connects by hand over TLS and returns the mechanisms offered.
+// encrypted opens a TLS connection, sends a startup packet, and returns the SASL mechanisms that the server offers.
 func (r *running) encrypted(user string) (*pgproto3.Frontend, *tls.Conn, []string) {
 	r.t.Helper()
-	conn := tls.Client(r.dial(), r.clientTLS("")) // at once: libpq 17's direct start
+	conn := tls.Client(r.dial(), r.clientTLS("")) // direct TLS, as in libpq 17
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": user}})
 	if err := f.Flush(); err != nil {
@@ -29,7 +29,8 @@ func (r *running) encrypted(user string) (*pgproto3.Frontend, *tls.Conn, []strin
 	return f, conn, receive[*pgproto3.AuthenticationSASL](r.t, f).AuthMechanisms
 }
 
-// finish plays a client's side and returns "in" or SQLSTATE and message.
+// finish runs the client side of a SCRAM exchange. It returns "in" on success, and otherwise the SQLSTATE and
+// message.
 func finish(t *testing.T, f *pgproto3.Frontend, mechanism string, c *xdg.ClientConversation) string {
 	t.Helper()
 	step, err := c.Step("")
@@ -65,8 +66,8 @@ func finish(t *testing.T, f *pgproto3.Frontend, mechanism string, c *xdg.ClientC
 	}
 }
 
-// TestMiddle: somebody between client and server, who has a certificate of their own
-// or hides what the server offers, gets nobody in.
+// TestManInTheMiddle checks that authentication fails if an attacker presents another certificate or strips channel
+// binding from the server's offer.
 func TestMiddle(t *testing.T) {
 	s := start(t, "host all all all scram-sha-256", "", nil)
 	secret, err := xdg.SHA256.NewClient("", "secret", "")
@@ -107,7 +108,7 @@ func TestMiddle(t *testing.T) {
 	}
 }
 
-// TestReplay: an overheard proof opens nothing.
+// TestReplay checks that a captured proof cannot be used to log in.
 func TestReplay(t *testing.T) {
 	s := start(t, "host all all all scram-sha-256", "", nil)
 	_, nonce, _ := s.challengeOf("joe")
@@ -122,13 +123,13 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestBrokenMessages: what is no answer to the request ends the connection, and
-// nothing else.
+// TestBrokenMessages checks that an invalid response to an authentication request closes that connection and
+// affects no other.
 func TestBrokenMessages(t *testing.T) {
 	s := start(t, "host all all all scram-sha-256", "", nil)
 	for name, send := range map[string]struct {
 		bytes string
-		want  string // "": closed without a word
+		want  string // empty if the connection closes without a message
 	}{
 		"a query":           {"Q\x00\x00\x00\x0dselect 1\x00", "08P01 expected SASL response, got message type 81"},
 		"another start-up":  {"\x00\x00\x00\x08\x00\x03\x00\x00", "08P01 expected SASL response, got message type 0"},
@@ -148,7 +149,8 @@ func TestBrokenMessages(t *testing.T) {
 	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })
 }
 
-// raw begins to log in, answers the request for a password with any bytes and hangs up.
+// raw starts a login, responds to the authentication request with arbitrary bytes, and closes its side of the
+// connection.
 func (r *running) raw(user string, answer []byte) string {
 	r.t.Helper()
 	conn := r.dial()
@@ -172,8 +174,8 @@ func (r *running) raw(user string, answer []byte) string {
 	return "answered"
 }
 
-// TestIdleCrowd: ten thousand connections that say nothing, or stop in the middle of
-// the authentication, keep nobody out; the server keeps no more than it may.
+// TestIdleCrowd checks that 10,000 connections that send nothing, or stall during startup, do not lock out other
+// clients, and that MaxPending is enforced.
 func TestIdleCrowd(t *testing.T) {
 	crowd := 10000
 	if testing.Short() {
@@ -192,8 +194,8 @@ func TestIdleCrowd(t *testing.T) {
 				if i%2 == 0 {
 					continue
 				}
-				// A start-up packet, drop by drop: here the first ones.
-				_, _ = conn.Write([]byte{0, 0, 0, 99, 0}) // it may have been closed already
+				// Send only the first bytes of a startup packet.
+				_, _ = conn.Write([]byte{0, 0, 0, 99, 0}) // the server may have closed the connection already
 			}
 		})
 	}
@@ -202,14 +204,14 @@ func TestIdleCrowd(t *testing.T) {
 		if _, err := stays.Exec(t.Context(), "").ReadAll(); err != nil {
 			t.Fatalf("a session that was there: %v", err)
 		}
-		// Among so many who connect at once one may be pushed out; not again and again.
+		// A login may be evicted during such a flood, but a retry must succeed.
 		eventually(t, "a login", func() bool { return s.outcome(attempt{user: "joe", password: "secret", plain: true}) == "in" })
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("a login took %v", took)
 		}
 	}
 	dialing.Wait()
-	// The newest may be there a moment before it is made room for.
+	// The count can briefly exceed the limit while a connection is being evicted.
 	eventually(t, "no more than may be pending", func() bool { return s.Stats().Pending <= 500 })
 	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })
 }

@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// TestCanLogIn: a warning depends on it, about rules by which nobody can get in.
+// TestCanLogIn checks the basis of the warning about rules that would lock out a role.
 func TestCanLogIn(t *testing.T) {
 	self := loopback.Self().String()
 	for _, c := range []struct {
@@ -19,7 +19,7 @@ func TestCanLogIn(t *testing.T) {
 		{"host all all 127.0.0.1/32 scram-sha-256", "", true, true},
 		{"host all other 127.0.0.1/32 trust", "", true, false},
 		{"local all all reject\nhost all all ::1/128 trust", "", false, true},
-		{"local all all peer", "", true, false}, // the system has no such user
+		{"local all all peer", "", true, false}, // there is no OS user with this name
 		{"local all all peer map=m", "m " + self + " no-system-user", false, true},
 	} {
 		r := start(t, c.rules, c.maps, nil)

@@ -11,7 +11,7 @@ import (
 	"seqd/server"
 )
 
-// prover is a client that has begun to prove its password.
+// prover is a client that has started a SCRAM exchange.
 type prover struct {
 	t *testing.T
 	*pgproto3.Frontend
@@ -45,9 +45,9 @@ func (p prover) step(challenge string) []byte {
 	return []byte(answer)
 }
 
-// TestManyAtOnce: however many clients are at work on their proofs, or wait for their turn, as
-// after a failover, all get in: they make room neither for each other nor for a crowd that
-// says nothing. The log has one line about that crowd.
+// TestManyAtOnce simulates a login storm, as after a failover. Clients that are computing their proofs or waiting
+// for a slot must all succeed, and must not be evicted by each other or by a flood of silent connections. The flood
+// must produce only one log line.
 func TestManyAtOnce(t *testing.T) {
 	const clients = 200
 	r := start(t, "host all all all scram-sha-256", "", func(c *server.Config) { c.MaxPending = clients })

@@ -24,7 +24,7 @@ import (
 	"seqd/server/certs"
 )
 
-// roles are those of a test.
+// roles is an in-memory implementation of Roles.
 type roles map[string]Role
 
 func (r roles) Role(name string, _ time.Time) (Role, bool) { role, ok := r[name]; return role, ok }
@@ -32,7 +32,7 @@ func (r roles) Member(user, role string) bool {
 	return user == role || (role == "staff" && user == "ann")
 }
 
-// theRoles: all passwords are "secret".
+// theRoles returns the test roles. Their password is "secret".
 func theRoles() roles {
 	verifier := scram.NewVerifier("secret").String()
 	login := func(change func(*Role)) Role {
@@ -55,14 +55,14 @@ func theRoles() roles {
 	}
 }
 
-// running is a server whose sessions can do nothing.
+// running is a test server whose sessions execute no SQL.
 type running struct {
 	*server.Server
 	*Authenticator
 	t    *testing.T
 	addr *net.TCPAddr
 	set  *certs.Set
-	file string // pg_hba.conf
+	file string // path of pg_hba.conf
 
 	mu  sync.Mutex
 	log bytes.Buffer
@@ -74,7 +74,7 @@ func (r *running) Write(b []byte) (int, error) {
 	return r.log.Write(b)
 }
 
-// logged returns what was logged since the last call.
+// logged returns the log output since the previous call.
 func (r *running) logged() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -89,7 +89,7 @@ func (idle) Begin(c *server.Client) (server.Session, error) {
 	return idleSession{c}, nil
 }
 
-// idleSession answers everything with nothing.
+// idleSession answers every message with EmptyQueryResponse.
 type idleSession struct{ *server.Client }
 
 func (c idleSession) Run() (bool, error) { return false, c.answer() }
@@ -109,7 +109,7 @@ func (c idleSession) answer() error {
 	}
 }
 
-// start serves with these rules; "" for none.
+// start starts a server with the given rules and user name maps. An empty string means no file.
 func start(t *testing.T, rules, maps string, change func(*server.Config)) *running {
 	t.Helper()
 	r := &running{t: t}
@@ -170,14 +170,14 @@ func (r *running) write(rules string) {
 	}
 }
 
-// attempt is a login.
+// attempt describes a login attempt.
 type attempt struct {
 	user, password, database string
 	plain                    bool   // without TLS
-	certificate              string // of which user
+	certificate              string // user whose client certificate to present
 }
 
-// connect logs in with a real client; the session lasts as long as the test.
+// connect logs in with pgconn. The session is closed when the test ends.
 func (r *running) connect(a attempt) (*pgconn.PgConn, error) {
 	r.t.Helper()
 	config, err := pgconn.ParseConfig("host=127.0.0.1 user=x database=d sslmode=disable")
@@ -216,7 +216,7 @@ func (r *running) clientTLS(user string) *tls.Config {
 	return config
 }
 
-// outcome is "in", or SQLSTATE and message.
+// outcome attempts a login. It returns "in" on success, and otherwise the SQLSTATE and message.
 func (r *running) outcome(a attempt) string {
 	r.t.Helper()
 	conn, err := r.connect(a)
@@ -231,7 +231,7 @@ func (r *running) outcome(a attempt) string {
 	return err.Error()
 }
 
-// dial connects and says nothing.
+// dial connects and sends nothing.
 func (r *running) dial() net.Conn {
 	r.t.Helper()
 	conn, err := net.Dial("tcp", r.addr.String())

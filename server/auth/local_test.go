@@ -14,8 +14,8 @@ import (
 	"seqd/server"
 )
 
-// TestLocal: who comes by a Unix socket meets the lines for local connections alone, and
-// without rules gets in as by TCP.
+// TestLocal checks that Unix socket clients match only "local" rules, and that without rules they are accepted like
+// TCP clients.
 func TestLocal(t *testing.T) {
 	self, err := user.Current()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"seqd/server"
 )
 
-// TestPeerIsNoTrust: a line that asks for the system's user believes nobody whose user is unknown.
+// TestPeerIsNoTrust checks that a peer rule refuses a client whose OS user does not match the role.
 func TestPeerIsNoTrust(t *testing.T) {
 	r := start(t, "local all all peer\nhost all all all trust\n", "", nil)
 	dir := t.TempDir()

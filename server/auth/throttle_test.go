@@ -21,7 +21,7 @@ var (
 func wrong() bool { return false }
 func right() bool { return true }
 
-// took runs one attempt and measures it.
+// took makes one attempt and returns its duration.
 func (t *throttle) took(tb *testing.T, addr netip.Addr, user string, check func() bool, want error) time.Duration {
 	tb.Helper()
 	began := time.Now()
@@ -31,8 +31,8 @@ func (t *throttle) took(tb *testing.T, addr netip.Addr, user string, check func(
 	return time.Since(began)
 }
 
-// TestDelays: a few mistakes are free, then answers come slower and slower, and after
-// a while all is forgotten. A right password is never held back.
+// TestDelays checks that the first few failures are not delayed, that later ones are delayed progressively, and
+// that the delay decays over time. A correct password is never delayed.
 func TestDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
@@ -67,12 +67,12 @@ func TestDelays(t *testing.T) {
 	})
 }
 
-// TestCrowd: a thousand at once who guess one password get about one guess a second,
-// and the others at their address, and elsewhere, notice nothing.
+// TestCrowd checks that 1,000 concurrent attackers on one user get about one guess per second in total, and that
+// other users are unaffected, even at the same address.
 func TestCrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
-		th.took(t, here, "ann", right, nil) // an honest user of the same address
+		th.took(t, here, "ann", right, nil) // a legitimate user at the same address
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		var checked, refused atomic.Int64
@@ -110,7 +110,7 @@ func TestCrowd(t *testing.T) {
 	})
 }
 
-// TestManyNames: trying one password on every name is slowed down too.
+// TestManyNames checks that trying a password on many user names is throttled too.
 func TestManyNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
@@ -135,7 +135,7 @@ func TestManyNames(t *testing.T) {
 	})
 }
 
-// TestPool: many honest sessions at once are none too many.
+// TestPool checks that many concurrent logins with the correct password all succeed.
 func TestPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()
@@ -147,7 +147,7 @@ func TestPool(t *testing.T) {
 	})
 }
 
-// TestMemory: whatever comes, only so much is remembered.
+// TestMemory checks that the number of tracked pairs and addresses is bounded.
 func TestMemory(t *testing.T) {
 	th := newThrottle()
 	for i := range pairsMax + 1000 {
@@ -161,8 +161,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestTimeIsUp: the end of the time for logging in ends the wait for a turn, but no
-// answer comes sooner for it; a stop of the server ends both.
+// TestTimeIsUp checks that the authentication timeout ends the wait for a slot but does not shorten the delay after
+// a failure. A server shutdown ends both.
 func TestTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := newThrottle()

@@ -16,7 +16,7 @@ import (
 
 const alpn = "postgresql"
 
-// newSet makes a set with a server's certificate and a client's.
+// newSet creates a Set with a server certificate and a client certificate.
 func newSet(t *testing.T) *Set {
 	t.Helper()
 	s, err := OpenSet(filepath.Join(t.TempDir(), "tls"), 30)
@@ -38,7 +38,7 @@ func (s *Set) files() Files {
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// handshake is what a client and the server think of each other.
+// handshake performs a TLS handshake between the two configurations over a pipe.
 func handshake(t *testing.T, server *tls.Config, client *tls.Config) (*tls.ConnectionState, error) {
 	t.Helper()
 	a, b := net.Pipe()
@@ -60,7 +60,7 @@ func handshake(t *testing.T, server *tls.Config, client *tls.Config) (*tls.Conne
 		<-served
 		return nil, err
 	}
-	_, err := cli.Read(make([]byte, 1)) // a refusal of TLS 1.3 comes after the handshake
+	_, err := cli.Read(make([]byte, 1)) // in TLS 1.3, a rejected client certificate is reported after the handshake
 	a.Close()
 	<-served
 	state := srv.ConnectionState()
@@ -78,7 +78,8 @@ func (s *Set) pool(t *testing.T) *x509.CertPool {
 	return pool
 }
 
-// TestSet: what is made works in both directions, and for those names alone.
+// TestSet checks that the issued certificates work for mutual authentication, and only for the names that they were
+// issued for.
 func TestSet(t *testing.T) {
 	set := newSet(t)
 	for name, mode := range map[string]fs.FileMode{
@@ -136,7 +137,7 @@ func stranger(t *testing.T) tls.Certificate {
 	return c
 }
 
-// TestSetAgain: the authority stays, so that clients that know it go on.
+// TestSetAgain checks that reopening a Set keeps its CA, so that existing clients continue to work.
 func TestSetAgain(t *testing.T) {
 	set := newSet(t)
 	again, err := OpenSet(set.Dir, 30)
@@ -178,8 +179,8 @@ func TestSetAgain(t *testing.T) {
 	}
 }
 
-// TestReload: another certificate in the files is served without a restart; while the
-// files do not fit together, the old one is.
+// TestReload checks that a new certificate is used without a restart, and that the old one stays in use while the
+// certificate and key do not match.
 func TestReload(t *testing.T) {
 	set, other := newSet(t), newSet(t)
 	var log bytes.Buffer

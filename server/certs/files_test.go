@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// write makes a file of pieces.
+// write creates a temporary file from the concatenated pieces and returns its path.
 func write(t *testing.T, name string, pieces ...[]byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -38,7 +38,7 @@ func read(t *testing.T, path string) []byte {
 	return content
 }
 
-// TestFilesFromWindows: an editor's byte order mark and line ends are no part of a certificate.
+// TestFilesFromWindows checks that byte order marks and CRLF line endings are accepted.
 func TestFilesFromWindows(t *testing.T) {
 	set := newSet(t)
 	edited := func(name string) string {
@@ -50,7 +50,7 @@ func TestFilesFromWindows(t *testing.T) {
 	if _, err := LoadPool(edited(CACert)); err != nil {
 		t.Error(err)
 	}
-	var wide []byte // as PowerShell's > writes
+	var wide []byte // UTF-16, as written by PowerShell's > operator
 	for _, c := range append([]byte{}, read(t, set.Path(CACert))...) {
 		wide = append(wide, c, 0)
 	}
@@ -59,7 +59,7 @@ func TestFilesFromWindows(t *testing.T) {
 	}
 }
 
-// TestRefusedFiles: an error names the file that is wrong, and what is wrong with it.
+// TestRefusedFiles checks that each error names the invalid file and the problem.
 func TestRefusedFiles(t *testing.T) {
 	set := newSet(t)
 	cert, key, authority := set.Path(ServerCert), set.Path(ServerKey), set.Path(CACert)
@@ -105,8 +105,8 @@ func TestRefusedFiles(t *testing.T) {
 	}
 }
 
-// TestAnothersAuthority: certificates can be signed by an authority that openssl has made, with a
-// key that is not of the kind that seqd makes.
+// TestExternalCA checks that certificates can be issued by a CA created with another tool, such as openssl, and
+// with a key type that seqd does not generate.
 func TestAnothersAuthority(t *testing.T) {
 	dir := t.TempDir()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -140,7 +140,8 @@ func TestAnothersAuthority(t *testing.T) {
 	}
 }
 
-// Whoever has swapped the two files must not be told to change the mode of the certificate.
+// If the certificate and key are swapped, the error must say so, rather than complain about the certificate file's
+// permissions.
 func TestSwappedFiles(t *testing.T) {
 	set, err := OpenSet(t.TempDir(), 1)
 	if err != nil {
