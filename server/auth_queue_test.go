@@ -25,7 +25,7 @@ func comes(l *authQueue, from netip.Prefix) chan *slot {
 	return began
 }
 
-func testLine(places, waiting int) *authQueue {
+func testQueue(places, waiting int) *authQueue {
 	l := newAuthQueue(waiting)
 	l.capacity = places
 	return l
@@ -33,9 +33,9 @@ func testLine(places, waiting int) *authQueue {
 
 // TestAuthQueueOrder checks that slots are granted in arrival order, and that a flood from one network delays only
 // that network.
-func TestLineInOrder(t *testing.T) {
+func TestAuthQueueOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := testLine(1, 100)
+		l := testQueue(1, 100)
 		first := <-comes(l, here)
 		var crowd []chan *slot
 		for range 10 {
@@ -59,9 +59,9 @@ func TestLineInOrder(t *testing.T) {
 
 // TestAuthQueueLateClients checks that an unresponsive client delays the next one only briefly, and that the delay
 // grows with the number of late clients.
-func TestLineOfTheLate(t *testing.T) {
+func TestAuthQueueLateClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := testLine(2, 100)
+		l := testQueue(2, 100)
 		began := time.Now()
 		var turns []*slot
 		for _, want := range []int{0, 0, 1000, 1000, 2500, 3000, 5000} {
@@ -82,9 +82,9 @@ func TestLineOfTheLate(t *testing.T) {
 
 // TestAuthQueueFull checks that a full queue refuses the newest client in the longest lane, and that canceled
 // requests are skipped.
-func TestLineFull(t *testing.T) {
+func TestAuthQueueFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := testLine(1, 3)
+		l := testQueue(1, 3)
 		first := <-comes(l, here)
 		ctx, cancel := context.WithCancel(t.Context())
 		left := make(chan error, 1)

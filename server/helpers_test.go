@@ -16,7 +16,7 @@ import (
 )
 
 // testTimeout is how long a test waits for an expected event.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // handlerFunc adapts a function to the Handler interface.
 type handlerFunc func(ctx context.Context, c *Client) error
@@ -93,7 +93,7 @@ func startOn(t testing.TB, cfg Config, ln net.Listener) *running {
 	r := &running{Server: New(cfg), t: t, addr: ln.Addr(), served: make(chan error, 1)}
 	go func() { r.served <- r.Serve(ln) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		if err := r.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -129,7 +129,7 @@ func (r *running) dial() *peer {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		r.t.Fatal(err)
 	}
 	return &peer{t: r.t, conn: conn, Frontend: pgproto3.NewFrontend(conn, conn)}
@@ -196,7 +196,7 @@ func (p *peer) expectEnd() {
 // eventually polls until f returns true, and fails the test on timeout.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !f(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("never: %s", what)
 		}
@@ -209,7 +209,7 @@ func wait[T any](t testing.TB, ch <-chan T) T {
 	select {
 	case v := <-ch:
 		return v
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("waited in vain")
 		panic("unreachable")
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // TestIdleGC checks that a collection runs after a burst of sessions has ended, but not after only a few sessions.
-func TestSettling(t *testing.T) {
+func TestIdleGC(t *testing.T) {
 	collected := make(chan struct{}, 1000)
 	s := &idleGC{quiet: time.Hour, collect: func() { collected <- struct{}{} }}
 	defer s.stop()

@@ -26,7 +26,7 @@ func TestCipherNames(t *testing.T) {
 	}
 }
 
-func TestSlashed(t *testing.T) {
+func TestFormatDN(t *testing.T) {
 	for _, tt := range []struct {
 		name pkix.Name
 		want string

@@ -10,7 +10,7 @@ import (
 )
 
 // socketDir returns a temporary directory with a short path, because socket paths are limited to about 100 bytes.
-func socketFolder(t *testing.T) string {
+func socketDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "s")
 	if err != nil {
@@ -23,7 +23,7 @@ func socketFolder(t *testing.T) string {
 // TestListenUnix checks that the socket and its lock file match PostgreSQL's, and that closing the listener removes
 // both.
 func TestListenUnix(t *testing.T) {
-	dir := socketFolder(t)
+	dir := socketDir(t)
 	path := filepath.Join(dir, ".s.PGSQL.5433")
 	l, err := ListenUnix(dir, 5433, false)
 	if err != nil {
@@ -72,7 +72,7 @@ func TestListenUnixAfterOthers(t *testing.T) {
 		{"in another container", over.Process.Pid, "listening", false, false},
 		{"listening without a lock", 0, "listening", false, false},
 	} {
-		dir := socketFolder(t)
+		dir := socketDir(t)
 		path := filepath.Join(dir, ".s.PGSQL.1")
 		other, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 		if err != nil {

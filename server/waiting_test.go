@@ -97,7 +97,7 @@ func TestSilentClients(t *testing.T) {
 
 // When file descriptors run out, a connection whose startup packet has arrived but is still unread must not be
 // evicted.
-func TestRoomIsMadeOfTheSilent(t *testing.T) {
+func TestOnlySilentClientsAreEvicted(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

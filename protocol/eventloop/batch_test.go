@@ -10,7 +10,7 @@ import (
 )
 
 // A batched response must arrive complete and in order, even if the socket's send buffer is full.
-func TestSendBackToAFullSocket(t *testing.T) {
+func TestSendAndParkWithFullSocket(t *testing.T) {
 	client, c := pair(t)
 	l := &poller{n: 2} // simulate a poller in the middle of a round
 	var sent []byte
@@ -25,7 +25,7 @@ func TestSendBackToAFullSocket(t *testing.T) {
 		sent = append(sent, answer...)
 		c.poller = l
 		if !c.SendBack(answer, serve) {
-			t.Fatal("the leader has not taken the answer")
+			t.Fatal("the poller has not taken the answer")
 		}
 		clear(answer)
 		if l.send(); !c.notify() { // the connection was not parked, so serve writes the rest
@@ -40,13 +40,13 @@ func TestSendBackToAFullSocket(t *testing.T) {
 	}
 }
 
-func TestSendBackIsRefused(t *testing.T) {
+func TestSendAndParkIsRefused(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
 	replaced := &poller{n: 2}
 	replaced.generation.Store(2)
 	for why, l := range map[string]*poller{
-		"nobody leads": nil, "the leader was replaced": replaced, "the round is over": {},
+		"no poller": nil, "the poller was replaced": replaced, "the round is over": {},
 		"there is no room": {n: 2, output: make([]byte, batchMax)},
 	} {
 		c.poller = l

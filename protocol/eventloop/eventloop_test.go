@@ -89,7 +89,7 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 
 // TestBlockedOwnerDoesNotStallOthers checks that other connections are served while one owner is blocked or
 // computing, whether or not it calls HandOff.
-func TestWhoWaitsHoldsNobodyUp(t *testing.T) {
+func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 	for name, wait := range map[string]func(c *Conn, until chan struct{}){
 		"PassOn":    func(c *Conn, until chan struct{}) { c.PassOn(); <-until },
 		"forgetful": func(_ *Conn, until chan struct{}) { <-until },

@@ -20,7 +20,7 @@ func TestNeeded(t *testing.T) {
 		{"four are full", 4, 17, 3.7, 5},
 	} {
 		if got := needed(c.lead, c.busy, c.used); got != c.want {
-			t.Errorf("%s: %d leaders, want %d", c.what, got, c.want)
+			t.Errorf("%s: %d pollers, want %d", c.what, got, c.want)
 		}
 	}
 }

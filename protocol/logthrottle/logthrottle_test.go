@@ -6,7 +6,7 @@ import (
 )
 
 // TestThrottle checks that a repeated event is reported immediately, and then once per interval with a count.
-func TestRepeats(t *testing.T) {
+func TestThrottle(t *testing.T) {
 	r := Repeats[string]{Every: time.Hour}
 	start := time.Now()
 	var told []int

@@ -54,7 +54,7 @@ func TestPeer(t *testing.T) {
 }
 
 // TestOtherUser checks that another user is identified at either end of a connection.
-func TestStranger(t *testing.T) {
+func TestOtherUser(t *testing.T) {
 	as := func(f func()) { otheruser.Do(t, f) }
 	for _, address := range [][2]string{{"127.0.0.1:0", "127.0.0.1"}, {"[::1]:0", "::1"}} {
 		accepted, dialled := pair(t, address[0], address[1], as)
@@ -97,7 +97,7 @@ func TestStranger(t *testing.T) {
 
 // TestClosedPeer checks that a closed socket, which the kernel shows as root's, is never attributed to root. This
 // matters because the data that it sent can still be read.
-func TestEnded(t *testing.T) {
+func TestClosedPeer(t *testing.T) {
 	for name, end := range map[string]func(*net.TCPConn) error{
 		"closed": func(c *net.TCPConn) error { return c.Close() },
 		"reset": func(c *net.TCPConn) error {

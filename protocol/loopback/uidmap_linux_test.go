@@ -2,7 +2,7 @@ package loopback
 
 import "testing"
 
-func TestAllHaveNumbers(t *testing.T) {
+func TestAllUsersMapped(t *testing.T) {
 	for users, want := range map[string]bool{
 		"         0          0 4294967295\n": true,
 		"         0     100000      65536\n": false,

@@ -29,7 +29,7 @@ func TestMemoryFollowsInput(t *testing.T) {
 }
 
 // TestBuffersAreReleased checks that the buffer for a large message is not retained.
-func TestBuffersAreGivenBack(t *testing.T) {
+func TestBuffersAreReleased(t *testing.T) {
 	in := message('Q', strings.Repeat("x", 1<<20), "\x00")
 	for range maxShortReads + 2 {
 		in = append(in, message('S')...)
@@ -101,7 +101,7 @@ func TestFlushIsOneWrite(t *testing.T) {
 	}
 }
 
-func TestLongResultIsWrittenInPieces(t *testing.T) {
+func TestLongResultIsWrittenInChunks(t *testing.T) {
 	f := &fakeConn{}
 	c := New(f, Config{})
 	row := &pgproto3.DataRow{Values: [][]byte{bytes.Repeat([]byte("x"), 1000)}}

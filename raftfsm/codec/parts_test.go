@@ -154,7 +154,7 @@ func restored(t testing.TB, b []byte) *engine.Store {
 
 // A restored snapshot must equal the original state and behave the same afterward. The snapshot bytes must not
 // depend on whether the state was restored before, or from which snapshot version.
-func TestBranchesComeBack(t *testing.T) {
+func TestBranchesRoundTrip(t *testing.T) {
 	seeds := uint64(15)
 	if testing.Short() {
 		seeds = 1 // short mode is used with the race detector, which gains little from this test
@@ -260,7 +260,7 @@ func TestBranchesCostWhatDiffers(t *testing.T) {
 	}
 }
 
-func TestPartsThatCantBe(t *testing.T) {
+func TestInvalidParts(t *testing.T) {
 	run := engine.NewPart{Kind: engine.PositionParts, First: 64, There: 1, Fresh: 1, Positions: make([]engine.Position, 1)}
 	other := run
 	other.First = 128

@@ -52,7 +52,7 @@ func TestSnapshotAllocatesNothingPerSequence(t *testing.T) {
 
 // The error must name the first record that failed to restore, however many more were queued before the failure was
 // noticed.
-func TestFeedNamesTheFirstBadRecord(t *testing.T) {
+func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 	for _, bad := range []uint64{0, 1, pipelineBatch - 1, pipelineBatch, 5000, 9999} {
 		const n = 10_000
 		r := engine.NewRestore(n + 10)

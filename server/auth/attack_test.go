@@ -68,7 +68,7 @@ func finish(t *testing.T, f *pgproto3.Frontend, mechanism string, c *xdg.ClientC
 
 // TestManInTheMiddle checks that authentication fails if an attacker presents another certificate or strips channel
 // binding from the server's offer.
-func TestMiddle(t *testing.T) {
+func TestManInTheMiddle(t *testing.T) {
 	s := start(t, "host all all all scram-sha-256", "", nil)
 	secret, err := xdg.SHA256.NewClient("", "secret", "")
 	if err != nil {

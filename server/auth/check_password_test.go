@@ -8,7 +8,7 @@ import (
 
 // TestCheckPassword checks that a password entered in a browser is subject to the same rules as a client's, and is
 // required even under a trust rule.
-func TestTyped(t *testing.T) {
+func TestCheckPassword(t *testing.T) {
 	r := start(t, "host all all 192.0.2.9/32 trust\nhostnossl all all all trust\nhost all all 192.0.2.8/32 reject\nhostssl all all all scram-sha-256\n", "", nil)
 	for _, tt := range []struct{ from, user, password, want string }{
 		{"192.0.2.1", "joe", "secret", ""},

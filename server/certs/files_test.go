@@ -107,7 +107,7 @@ func TestRefusedFiles(t *testing.T) {
 
 // TestExternalCA checks that certificates can be issued by a CA created with another tool, such as openssl, and
 // with a key type that seqd does not generate.
-func TestAnothersAuthority(t *testing.T) {
+func TestExternalCA(t *testing.T) {
 	dir := t.TempDir()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
