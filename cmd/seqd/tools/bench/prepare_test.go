@@ -48,7 +48,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// What is saved and printed of the command line has no password in it.
+// TestCommand checks that the saved and printed command line contains no passwords.
 func TestCommand(t *testing.T) {
 	const dsn = "pg=postgres://me:secret@127.0.0.1:1/d"
 	p, err := Prepare(options("own", dsn, "host=127.0.0.1 user=me dbname=d port=2 password=secret"))

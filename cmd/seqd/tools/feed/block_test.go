@@ -8,7 +8,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// TestShards: whatever a shard begins behind, no other one ever gives its values.
+// TestShards checks that shards never overlap, wherever each of them starts.
 func TestShards(t *testing.T) {
 	for _, increment := range []int64{1, 5, -1, -2} {
 		owner := map[int64]int64{}
@@ -31,7 +31,7 @@ func TestShards(t *testing.T) {
 	}
 }
 
-// TestLater: a value that was given is no free one, whichever way a sequence counts.
+// TestLater checks both directions, and that a value is not later than itself.
 func TestLater(t *testing.T) {
 	up, down := &pginspect.Sequence{Increment: 2}, &pginspect.Sequence{Increment: -2}
 	for _, c := range []struct {
@@ -82,11 +82,12 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// TestBlockSize: a block lasts through a busy moment, and restarts do not use up an integer.
+// TestBlockSize checks that a block is large enough for a burst of inserts, but small enough that restarts do not
+// exhaust an integer sequence.
 func TestBlockSize(t *testing.T) {
 	for _, c := range []struct {
 		kind      pginspect.Type
-		ends      int64 // 0: not known
+		ends      int64 // note.Ends; 0 means that there is no note
 		block     uint64
 		perSecond float64
 		want      uint64

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestFormula reads defaults as pg_get_expr shows them.
+// TestFormula parses default expressions in the form that pg_get_expr prints.
 func TestFormula(t *testing.T) {
 	const next = "nextval('public.s'::regclass)"
 	for expression, want := range map[string]*Formula{
@@ -20,7 +20,7 @@ func TestFormula(t *testing.T) {
 		"('I'::text || lpad((" + next + ")::text, 6, '0'::text))":       {Factor: 1, Text: true, Before: "'I'", Length: 1, Zeros: 6, Most: 6},
 		`to_char(` + next + `, '"C"FM0999'::text)`:                      {Factor: 1, Text: true, Before: "'C'", Length: 1, Zeros: 4, Most: 4},
 		"((to_char(now(), 'YYYY'::text) || '-'::text) || " + next + ")": {Factor: 1, Text: true, Before: "((pg_catalog.to_char(pg_catalog.now(), 'YYYY'))::text || '-')::text", Length: -1},
-		// Nobody knows what these give, and nobody runs what somebody else's function does.
+		// These are unsupported. In particular, user-defined functions, operators and types must never be executed.
 		"(0 - " + next + ")":                   nil,
 		"(" + next + " + " + next + ")":        nil,
 		"evil.to_char(" + next + ")":           nil,

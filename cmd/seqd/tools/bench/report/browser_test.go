@@ -13,18 +13,18 @@ import (
 	"seqd/cmd/e2e/harness/browser"
 )
 
-// seen is what a browser finds out about a page.
+// seen holds the layout measurements that the browser takes of a page.
 type seen struct {
-	Overflow float64  // pixels that the page is wider than the window
-	Outside  []string // texts of plots that stick out of them
-	Meeting  []string // texts of plots that lie over each other
+	Overflow float64  // pixels by which the page is wider than the window
+	Outside  []string // labels that extend outside their plot
+	Meeting  []string // labels that overlap each other
 	Small    []string // plots that are too small
-	Smallest float64  // text of plots, in pixels
+	Smallest float64  // smallest font size in any plot, in pixels
 	Plots    int
-	Nameless int      // plots without a title or a description
-	Twice    []string // ids that stand twice
-	Line     string   // computed colour of the first target's line
-	Page     string   // computed colour of the page
+	Nameless int      // number of plots without a title or a description
+	Twice    []string // duplicate element IDs
+	Line     string   // computed color of the first target's line
+	Page     string   // computed background color of the page
 }
 
 const examine = `(() => {
@@ -51,8 +51,8 @@ const examine = `(() => {
  return r;
 })()`
 
-// The page as people see it: in both themes, on a screen and on a phone, it fits, all
-// can be read, and nothing is fetched or complained of.
+// TestPageInBrowser renders the report in both themes, at desktop and mobile widths. The page must fit the window,
+// be legible, make no network requests and log no browser errors.
 func TestPageInBrowser(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "report.html")
 	var doc bytes.Buffer
@@ -67,7 +67,7 @@ func TestPageInBrowser(t *testing.T) {
 	for _, theme := range []string{"light", "dark"} {
 		for _, width := range []int64{1280, 360} {
 			if testing.Short() && (theme == "light") != (width == 1280) {
-				continue // two of the four show most
+				continue // two of the four combinations catch most problems
 			}
 			views++
 			name := fmt.Sprintf("%s-%d", theme, width)
@@ -115,7 +115,7 @@ func check(t *testing.T, name string, got seen) {
 	}
 }
 
-// brightness of a picture, 0 to 1.
+// brightness returns the mean brightness of a PNG image, from 0 to 1.
 func brightness(t *testing.T, picture []byte) float64 {
 	t.Helper()
 	img, err := png.Decode(bytes.NewReader(picture))

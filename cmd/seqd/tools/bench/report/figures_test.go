@@ -39,8 +39,8 @@ func TestSections(t *testing.T) {
 	}
 }
 
-// The marks of a figure say what the run says, the knee is marked, and a target that
-// died has the marks it lived for.
+// TestTradeOff checks that the marks match the run's data, that the knee is marked, and that a target that failed
+// keeps the marks measured before the failure.
 func TestTradeOff(t *testing.T) {
 	v := newPage(syntheticRun())
 	f := v.families(cacheAxis)[1] // eight clients
@@ -78,12 +78,12 @@ func TestRateScale(t *testing.T) {
 	}
 }
 
-// A run of any shape can be drawn; shapes that presets and users make.
+// TestAnyShape checks that runs with unusual grids and values can be rendered.
 func TestAnyShape(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*result.Run)
-		want   string // in the page
+		want   string // expected substring of the HTML
 	}{
 		{"nothing", func(r *result.Run) { *r = result.Run{} }, "Nothing was measured."},
 		{"no samples", func(r *result.Run) { r.Samples = nil }, "Nothing was measured."},
@@ -163,7 +163,7 @@ func TestAnyShape(t *testing.T) {
 	}
 }
 
-// Nothing that a server or a user says becomes markup.
+// TestPageEscapes checks that text from servers and users is escaped in HTML and SVG.
 func TestPageEscapes(t *testing.T) {
 	r := syntheticRun()
 	evil := `<script>alert(1)</script>"'&`
@@ -223,7 +223,7 @@ func TestImages(t *testing.T) {
 			}
 		}
 	}
-	r.Points = r.Points[:2] // drawing dots takes its time
+	r.Points = r.Points[:2] // rendering PNG is slow
 	r.Samples = slices.DeleteFunc(r.Samples, func(s result.Sample) bool { return s.Point > 1 })
 	images, err = Images(r, PNG)
 	if err != nil || len(images) != 7 {
@@ -249,8 +249,7 @@ func TestImages(t *testing.T) {
 	}
 }
 
-// All that is drawn with meaning has the contrast of three to one with its background
-// that WCAG asks of graphics, text four and a half.
+// TestContrast checks the WCAG contrast ratios against the background: 3:1 for graphics and 4.5:1 for text.
 func TestContrast(t *testing.T) {
 	luminance := func(c color.RGBA) float64 {
 		linear := linearOf(c)
@@ -265,7 +264,7 @@ func TestContrast(t *testing.T) {
 			t.Errorf("%s: %.2f in light, %.2f in dark", p.variable, l, d)
 		}
 	}
-	for _, p := range []paint{foreground, muted, hues[0]} { // the first hue is that of links too
+	for _, p := range []paint{foreground, muted, hues[0]} { // The first hue is also the color of links.
 		if l, d := contrast(p.light, background.light), contrast(p.dark, background.dark); l < 4.5 || d < 4.5 {
 			t.Errorf("%s: %.2f in light, %.2f in dark", p.variable, l, d)
 		}
@@ -285,9 +284,9 @@ func linearOf(c color.RGBA) [3]float64 {
 	return out
 }
 
-// The first four targets' colours stay apart for eyes that lack a kind of cones
-// (Machado, Oliveira and Fernandes 2009, severity 1), by distance in CIE Lab; a
-// difference of about 2 is seen side by side, one of 10 at a glance.
+// TestColorBlindness checks that the first four targets' colors stay distinguishable under simulated color
+// blindness (Machado, Oliveira and Fernandes 2009, severity 1). It measures distance in CIELAB, where about 2 is
+// noticeable side by side and 10 is obvious at a glance.
 func TestColorBlindness(t *testing.T) {
 	for name, m := range map[string][9]float64{
 		"all cones":     {1, 0, 0, 0, 1, 0, 0, 0, 1},

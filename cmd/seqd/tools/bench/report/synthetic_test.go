@@ -9,9 +9,8 @@ import (
 
 func pointer[T any](v T) *T { return &v }
 
-// syntheticRun is a run that nobody measured, with the shapes that real ones have: rates that
-// grow with CACHE up to a knee, losses that grow with it, a target that dies in the
-// middle and one that was never reached. Equal calls give equal runs.
+// syntheticRun returns a deterministic, realistic run. Throughput grows with CACHE up to a knee, losses grow with
+// CACHE, one target fails partway through, and one is unreachable.
 func syntheticRun() *result.Run {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	r := &result.Run{
@@ -39,7 +38,7 @@ func syntheticRun() *result.Run {
 		for p := range r.Points {
 			for t := range r.Targets[:3] {
 				if t == 2 && (p > 8 || round > 3) {
-					continue // dead
+					continue // the target has failed
 				}
 				r.Samples = append(r.Samples, syntheticSample(r.Points[p], t, p, round))
 			}
@@ -49,7 +48,7 @@ func syntheticRun() *result.Run {
 }
 
 func syntheticSample(at result.Point, target, point, round int) result.Sample {
-	// A rate that a fixed cost per fetch limits: v/(own + fetch/CACHE).
+	// Model the time per value as own + fetch/CACHE.
 	own, fetch := 22.0, 3.0 // µs
 	switch target {
 	case 1:
@@ -64,7 +63,7 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 		Latency: result.NewLatency(), DriverCPUSeconds: 0.9, SessionEnds: int64(at.Clients), Discards: int64(rate) / int64(at.Every)}
 	middle := each * math.Sqrt(float64(at.Clients))
 	for i := range 2000 {
-		// A long tail: log-normal by its quantiles.
+		// Generate a long-tailed, roughly log-normal distribution from its quantiles.
 		z := math.Sqrt2 * math.Erfinv(2*(float64(i)+0.5)/2000-1)
 		s.Latency.Record(time.Duration(middle*math.Exp(0.4*z+0.05*max(z, 0)*z*z)*1e3), 1)
 	}

@@ -13,7 +13,7 @@ import (
 
 func pointer[T any](v T) *T { return &v }
 
-// full has every field set, so that a field that is not carried shows.
+// full returns a run with every field set, so that the test notices a field that is lost in the file.
 func full() *Run {
 	l := NewLatency()
 	l.Record(3*time.Microsecond, 10)
@@ -116,7 +116,7 @@ func TestCorruptFiles(t *testing.T) {
 	}
 }
 
-// Whatever a bit that fell over makes of a file: it is refused, or it is a run.
+// TestBitFlips checks that a file with one flipped bit is either rejected or read as a valid run.
 func TestBitFlips(t *testing.T) {
 	var whole bytes.Buffer
 	if err := Write(&whole, full()); err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// fakeProc is a folder as /proc: a server 10 with children 11 and 12 and a grandchild
-// 13, which share what they listen at, and a stranger 20.
+// fakeProc returns a meter for a fake /proc. Process 10 is a server with children 11 and 12 and grandchild 13, some
+// of which share its listening socket. Process 20 is unrelated.
 func fakeProc(t *testing.T) *cpuMeter {
 	t.Helper()
 	dir := t.TempDir()
@@ -39,7 +39,7 @@ func fakeProc(t *testing.T) *cpuMeter {
 	write("net/tcp6", "head\n 0: 00000000000000000000000001000000:1539 0:0 0A 0:0 00:0 0 0 0 777 1\n")
 	write("net/unix", "Num RefCount Protocol Flags Type St Inode Path\n0: 2 0 10000 1 1 555 /run/pg/.s.PGSQL.5432\n")
 	clock := func(pid int) (time.Duration, error) {
-		if pid == 12 { // as everywhere where the kernel can't tell: ticks
+		if pid == 12 { // Without a CPU clock, the meter falls back to ticks.
 			return 0, os.ErrInvalid
 		}
 		return time.Duration(pid) * time.Millisecond, nil
@@ -72,7 +72,7 @@ func TestListener(t *testing.T) {
 	}
 }
 
-// The real one: who listens here is this process.
+// TestListenerOfThisProcess uses the real /proc to find the test's own listener.
 func TestListenerOfThisProcess(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -89,7 +89,7 @@ func TestListenerOfThisProcess(t *testing.T) {
 	if err != nil || before <= 0 {
 		t.Error(before, err)
 	}
-	for began := time.Now(); time.Since(began) < 3*time.Millisecond; { // less than a tick
+	for began := time.Now(); time.Since(began) < 3*time.Millisecond; { // Use CPU for less than one tick.
 	}
 	if after, err := m.read(); err != nil || after <= before || after%(time.Second/ticksPerSecond) == 0 {
 		t.Errorf("%v, after some work %v: %v", before, after, err)
