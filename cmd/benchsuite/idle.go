@@ -78,7 +78,7 @@ func untilReady(r *bufio.Reader) error {
 		size := int64(head[1])<<24 | int64(head[2])<<16 | int64(head[3])<<8 | int64(head[4])
 		if head[0] == 'E' {
 			body, _ := io.ReadAll(io.LimitReader(r, size-4))
-			return fmt.Errorf("the server says %q", body)
+			return fmt.Errorf("server error: %q", body)
 		}
 		if _, err := r.Discard(int(size - 4)); err != nil || head[0] == 'Z' {
 			return err

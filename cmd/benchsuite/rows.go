@@ -78,7 +78,7 @@ func (s *suite) withRowLocks() ([]*server, error) {
 		const probe = "BEGIN; CREATE TABLE probe (i int); INSERT INTO probe VALUES (1); SELECT i FROM probe FOR UPDATE SKIP LOCKED; ROLLBACK"
 		lacks := v.name == before && execute(v.dsn(), probe) != nil
 		if lacks {
-			s.notes = append(s.notes, "The build `before` has no row locks: no figures of it where they are needed.")
+			s.notes = append(s.notes, "The build `before` does not support row locks, so it is omitted from the benchmarks that need them.")
 		}
 		return lacks
 	}), err
@@ -99,7 +99,7 @@ func (s *suite) changeRows(v *server, l rowLoad) (map[string]float64, error) {
 	}
 	done, err := strconv.ParseFloat(answer, 64)
 	if err != nil || done == 0 || done > run.transactions {
-		return nil, fmt.Errorf("the tables are wrong after %g transactions: %s gives %q", run.transactions, l.done, answer)
+		return nil, fmt.Errorf("the tables are inconsistent after %g transactions: %s returned %q", run.transactions, l.done, answer)
 	}
 	return map[string]float64{workUnit: done / run.seconds}, execute(v.dsn(), "DROP TABLE "+l.tables)
 }

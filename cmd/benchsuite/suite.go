@@ -32,27 +32,27 @@ type part struct {
 }
 
 var allParts = []part{
-	{"prepared", "one prepared statement a round trip, 32 and 8 clients, pgbench", (*suite).prepared},
-	{"simple", "one Query message a round trip, 32 clients, pgbench", (*suite).simple},
+	{"prepared", "one prepared statement per round trip, 32 and 8 clients, pgbench", (*suite).prepared},
+	{"simple", "one Query message per round trip, 32 clients, pgbench", (*suite).simple},
 	{"pipelined", "pipelines of 100, 8 clients, pgbench", (*suite).pipelined},
 	{"lean", "pipelines of 100, 8 connections of the lean client", (*suite).lean},
 	{"series", "generate_series(1, 1000), 8 connections of the lean client", (*suite).series},
 	{"latency", "one connection, server and client on one core", (*suite).latency},
-	{"beside", "a light client beside one that could hold it up", (*suite).beside},
-	{"idle", "memory of idle connections", (*suite).idle},
-	{"connect", "log in, draw one value, leave", (*suite).connect},
-	{"asking", "other ways to ask for a value, 32 clients, pgbench", (*suite).asking},
-	{"secured", "TLS, and passwords", (*suite).secured},
-	{"pooled", "PgBouncer in front, 32 clients, pgbench", (*suite).pooled},
+	{"beside", "latency of a light client next to a noisy neighbor", (*suite).beside},
+	{"idle", "memory per idle connection", (*suite).idle},
+	{"connect", "connect, call nextval once, disconnect", (*suite).connect},
+	{"asking", "unprepared statements, many sequences and transaction blocks, 32 clients, pgbench", (*suite).asking},
+	{"secured", "TLS and password authentication", (*suite).secured},
+	{"pooled", "through PgBouncer, 32 clients, pgbench", (*suite).pooled},
 	{"crowded", "10,000 connections of which 100 are busy, pgbench", (*suite).crowded},
-	{"branches", "a new database from a template with rows", (*suite).branches},
+	{"branches", "CREATE DATABASE from a template that contains rows", (*suite).branches},
 	{"rows", "a queue, a gapless counter, updates of different rows; 32 clients, pgbench", (*suite).rowLocks},
-	{"cluster", "three nodes: one hot sequence, and draws by way of a follower", (*suite).cluster},
-	{"many", "1,000,000 sequences; cold and hot ones together", (*suite).many},
+	{"cluster", "three nodes: one hot sequence, and nextval through a follower", (*suite).cluster},
+	{"many", "1,000,000 sequences; memory, startup time, snapshots, cold and hot access", (*suite).many},
 }
 
 // errStopped says that the user has ended the run.
-var errStopped = errors.New("stopped")
+var errStopped = errors.New("interrupted")
 
 func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	if s.folder, err = os.MkdirTemp("", "seqd-bench-"); err != nil {
@@ -69,7 +69,7 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	if err := os.WriteFile(out, []byte(s.benchstat()), 0o644); err != nil {
 		return err
 	}
-	fmt.Printf("\nAll turns are in %s, for benchstat: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
+	fmt.Printf("\nAll measurements are in %s. To compare them with an earlier run: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
 	if rewrite && failure == nil {
 		return s.rewrite()
 	}
@@ -85,7 +85,7 @@ func (s *suite) measure(parts []part) (failure error) {
 			continue
 		}
 		failure = errors.Join(failure, fmt.Errorf("%s: %w", p.name, err))
-		s.notes = append(s.notes, "The part "+p.name+" has not come to its end: rows of it are missing.")
+		s.notes = append(s.notes, "Part "+p.name+" did not finish, so some of its rows are missing.")
 		if s.stopped.Load() {
 			break
 		}
