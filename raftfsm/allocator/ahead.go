@@ -7,17 +7,15 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A node gets at most one part in lapEnd of what is left on a lap, so that the last values of a
-// sequence don't lie on nodes that nobody asks.
+// aheadDivisor limits a node cache refill to 1/8 of the values that remain before the sequence's limit, so that the
+// last values are not stranded on an idle node.
 const lapEnd = 8
 
-// NextAhead reserves up to want values for a node that will hand them out on its own. It returns a
-// Fetch with Increment 0, and takes nothing, where the sequence's order, its end or the loss
-// budget forbid that. It waits for reservations only, and returns ErrBlocked if somebody has the
-// sequence locked.
+// NextAhead allocates up to want values for a node cache. It allocates nothing, and returns a Fetch whose Increment
+// is 0, if the sequence does not have order=node, if it is close to its limit, or if pre-logging is disabled. It
+// waits for a reservation if necessary, but returns ErrBlocked instead of waiting for a lock.
 //
-// For the sequence this is one fetch of that many values: last_value and log_cnt show what they
-// would show with CACHE.
+// The values count as a single fetch, so last_value and log_cnt change as they would with a CACHE of that size.
 func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 	s.mu.Lock()
 	if err := s.serving(); err != nil {
@@ -38,7 +36,7 @@ func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 	return out[0]
 }
 
-// aheadMost is how many values a node may take ahead now.
+// maxAhead returns how many of the wanted values a node may currently take for its cache.
 func (s *Sequence) aheadMost(want uint64) uint64 {
 	if s.def.Order != engine.OrderNode {
 		return 0

@@ -1,25 +1,34 @@
-// Package allocator is the leader's memory: it hands out the values that the log
-// has reserved, proposes the next reservation in time, and lets one session lock
-// others out of a sequence. It knows nothing of raft, does no I/O, and reads no
-// clock but the one it is given.
+// Package allocator allocates sequence values from memory on the leader. It returns values that have been reserved
+// in the Raft log, proposes the next reservation before they run out, and manages the locks of all sessions. It
+// does not depend on Raft and does no I/O. Leases are measured with the clock in Config.
 //
-// The rules that correctness rests on:
-//   - A value is handed out only if a reservation that covers it was applied in
-//     the current leadership (Start to Stop).
-//   - Reservations are installed, and dropped, by Applied alone: in log order.
-//     The proposer uses the answer to its proposal only to tell those who wait of
-//     a failure.
-//   - Memory is read or written for a client only while the lease holds, or for a
-//     request that waited before an entry of this leadership was proposed that has
-//     been applied (see lease.go).
-//   - What users see (last_value, log_cnt) is sequence.Next's arithmetic, however
-//     far the reservations reach.
+// # Terms
 //
-// The loss budget: of a sequence at most max(PrelogMax, 32, what one fetch logs in
-// PostgreSQL) values are reserved beyond those that somebody waits for; with
-// PrelogMax 0 none is. Values that nodes have taken in advance (ahead.go) come on top.
+//   - A reservation is a range of values that is written to the Raft log before use, like PostgreSQL's log_cnt.
+//   - The replicated position is the end of the last reservation. A sequence resumes there after a crash.
+//   - The exact position is the last value allocated. Only the leader knows it.
+//   - A fetch is the block of up to CACHE values that one nextval call takes from the sequence.
+//   - An epoch is the log index of the last command that set the position, such as setval. A new epoch invalidates
+//     all reserved and cached values.
+//   - An owner is the number that identifies a session, on any node.
+//   - A leadership is the period from Start to Stop.
+//   - The flusher is the goroutine that proposes reservations (see flush).
 //
-// Locks are taken in the order Allocator.mu, Sequence.mu, locks.mu, due.mu.
+// # Invariants
+//
+//   - A value is returned only if a reservation that covers it was applied during the current leadership. This is
+//     what keeps values unique across crashes and failovers.
+//   - Only Applied adds new reservations or invalidates them, so this happens in log order. The flusher uses the
+//     result of its proposal only to report a failure to the waiting requests.
+//   - A request is served from memory only while the leader lease is valid, or after a log entry that was proposed
+//     later than the request has been applied (see lease.go). This is what keeps values in order.
+//   - The last_value and log_cnt that users see are computed by sequence.Next, however far the reservations extend.
+//
+// A crash skips a bounded number of values. Beyond the values that requests are waiting for, a sequence reserves at
+// most PrelogMax, 32, or the number that PostgreSQL logs for one fetch, whichever is greatest. If PrelogMax is 0,
+// it reserves none. Values in node caches (see ahead.go) can be lost in addition.
+//
+// The lock order is Allocator.mu, Sequence.mu, locks.mu, workQueue.mu.
 package allocator
 
 import (
@@ -34,58 +43,59 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// DefaultPrelogMax is how many values of a sequence are reserved ahead at most, unless configured
-// otherwise. It lasts 250 ms at 16 million values a second, which is about what batches draw on
-// two cores. So the log is written a few times a second at any rate.
+// DefaultPrelogMax is the default limit on the number of values that a sequence reserves in advance. It lasts 250
+// ms at 16 million values per second, which is roughly the rate of batched requests on two cores. The Raft log is
+// therefore written only a few times per second at any load.
 //
-// A sequence under less load reserves less: a crash loses what it would have used within half a
-// second. At most that is one part in 10^12 of a bigint sequence. Bounded sequences reserve less
-// (see lapShare).
+// Under lighter load a sequence reserves less: a crash skips about as many values as it uses in half a second. That
+// is at most one part in 10^12 of a bigint sequence. Sequences with a small range reserve less still (see
+// reserveDivisor).
 const DefaultPrelogMax = 1 << 22
 
-// ErrNotServing refuses a request because this node does not lead: nothing
-// happened, and another node, or this one in a moment, may serve it.
+// ErrNotServing is returned when this node is not the leader. The request had no effect, and can be retried here or
+// on another node.
 var ErrNotServing = sqlstate.New(sqlstate.CannotConnectNow, "the server is not the leader of its cluster at the moment").
 	WithHint("Try again in a moment.")
 
-// Source is the replicated state, read under its own lock.
+// Source provides read access to the replicated state. It does its own locking.
 type Source interface {
-	// Sequence returns definition and replicated position of one moment.
+	// Sequence returns a consistent view of a sequence's definition and replicated position.
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
-// Config is what an Allocator needs from outside.
+// Config holds the dependencies of an Allocator.
 type Config struct {
 	Source Source
-	// Propose puts a command into the log. It returns when the command has been applied here, or
-	// with an *sqlstate.Error. It waits for what was proposed even if the context ends, but not
-	// for ever.
+	// Propose appends a command to the Raft log. It returns when the command has been applied on this node, or
+	// fails with an *sqlstate.Error. Once the command is proposed, Propose waits for the outcome even if the
+	// context is canceled, but only for a limited time.
 	Propose func(context.Context, engine.Command) (engine.Result, error)
-	// Now is a monotonic clock, the lease's.
+	// Now reads the monotonic clock that the leader lease uses.
 	Now func() time.Duration
-	// Lease tells whether the leader may serve from memory at this moment; nil: always. If it may
-	// not, the allocator proposes a Reserve, which renews the lease even if it is empty.
+	// Lease reports whether the leader lease is valid at this moment; nil means that it always is. If the lease is
+	// not valid, the allocator proposes an engine.Reserve command, which renews the lease even if it reserves
+	// nothing.
 	Lease func() bool
-	// PrelogMax bounds how many values are reserved ahead; 0: none.
+	// PrelogMax is the maximum number of values that a sequence reserves in advance. Zero disables pre-logging.
 	PrelogMax uint64
 }
 
-// Allocator serves all sequences of a node. It is made once; leadership comes and
-// goes with Start and Stop.
+// Allocator manages all sequences on a node. It lives as long as the node, and serves requests only between Start
+// and Stop.
 type Allocator struct {
 	source  Source
 	propose func(context.Context, engine.Command) (engine.Result, error)
 	now     func() time.Duration
 	lease   func() bool
-	prelog  uint64 // Config.PrelogMax
-	logVals uint64 // how many values sequence.Next logs ahead
+	prelog  uint64 // Config.PrelogMax.
+	logVals uint64 // Number of values that sequence.Next logs ahead.
 
-	term        atomic.Uint64 // the term of the current leadership; 0: not serving
-	confirmed   atomic.Int64  // see Confirmed
+	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
+	confirmed   atomic.Int64  // Proposal time of the latest applied entry; see Confirmed.
 	checkpoints atomic.Uint64
-	stalled     atomic.Pointer[sqlstate.Error] // why the log takes nothing at the moment
+	stalled     atomic.Pointer[sqlstate.Error] // Why the Raft log cannot be written; see Stalled.
 
-	refills, reserved atomic.Uint64 // see Refilled
+	refills, reserved atomic.Uint64 // Counters for Refilled.
 	recheck           atomic.Pointer[recheck]
 
 	mu        sync.RWMutex
@@ -94,16 +104,16 @@ type Allocator struct {
 	used       used
 	locks      locks
 	due        due
-	commitTime time.Duration // how long the commit of a reservation takes, as a moving average; flusher only
-	doubt      bool          // a proposal had no answer, so the log may still execute it; flusher only
-	quiet      quiet         // flusher only
+	commitTime time.Duration // Moving average of the commit latency of reservations. Only the flusher uses it.
+	doubt      bool          // A proposal has an unknown outcome and may still be applied. Only the flusher uses it.
+	quiet      quiet         // Only the flusher uses it.
 
-	lastTerm atomic.Uint64      // the term of the newest leadership, over or not
-	end      context.CancelFunc // of the flusher; nil: not started
+	lastTerm atomic.Uint64      // Term of the latest leadership, even after Stop.
+	end      context.CancelFunc // Stops the flusher; nil if it is not running.
 	ended    chan struct{}
 }
 
-// New returns an Allocator that does not serve yet.
+// New returns an Allocator, which serves no requests until Start is called.
 func New(c Config) *Allocator {
 	if c.Lease == nil {
 		c.Lease = func() bool { return true }
@@ -118,8 +128,8 @@ func New(c Config) *Allocator {
 	}
 }
 
-// Start begins a leadership in a term. Everything logged in earlier terms must have been applied.
-// Start and Stop are not called concurrently.
+// Start begins serving as the leader in the given Raft term. All entries of earlier terms must have been applied.
+// Start and Stop must not be called concurrently.
 func (a *Allocator) Start(term uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	a.end, a.ended = cancel, make(chan struct{})
@@ -127,8 +137,8 @@ func (a *Allocator) Start(term uint64) {
 	a.confirmed.Store(math.MinInt64)
 	a.stalled.Store(nil)
 	a.recheck.Store(nil)
-	// After a hand-over that failed, a second leadership can have the same term as the first. The
-	// first one has given back what it had in memory, so every handle has to be read anew.
+	// After a failed leadership transfer, Start can be called again with the same term. The reserved values were
+	// released before the transfer, so force every handle to reload its position.
 	for _, s := range a.handles() {
 		s.mu.Lock()
 		s.term = 0
@@ -140,8 +150,8 @@ func (a *Allocator) Start(term uint64) {
 	go a.flush(ctx, a.ended)
 }
 
-// Stop ends the leadership. When it returns, no value is handed out any more, all who waited have
-// got ErrNotServing, all locks are free, and no reservation is under way.
+// Stop ends the leadership. When it returns, no more values are allocated, all waiting requests have failed with
+// ErrNotServing, all locks are released, and no reservation is in flight.
 func (a *Allocator) Stop() {
 	if a.end == nil {
 		return
@@ -160,9 +170,9 @@ func (a *Allocator) Stop() {
 	a.end = nil
 }
 
-// Release returns the exact positions of all sequences whose replicated position is another one,
-// nil if there are none. Stop must have been called before. Once the command is committed, no
-// value is lost.
+// Release returns a command that sets each sequence's replicated position to its exact position, or nil if they
+// already match. Committing the command ensures that the next leader skips no values. Stop must be called first, so
+// that no value is allocated after the positions are read.
 func (a *Allocator) Release() *engine.Release {
 	c := &engine.Release{}
 	for _, s := range a.handles() {
@@ -178,12 +188,12 @@ func (a *Allocator) Release() *engine.Release {
 	return c
 }
 
-// Checkpoint makes the next nextval of every sequence log anew, as in PostgreSQL.
+// Checkpoint makes the next nextval of every sequence restart its log_cnt, as a checkpoint does in PostgreSQL.
 func (a *Allocator) Checkpoint() { a.checkpoints.Add(1) }
 
-// Stalled tells the allocator why reservations can't be made at the moment; nil: they can be made
-// again. Requests that need one are refused meanwhile. Values that are reserved are handed out as
-// ever.
+// Stalled reports to the allocator that the Raft log cannot be written, for example because the disk is full.
+// Requests that need a new reservation fail with the error why until Stalled is called with nil. Values that are
+// already reserved remain available.
 func (a *Allocator) Stalled(why *sqlstate.Error) {
 	a.stalled.Store(why)
 	if why == nil {
@@ -196,7 +206,7 @@ func (a *Allocator) Stalled(why *sqlstate.Error) {
 	}
 }
 
-// Sequence returns the handle of a sequence, nil if there is no such sequence.
+// Sequence returns the handle of a sequence, or nil if the sequence does not exist.
 func (a *Allocator) Sequence(id engine.SequenceID) *Sequence {
 	if s := a.handle(id); s != nil {
 		return s
@@ -206,7 +216,7 @@ func (a *Allocator) Sequence(id engine.SequenceID) *Sequence {
 	if s := a.sequences[id]; s != nil {
 		return s
 	}
-	// This looks the sequence up under mu, so that a DROP that is applied later finds the handle.
+	// Look the sequence up while holding a.mu, so that a DROP that is applied afterward finds the handle.
 	def, pos, ok := a.source.Sequence(id)
 	if !ok {
 		return nil
@@ -238,7 +248,7 @@ func errDropped(name string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name)
 }
 
-// addSaturated is a + b, at most 2^64-1.
+// addSaturated returns a + b, or math.MaxUint64 if the sum overflows.
 func addSaturated(a, b uint64) uint64 {
 	if a > math.MaxUint64-b {
 		return math.MaxUint64

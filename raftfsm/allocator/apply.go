@@ -6,8 +6,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Applied hears of every command that was applied, in log order (raftfsm.Observer). It is the only
-// place where reserved values are added, or become void.
+// Applied is called for every applied command, in log order (see raftfsm.Observer). It is the only place where new
+// reservations are added or existing ones are invalidated.
 func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Result) {
 	switch c.(type) {
 	case *engine.SkipAll:
@@ -50,16 +50,17 @@ func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Resul
 	}
 }
 
-// reserved adds a block of reserved values to the sequence. An entry may have several blocks for
-// one sequence. After the last one the waiters are served, in the order in which they came.
+// reserved handles one applied reservation, which adds a block of values to the sequence. A log entry may have
+// several blocks for one sequence. After the last one, the waiting requests are served in arrival order. s.mu must
+// be held.
 func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	if s.term == 0 || s.term != s.a.lastTerm.Load() {
-		return // nobody has used the sequence since this node began to lead
+		return // The sequence has not been used in this leadership.
 	}
 	if e.Kind == engine.EffectReserved && e.Epoch == s.epoch.Load() {
 		s.replicated, s.serial = sequence.State{LastValue: e.Block.Last, IsCalled: true}, index
-		// A block that arrives after the leadership has ended is not handed out. Release may still
-		// give it back.
+		// Invariant: a block is used only in the term that reserved it. If it arrives after Stop, only the
+		// replicated position is updated, so that Release can still free the values.
 		if term == s.a.term.Load() {
 			if len(s.ranges) == 0 {
 				s.meet(e.Block)
@@ -72,14 +73,15 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	}
 	s.inflight = false
 	if e.Kind == engine.EffectRefused && e.Epoch == s.epoch.Load() {
-		// Nothing but a bug leads here: plan asks for what Reserve grants.
+		// This indicates a bug: plan only requests reservations that the state machine accepts.
 		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "reservation for sequence \"%s\" was refused", s.def.Name))
 	}
 	s.pump()
 }
 
-// wasReset makes the sequence go on from a new position. Everything reserved before is void. The values up to
-// set were skipped.
+// wasReset handles a command that starts a new epoch. It moves the sequence to the new position and discards all
+// reserved values. For the statistics, the values between the old position and set count as skipped. s.mu must be
+// held.
 func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.State) {
 	s.epoch.Store(e.Epoch)
 	s.redefine()
@@ -88,18 +90,18 @@ func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.S
 	}
 	s.replace(e.Epoch)
 	s.countSet(term, set)
-	s.reset(index, e.State) // also after Stop, or Release would undo the change
+	s.reset(index, e.State) // Needed even after Stop, or Release would undo the change.
 	if s.term == s.a.term.Load() {
 		s.pump()
 	}
 }
 
-// skipped makes all sequences go on from their new positions, after an engine.SkipAll.
+// skipped moves all sequences to their new positions after an engine.SkipAll command.
 func (a *Allocator) skipped(index, term uint64) {
 	for _, s := range a.handles() {
 		_, pos, ok := a.source.Sequence(s.id)
 		if !ok {
-			continue // dropped before
+			continue // The sequence was already dropped.
 		}
 		s.mu.Lock()
 		s.wasReset(index, term, &engine.Effect{Kind: engine.EffectReset, ID: s.id, Epoch: pos.Epoch, State: pos.State}, pos.State)
@@ -107,22 +109,21 @@ func (a *Allocator) skipped(index, term uint64) {
 	}
 }
 
-// redefine reads the definition anew.
+// redefine reloads the sequence's definition from the replicated state.
 func (s *Sequence) redefine() {
 	if def, _, ok := s.a.source.Sequence(s.id); ok {
 		s.define(def)
 	}
 }
 
-// drop marks the sequence as dropped, and ends its waiters. The drop's log index becomes the
-// epoch, which no cached block has.
+// drop marks the sequence as dropped and fails its waiting requests. The log index of the DROP becomes the new
+// epoch, which invalidates all cached values. s.mu must be held.
 func (s *Sequence) drop(index uint64) {
 	s.epoch.Store(index)
 	s.dropped = errDropped(s.def.Name)
 	s.failAll(s.dropped)
 	a := s.a
-	// Allocator.mu must be taken before s.mu (see the package comment), so s.mu is given up
-	// meanwhile.
+	// The lock order requires Allocator.mu before s.mu, so release s.mu temporarily.
 	s.mu.Unlock()
 	a.mu.Lock()
 	if a.sequences[s.id] == s {
@@ -132,7 +133,8 @@ func (s *Sequence) drop(index uint64) {
 	s.mu.Lock()
 }
 
-// Restored hears that a snapshot has replaced the whole state (raftfsm.Observer).
+// Restored is called after a snapshot has replaced the replicated state (see raftfsm.Observer). It makes every
+// handle reload its position.
 func (a *Allocator) Restored() {
 	for _, s := range a.handles() {
 		def, pos, ok := a.source.Sequence(s.id)
@@ -148,7 +150,7 @@ func (a *Allocator) Restored() {
 	}
 }
 
-// dropAll ends all sequences of a database.
+// dropAll marks all sequences of a database as dropped.
 func (a *Allocator) dropAll(index uint64, database engine.OID) {
 	for _, s := range a.handles() {
 		if s.id.Database == database {

@@ -10,21 +10,22 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// ErrBlocked says that another owner has the sequence locked, or is about to. The request would
-// have to wait for that, and was not begun.
+// ErrBlocked reports that another session holds the sequence's lock or is waiting for it. The request would have
+// had to wait, and had no effect.
 var ErrBlocked = errors.New("the sequence is locked by another session")
 
-// Fetch is the result of one of several fetches.
+// Fetch is the result of one fetch in a batch: a block of values and their epoch, or an error.
 type Fetch struct {
 	Block sequence.Block
 	Epoch uint64
 	Err   error
 }
 
-// NextBatch takes one fetch for each owner, in the order of owners, and puts the results into out,
-// which must be as long as owners. It waits for reservations only. An owner that would have to
-// wait for a lock gets ErrBlocked, and has to ask again with Next. Otherwise it would hold up the
-// others, one of which may be the lock's holder.
+// NextBatch performs one fetch for each element of owners, in order, and stores the results in out, which must have
+// the same length.
+//
+// NextBatch waits for reservations but never for a lock, because the lock holder may be part of the same batch. An
+// owner that would have to wait for a lock gets ErrBlocked, and must retry with Next.
 func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) {
 	s.mu.Lock()
 	if err := s.serving(); err != nil {
@@ -40,8 +41,8 @@ func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) 
 	s.runBatch(ctx, &waiter{want: wantNext, owner: owners[0], seq: s, batch: out})
 }
 
-// TryNextBatch is NextBatch for requests that need to wait for nothing, whoever the owners are. It
-// returns false, and serves nobody, if they might have to wait. owner is one of them.
+// TryNextBatch is a non-blocking NextBatch. It returns false if any request might have to wait, and the caller must
+// then ignore out. owner is any one of the requesting sessions, and is used only for statistics.
 func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +51,7 @@ func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	}
 	w := waiter{want: wantNext, seq: s, batch: out, owner: owner}
 	if !s.serveBatch(&w) {
-		return false // what was taken so far is skipped
+		return false // Any values that were already allocated are skipped.
 	}
 	fail(w.batch, w.err)
 	if s.left < s.low && !s.inflight {
@@ -59,8 +60,8 @@ func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	return true
 }
 
-// runBatch serves a batch at once if it can, and queues it otherwise. s.mu is held when it is
-// called, and not when it returns.
+// runBatch serves a batch immediately if possible. Otherwise it queues the batch and waits. s.mu must be held, and
+// runBatch releases it.
 func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 	if len(s.queue) > 0 || !s.a.lease() || !s.serveBatch(w) {
 		w.at, w.ctx = s.a.now(), ctx
@@ -79,8 +80,8 @@ func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 	fail(w.batch, w.err)
 }
 
-// serveBatch hands out what is reserved. It returns true if the batch waits for nothing more. Then
-// w.err, if it is set, is the error for those that are still in w.batch.
+// serveBatch fills as much of the batch as the reserved values allow, and reports whether the batch is finished. If
+// it finished with an error, w.err applies to the fetches that remain in w.batch.
 func (s *Sequence) serveBatch(w *waiter) bool {
 	for len(w.batch) > 0 {
 		block, ok, err := s.take(w.size)
@@ -98,7 +99,7 @@ func (s *Sequence) serveBatch(w *waiter) bool {
 	return true
 }
 
-// nextUnderLock serves the holder of the lock, if it is among the owners.
+// nextUnderLock serves only the lock holder, if it is among the owners. All other owners get ErrBlocked.
 func (s *Sequence) nextUnderLock(owners []uint64, out []Fetch) {
 	for i, owner := range owners {
 		out[i] = Fetch{Err: ErrBlocked}
@@ -112,7 +113,7 @@ func (s *Sequence) nextUnderLock(owners []uint64, out []Fetch) {
 	}
 }
 
-// Dropped returns the error that a dropped sequence gives, nil if it was not dropped.
+// Dropped returns a "relation does not exist" error if the sequence has been dropped, and nil otherwise.
 func (s *Sequence) Dropped() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,11 +123,11 @@ func (s *Sequence) Dropped() error {
 	return s.dropped
 }
 
-// Canceled is the error of a context that ended, as a client is told.
+// Canceled returns the error to send to a client whose context has been canceled.
 func Canceled(ctx context.Context) *sqlstate.Error { return canceled(ctx) }
 
-// lockWanted tells whether somebody in the queue waits for the lock. A request that comes now
-// would be served only after that lock.
+// lockWanted reports whether a queued request is waiting to lock the sequence. A new request would have to wait
+// behind it.
 func (s *Sequence) lockWanted() bool {
 	return slices.ContainsFunc(s.queue, func(w *waiter) bool { return w.want == wantLock })
 }
@@ -137,9 +138,8 @@ func fail(out []Fetch, err error) {
 	}
 }
 
-// TrySetVal is SetVal for a caller that waits for locks by itself. It returns ErrBlocked if it
-// would have to wait for one, and then has proposed nothing. It calls propose to put the command
-// into the log, so that the caller can add its request ID.
+// TrySetVal is like SetVal, but returns ErrBlocked without proposing anything if it would have to wait for a lock.
+// It submits the command through propose, so that the caller can attach a request ID.
 func (s *Sequence) TrySetVal(ctx context.Context, owner uint64, state sequence.State,
 	propose func(context.Context, engine.Command) (engine.Result, error)) (uint64, error) {
 	s.mu.Lock()
@@ -157,9 +157,9 @@ func (s *Sequence) TrySetVal(ctx context.Context, owner uint64, state sequence.S
 	return s.proposeSetVal(ctx, state, propose)
 }
 
-// proposeSetVal commits a SetVal that the caller has counted in setvals. It does not check the
-// value: the log knows the outcome of a request that comes again, even if the value is out of
-// bounds by now.
+// proposeSetVal commits a SetVal command. The caller must have incremented s.setvals. The bounds are not checked
+// here: a retried request must get its original result from the state machine, even if the value has since become
+// out of bounds.
 func (s *Sequence) proposeSetVal(ctx context.Context, state sequence.State,
 	propose func(context.Context, engine.Command) (engine.Result, error)) (uint64, error) {
 	r, err := propose(ctx, &engine.SetVal{ID: s.id, State: state})

@@ -6,10 +6,10 @@ import (
 	"seqd/engine"
 )
 
-// Branch creates a database as a branch of another, its template. Every sequence of the branch
-// begins exactly where it stands in the template. Values that are reserved in the template stay
-// the template's. The positions are read, and the command is proposed, between two reservations.
-// ctx ends the wait for that moment, not the wait for the commit.
+// Branch creates a database from a template. Each sequence in the new database starts at its exact position in the
+// template, and the template keeps its own reservations. The flusher reads the positions and proposes the command,
+// so no reservation is in flight at the time. Canceling ctx interrupts the wait for the flusher, but not the wait
+// for the commit.
 func (a *Allocator) Branch(ctx context.Context, c *engine.CreateDatabase,
 	propose func(*engine.CreateDatabase) (engine.Result, error)) (r engine.Result, err error) {
 	command := *c
@@ -23,8 +23,8 @@ func (a *Allocator) Branch(ctx context.Context, c *engine.CreateDatabase,
 	return r, err
 }
 
-// exact lists the sequences of a database whose exact position differs, or may soon differ, from
-// the replicated one.
+// exact returns the exact positions of a database's sequences, omitting those that are known to equal the
+// replicated position.
 func (a *Allocator) exact(database engine.OID) (list []engine.ReleaseItem) {
 	for _, s := range a.handles() {
 		if s.id.Database != database {
@@ -39,13 +39,13 @@ func (a *Allocator) exact(database engine.OID) (list []engine.ReleaseItem) {
 	return list
 }
 
-// strayed tells whether the exact position differs, or may soon differ, from the replicated one.
-// s.mu is held. Only the flusher calls it.
+// diverged reports whether the exact position differs from the replicated position, or may come to differ because a
+// proposal with an unknown outcome is still applied. s.mu must be held. Only the flusher calls it.
 func (s *Sequence) strayed() bool {
 	return s.term == s.a.lastTerm.Load() && s.dropped == nil && (s.state != s.replicated || s.a.doubt)
 }
 
-// releaseItem returns the exact position in the form in which the log is told.
+// releaseItem returns the exact position in the form that log commands use.
 func (s *Sequence) releaseItem() engine.ReleaseItem {
 	return engine.ReleaseItem{ID: s.id, Epoch: s.epoch.Load(), State: s.state}
 }

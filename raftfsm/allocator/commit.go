@@ -9,10 +9,14 @@ import (
 	"seqd/engine/bigslice"
 )
 
-// Commit proposes a transaction's changes. Some of them concern sequences that must go on exactly
-// where they are (engine.MoveNone, engine.MoveOn). For these the exact positions are read and the
-// command is proposed between two reservations. Nobody draws from them meanwhile, even if the
-// transaction has lost its locks. ctx ends the wait for that moment, not the wait for the commit.
+// Commit proposes a transaction's changes.
+//
+// A sequence that is altered with engine.MoveNone or engine.MoveOn must continue from its exact position, so Commit
+// adds that position to the command. The flusher discards the sequence's reserved values, reads the position and
+// proposes the command in one step. No session can allocate from the sequence in between, even if the transaction
+// has lost its locks.
+//
+// Canceling ctx interrupts the wait for the flusher, but not the wait for the commit.
 func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 	propose func(*engine.Commit) (engine.Result, error)) (r engine.Result, err error) {
 	c = a.heldStill(owner, c)
@@ -40,7 +44,7 @@ func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 	return r, err
 }
 
-// goingOn returns the sequences in memory that c changes and that go on where they are.
+// needingExact returns the handles of the sequences that c alters and that must continue from their exact position.
 func (a *Allocator) goingOn(c *engine.Commit) (list []*Sequence) {
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
@@ -54,10 +58,12 @@ func (a *Allocator) goingOn(c *engine.Commit) (list []*Sequence) {
 	return list
 }
 
-// heldStill makes the log refuse a position that was read under a lock which the transaction has
-// lost since: others may have drawn. Only formats before 3 send such positions (engine.MoveSeen);
-// later ones say where the sequence goes on instead. The log refuses it, not this node, because
-// the log may have executed the same request before.
+// rejectStalePositions checks that the transaction still holds the lock on each sequence whose position it read and
+// now writes back. If a lock was lost, other sessions may have allocated values since, so it returns a copy of c
+// that the state machine will reject. The leader cannot reject c directly, because an earlier attempt of the same
+// request may have been committed.
+//
+// Only log formats before 3 write positions back in this way (engine.MoveSeen).
 func (a *Allocator) heldStill(owner uint64, c *engine.Commit) *engine.Commit {
 	var writes []engine.Write
 	for i, w := range c.Writes {
@@ -67,7 +73,7 @@ func (a *Allocator) heldStill(owner uint64, c *engine.Commit) *engine.Commit {
 		}
 		s := a.handle(engine.SequenceID{Database: c.Database, Sequence: put.Sequence.OID})
 		if s == nil {
-			continue // nobody has drawn from it here
+			continue // The sequence has never been used on this node.
 		}
 		s.mu.Lock()
 		held := s.locker == owner

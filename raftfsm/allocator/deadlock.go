@@ -9,23 +9,23 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// wait is somebody who is blocked. locks.mu is held.
+// wait is a blocked lock request, which is a node in the wait-for graph. Its methods require locks.mu.
 type wait interface {
-	waiting() uint64     // the owner
-	blockers() []blocker // whom it waits for now
-	what() string        // in which lock mode, on what
+	waiting() uint64     // The blocked session.
+	blockers() []blocker // The sessions that currently block it.
+	what() string        // The lock mode and object, for error messages.
 }
 
-// blocker is an owner that somebody waits for.
+// blocker is a session that blocks another one.
 type blocker struct {
 	owner uint64
-	// covered spares the search a step: whatever this owner waits for is among the waiter's own
-	// blockers, or is found through one of them that is not covered.
+	// covered means that the deadlock search can skip this blocker. Every session that it waits for is also a
+	// blocker of the same request, or is reachable through a blocker that is not covered.
 	covered bool
 }
 
-// block notes that w waits for the holder of its sequence. It refuses the wait if the holder waits
-// for w's owner in turn, directly or through others.
+// block records that w is waiting for the holder of its sequence's lock. It returns an error instead if the wait
+// would cause a deadlock.
 func (l *locks) block(w *waiter) *sqlstate.Error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,8 +35,8 @@ func (l *locks) block(w *waiter) *sqlstate.Error {
 	return nil
 }
 
-// noteWait notes a wait, or refuses it if it would complete a deadlock. A deadlock is always found
-// by its last wait: when a lock passes to another owner, that owner stops waiting.
+// addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. Checking here is
+// sufficient, because only a new wait can close a cycle: a session that is granted a lock stops waiting.
 func (l *locks) noteWait(w wait) error {
 	for l.inTheWay(w.waiting()) {
 		circle := l.circle(w)
@@ -54,10 +54,10 @@ func (l *locks) noteWait(w wait) error {
 	return nil
 }
 
-// letPass breaks a circle in which somebody waits for a table only because others have asked before: it
-// gives that one the lock, and returns its wait. It returns nil if there is none.
+// breakCycle looks for a table lock request in the cycle that is blocked only by earlier waiters, not by a holder.
+// It grants that request out of order and returns it. It returns nil if there is no such request.
 func (l *locks) letPass(circle []link) wait {
-	for _, step := range slices.Backward(circle) { // the newest wait is the first, and the last to pass
+	for _, step := range slices.Backward(circle) { // Go backward, so that the newest request is tried last.
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
 			w.leave()
 			delete(l.waits, w.owner)
@@ -68,8 +68,8 @@ func (l *locks) letPass(circle []link) wait {
 	return nil
 }
 
-// inTheWay tells whether somebody may be waiting for owner. Without that there is no deadlock to
-// look for. Most who wait hold nothing that others want, however many they are.
+// mayBlockOthers reports whether another session may be waiting for owner. If not, owner cannot be part of a
+// deadlock, and the search is skipped. This keeps long queues cheap, because most waiters hold no contended lock.
 func (l *locks) inTheWay(owner uint64) bool {
 	if len(l.held[owner]) > 0 {
 		return true
@@ -82,17 +82,17 @@ func (l *locks) inTheWay(owner uint64) bool {
 	return false
 }
 
-// link is one step of a deadlock: a wait, and the blocker through which the circle goes on.
+// link is one edge of a deadlock cycle: a blocked request and the session that blocks it.
 type link struct {
 	w       wait
 	blocker uint64
 }
 
-// circle returns the shortest way from a wait back to its owner, nil if there is none.
+// findCycle returns the shortest path in the wait-for graph from w back to its owner, or nil if there is none.
 func (l *locks) circle(w wait) []link {
 	type step struct {
 		w      wait
-		before int // the step whose blocker w's owner is
+		before int // Index of the step that led to this one.
 	}
 	steps := []step{{w: w, before: -1}}
 	seen := map[uint64]struct{}{}
@@ -120,7 +120,7 @@ func (l *locks) circle(w wait) []link {
 	return nil
 }
 
-// deadlock is PostgreSQL's error. l.mu is held, since it reads the holders.
+// deadlock returns PostgreSQL's "deadlock detected" error for a cycle. locks.mu must be held.
 func deadlock(circle []link) *sqlstate.Error {
 	lines := make([]string, len(circle))
 	for i, s := range circle {

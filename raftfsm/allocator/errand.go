@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// errand is a function that the flusher runs between two reservations, so that none is under way
-// meanwhile.
+// task is a function for the flusher to run while no reservation is in flight.
 type errand struct {
 	run  func()
 	done chan struct{}
-	err  error // why it was not run
+	err  error // Why the task was not run; nil if it was.
 }
 
 func (e *errand) end(err error) {
@@ -18,8 +17,8 @@ func (e *errand) end(err error) {
 	close(e.done)
 }
 
-// between has the flusher run a function, and returns when the function has ended. An error means
-// that it was not begun. ctx ends only the wait for its turn.
+// runOnFlusher runs a function on the flusher goroutine and waits for it to return. An error means that the
+// function was not started. Canceling ctx has no effect once the flusher has taken the task.
 func (a *Allocator) between(ctx context.Context, run func()) error {
 	e := &errand{run: run, done: make(chan struct{})}
 	a.ask(func(d *due) { d.errands = append(d.errands, e) })
@@ -35,7 +34,7 @@ func (a *Allocator) between(ctx context.Context, run func()) error {
 	return e.err
 }
 
-// withdraw takes an errand back if it was not begun.
+// withdraw removes a task from the queue. It returns false if the task has already been taken.
 func (d *due) withdraw(e *errand) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

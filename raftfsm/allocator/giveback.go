@@ -9,12 +9,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A reservation that is not needed is given back: a log entry sets the replicated position to the
-// end of the values that may still be handed out from memory. The allocator first removes the
-// values from memory. Whoever wants one after that needs a new reservation, which comes behind the
-// entry in the log. Only the flusher gives back.
+// Unused reserved values can be released by a log entry that moves the replicated position back.
+//
+// Invariant: the values are removed from memory before the entry is proposed. Using them again requires a new
+// reservation, which follows the release in the log, so every allocated value is always covered by the replicated
+// position. While the node is serving, only the flusher releases values.
 
-// given remembers the values that a sequence has given back until the log's answer is known.
+// pendingRelease holds the values that were removed from a sequence, until the outcome of the log entry that
+// releases them is known.
 type given struct {
 	seq   *Sequence
 	term  uint64
@@ -22,8 +24,8 @@ type given struct {
 	cut   []sequence.Block
 }
 
-// giveBack removes all but the next keep reserved values from memory. It returns the item that
-// tells the log, and what takeBack needs. s.mu is held.
+// trimReserved removes all but the next keep reserved values from memory. It returns the new replicated position to
+// propose, and a record with which the removal can be undone. s.mu must be held.
 func (s *Sequence) giveBack(keep uint64) (engine.ReleaseItem, given) {
 	g := given{seq: s, term: s.term, epoch: s.epoch.Load()}
 	item := s.releaseItem()
@@ -46,13 +48,14 @@ func (s *Sequence) giveBack(keep uint64) (engine.ReleaseItem, given) {
 	return item, g
 }
 
-// takeBack undoes giveBack, because the log has not executed the entry and will not.
+// undo restores the values that trimReserved removed. Call it only if the log entry has definitely not been
+// committed.
 func (g *given) takeBack() {
 	s := g.seq
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.dropped != nil || s.term != g.term || s.epoch.Load() != g.epoch {
-		return // what was reserved is void in any case
+		return // The values have been invalidated in the meantime.
 	}
 	for _, b := range g.cut {
 		s.install(b)
@@ -60,8 +63,9 @@ func (g *given) takeBack() {
 	s.pump()
 }
 
-// settle finishes a giving back whose entry has an outcome. If the entry failed for certain, the
-// sequences get their values back. If the outcome is unknown, doubt is noted.
+// finishRelease handles the outcome of a log entry that releases values. If the entry definitely failed, the
+// sequences get their values back. If the outcome is unknown, the values stay discarded, because the entry may
+// still be applied.
 func (a *Allocator) settle(list []given, failed, unknown bool) {
 	a.doubt = a.doubt || unknown
 	if !failed || unknown {
@@ -72,16 +76,16 @@ func (a *Allocator) settle(list []given, failed, unknown bool) {
 	}
 }
 
-// released notes a replicated position that was set without a new epoch: this node, or an earlier
-// leader, has given values back.
+// released records a change of the replicated position within the same epoch, which means that this node or an
+// earlier leader released unused values.
 func (s *Sequence) released(index uint64, e *engine.Effect) {
 	if s.term != 0 && s.term == s.a.lastTerm.Load() {
 		s.replicated, s.serial = e.State, index
 	}
 }
 
-// meet makes the sequence go on at the first value of b, which is reserved. The sequence is
-// elsewhere only if the outcome of a giving back was unknown. Then the values between are lost.
+// alignTo moves the exact position, if necessary, so that the next value is the first of the newly reserved block
+// b. The two differ only after a release with an unknown outcome, and the values in between are then skipped.
 func (s *Sequence) meet(b sequence.Block) {
 	if next, _, err := sequence.Reserve(s.def.Params, s.state, 1); err != nil || next.First != b.First {
 		s.state = sequence.State{LastValue: b.First}
@@ -89,17 +93,17 @@ func (s *Sequence) meet(b sequence.Block) {
 }
 
 const (
-	// A sequence gives back what it had reserved under load when nobody has drawn from it for
-	// quietAfter. The flusher looks every quietLook. Until the log has the entry at most a second
-	// has passed. A crash after that skips only what it would skip in PostgreSQL.
+	// idleAfter is how long a sequence must be unused before it releases the extra values that it reserved under
+	// load. The flusher checks every idlePollInterval, so the release is logged within a second. After that, a
+	// crash skips no more values than in PostgreSQL.
 	quietAfter = 600 * time.Millisecond
 	quietLook  = quietAfter / 6
-	// quietMost is how many sequences one entry is about.
+	// maxIdleReleases is the maximum number of sequences that one log entry releases.
 	quietMost = 10_000
 )
 
-// quiet watches the sequences that have more reserved than they need when nobody draws. It
-// remembers each one's position, and since when it has been there. Only the flusher uses it.
+// idleTracker detects when a sequence with a large reservation becomes idle. It stores each sequence's last
+// observed position and the time at which it was first observed. Only the flusher uses it.
 type quiet struct {
 	seen map[*Sequence]sighting
 	tick <-chan time.Time
@@ -110,7 +114,7 @@ type sighting struct {
 	since time.Duration
 }
 
-// watch adds a sequence to those that are watched.
+// track starts tracking a sequence.
 func (q *quiet) watch(s *Sequence) {
 	if _, known := q.seen[s]; known {
 		return
@@ -121,8 +125,8 @@ func (q *quiet) watch(s *Sequence) {
 	q.seen[s] = sighting{since: -1}
 }
 
-// look returns a channel that delivers when it is time to look again; it never does if no sequence
-// is watched.
+// nextPoll returns a channel that fires when the sequences should be checked again. The channel is nil if no
+// sequence is tracked.
 func (q *quiet) look() <-chan time.Time {
 	if len(q.seen) > 0 && q.tick == nil {
 		q.tick = time.After(quietLook)
@@ -130,8 +134,8 @@ func (q *quiet) look() <-chan time.Time {
 	return q.tick
 }
 
-// giveBackQuiet gives back what quiet sequences have reserved, with one entry for all of them. It
-// stops watching them until they reserve more again.
+// releaseIdle releases the extra reserved values of all idle sequences in a single log entry. These sequences are
+// no longer tracked until their next large reservation.
 func (a *Allocator) giveBackQuiet() {
 	a.quiet.tick = nil
 	if a.stalled.Load() != nil {

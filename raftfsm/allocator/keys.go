@@ -11,53 +11,55 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// keyLock is the state of an engine.LockKey that somebody holds or waits for. locks.mu guards it,
-// and everything else about keys.
+// keyLock is the state of a lock that is identified by an engine.LockKey: an advisory lock, or a lock on a table,
+// row, unique key or name. It exists only while the lock is held or awaited. locks.mu guards it and all other state
+// in this file.
 type keyLock struct {
 	key      engine.LockKey
 	holders  map[uint64]keyHold
-	held     [engine.LockModeCount]int32 // how many of the holders have each mode
+	held     [engine.LockModeCount]int32 // Number of holders in each mode.
 	queue    []*keyWaiter
-	next     uint32 // of a table: the number behind those that holders have got for new rows; 0: none
-	numbered bool   // some of these are from this leader
+	next     uint32 // For a table, the next row number to assign; 0 if none has been assigned.
+	numbered bool   // This leader has assigned row numbers for the table.
 }
 
-// keyHold has the modes in which an owner holds a key: by LockKey, and by its stack.
+// keyHold records the modes in which a session holds a key: single for those taken with LockKey, and tx for those
+// in its txLocks.
 type keyHold struct{ single, stacked engine.LockModes }
 
 func (h keyHold) modes() engine.LockModes { return h.single | h.stacked }
 
-// keyWaiter waits for a key.
+// keyWaiter is a request for the lock on a key.
 type keyWaiter struct {
 	owner  uint64
 	modes  engine.LockModes
-	at     time.Duration // the clock when it began to wait
-	stack  *stack        // gets the lock, under ticket; nil: it is one of LockKey
+	at     time.Duration // Time at which the request began to wait.
+	stack  *stack        // The transaction that gets the lock; nil for a LockKey request.
 	ticket uint64
-	again  bool // the owner has held the lock before
+	again  bool // The request renews or reclaims a lock.
 
 	lock     *keyLock
 	finished bool
 	err      *sqlstate.Error
-	done     chan struct{} // closed when finished; nil if it was at once
+	done     chan struct{} // Closed when the request finishes; nil if it did not wait.
 }
 
-// KeyRequest says how a key is wanted.
+// KeyRequest holds the options of LockKey.
 type KeyRequest struct {
 	Exclusive bool
-	// With Try LockKey does not wait, and tells whether it got the key.
+	// Try makes LockKey return false instead of waiting.
 	Try bool
 	// Again renews a key that the owner holds, or reclaims one that it held under the previous leader
 	// (see reclaim.go). Again implies Try.
 	Again bool
 }
 
-// LockKey gives owner a key, and returns false if Try is set and the key can't be had now. An
-// owner may hold a key shared and exclusively at once. It has to count by itself how often it took
-// a key. Waiters are served in the order in which they came, and a deadlock gives 40P01.
+// LockKey acquires the lock on a key for owner. With r.Try, it returns false if the lock is not available. A
+// session may hold the same key in both shared and exclusive mode. Repeated acquisitions are not counted, so the
+// caller must count them. Waiters are served in arrival order, and a deadlock fails with 40P01 (deadlock_detected).
 func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r KeyRequest) (bool, error) {
 	if err := a.Confirm(ctx); err != nil {
-		return false, err // a new leader may have given the key to somebody else
+		return false, err // A new leader may have granted the lock to another session.
 	}
 	var impatient <-chan time.Time
 	for {
@@ -65,7 +67,7 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 		switch {
 		case err != nil:
 			return false, err
-		case grace != nil: // in the grace period nobody can say whether the key is free
+		case grace != nil: // During the grace period, a previous holder may still reclaim the key.
 			if r.Try && impatient == nil {
 				impatient = time.After(tryGrace)
 			}
@@ -87,8 +89,8 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 	}
 }
 
-// waitForKey waits until w has its key, and confirms that this node still leads: the key counts
-// only then.
+// waitForKey waits until w is granted its lock. It then confirms that this node is still the leader, because the
+// lock is valid only in that case.
 func (a *Allocator) waitForKey(ctx context.Context, w *keyWaiter) error {
 	if err := a.locks.await(ctx, w); err != nil {
 		return err
@@ -100,7 +102,7 @@ func (a *Allocator) waitForKey(ctx context.Context, w *keyWaiter) error {
 	return nil
 }
 
-// await waits until w has its key.
+// await waits until w is granted its lock, fails, or is canceled.
 func (l *locks) await(ctx context.Context, w *keyWaiter) error {
 	if w.done == nil {
 		return nil
@@ -121,7 +123,7 @@ func (l *locks) await(ctx context.Context, w *keyWaiter) error {
 	return nil
 }
 
-// UnlockKey gives back a key that owner holds shared or, if exclusive is set, exclusively.
+// UnlockKey releases owner's shared or exclusive lock on a key.
 func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
@@ -141,9 +143,9 @@ func (l *locks) holds(owner uint64, key engine.LockKey, mode engine.LockModes) b
 	return k != nil && k.holders[owner].single&mode != 0
 }
 
-// wantKey takes a key, or queues for it: w.done is closed when w has the key. w is nil if the key
-// can't be had now and the request does not wait. In the grace period wantKey can't tell, and
-// returns a channel that is closed at its end.
+// acquireKey grants a lock or queues the request; use await to wait for w. If the lock is unavailable and the
+// request must not wait, w is nil. During the grace period acquireKey does nothing, and returns a channel that is
+// closed when the period ends.
 func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyRequest) (w *keyWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +163,8 @@ func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyReq
 	return w, nil, err
 }
 
-// want gives w a key, or queues it. It returns nil if it does neither.
+// acquire grants the lock to w or queues w. It returns nil if the lock is unavailable and the request must not
+// wait.
 func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter, error) {
 	k := l.keys[key]
 	if k == nil {
@@ -179,7 +182,7 @@ func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter
 		return nil, nil
 	}
 	at := len(k.queue)
-	if holds { // the others wait for this owner, so it must not wait for them
+	if holds { // The other waiters may be waiting for this session, so it goes to the front.
 		at = 0
 	}
 	w.done = make(chan struct{})
@@ -191,7 +194,7 @@ func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter
 	return w, nil
 }
 
-// compatible tells whether a key could be given to w besides its other holders.
+// compatible reports whether the modes that w requests are compatible with those of all other holders.
 func (k *keyLock) compatible(w *keyWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
@@ -202,17 +205,17 @@ func (k *keyLock) compatible(w *keyWaiter) bool {
 	return true
 }
 
-// inOrder tells whether one has to wait for those who have asked for the key before. As in PostgreSQL
-// only the holders of a row are in anybody's way.
+// inOrder reports whether a request must wait behind earlier conflicting requests. As in PostgreSQL, a row lock
+// request is blocked only by holders.
 func (k *keyLock) inOrder() bool { return k.key.Class != engine.LockRow }
 
-// behind tells whether w has to wait for one of those who came before it.
+// blockedByQueue reports whether w must wait behind one of the earlier requests in before.
 func behind(w *keyWaiter, before []*keyWaiter) bool {
 	conflicts := w.modes.Conflicts()
 	return w.lock.inOrder() && slices.ContainsFunc(before, func(b *keyWaiter) bool { return b.modes&conflicts != 0 })
 }
 
-// hold notes how owner holds a key from now on; the zero keyHold means that it does not.
+// setHold sets the modes in which owner holds a key. The zero keyHold removes owner from the holders.
 func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
 	for i := range k.holders[owner].modes().Each {
 		k.held[i]--
@@ -236,7 +239,7 @@ func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
 	own[k] = struct{}{}
 }
 
-// give gives the key to w, and ends its wait.
+// grant grants the lock to w and wakes it.
 func (l *locks) give(w *keyWaiter) {
 	h := w.lock.holders[w.owner]
 	switch {
@@ -255,7 +258,7 @@ func (l *locks) give(w *keyWaiter) {
 	}
 }
 
-// leave takes a waiter out of its queue.
+// dequeue removes the request from its lock's queue and marks it as finished.
 func (w *keyWaiter) leave() {
 	w.finished = true
 	if i := slices.Index(w.lock.queue, w); i >= 0 {
@@ -263,14 +266,14 @@ func (w *keyWaiter) leave() {
 	}
 }
 
-// settle gives a key to those waiters who can have it now, in their order.
+// grantWaiters grants the lock, in queue order, to every waiter that is no longer blocked.
 func (l *locks) settle(k *keyLock) {
-	var barred engine.LockModes // by those who go on waiting
+	var barred engine.LockModes // Modes that conflict with earlier requests that are still waiting.
 	for i := 0; i < len(k.queue); {
 		w := k.queue[i]
 		if w.modes&barred != 0 || !k.compatible(w) {
 			if k.key.Class != engine.LockTable && k.inOrder() {
-				break // with two modes all behind it would have to pass it, or wait for the same holder
+				break // With only shared and exclusive modes, all later waiters are blocked too.
 			}
 			if i++; k.inOrder() {
 				barred |= w.modes.Conflicts()
@@ -293,7 +296,7 @@ func (l *locks) forgetUnused(k *keyLock) {
 	}
 }
 
-// withdraw ends a wait, unless the key has been given at that very moment.
+// withdraw cancels a waiting request. It returns false if the request has already finished.
 func (l *locks) withdraw(w *keyWaiter) bool {
 	if w.finished {
 		return false
@@ -306,7 +309,7 @@ func (l *locks) withdraw(w *keyWaiter) bool {
 	return true
 }
 
-// resetKeys forgets all keys, since this node does not lead any more; mu is held.
+// resetKeys discards all key locks and fails their waiters when the leadership ends. l.mu must be held.
 func (l *locks) resetKeys() {
 	for key, k := range l.keys {
 		for _, w := range k.queue {
@@ -326,11 +329,10 @@ func (l *locks) resetKeys() {
 	l.reclaims.endGrace()
 }
 
-// waiting implements wait.
+// ownerID implements wait.
 func (w *keyWaiter) waiting() uint64 { return w.owner }
 
-// blockers implements wait. It lists the holders and then those who came before, which is
-// PostgreSQL's order.
+// blockers implements wait. Like PostgreSQL, it lists the holders first and then the earlier waiters.
 func (w *keyWaiter) blockers() (list []blocker) {
 	k, conflicts := w.lock, w.modes.Conflicts()
 	list = w.holders()
@@ -338,7 +340,9 @@ func (w *keyWaiter) blockers() (list []blocker) {
 		return list
 	}
 	holders := len(list)
-	listed := conflicts // who has or wants these modes is listed, or found through one who is not covered
+	// Sessions that hold or request these modes are already in the list, or are reachable through an entry that is
+	// not covered.
+	listed := conflicts
 	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
 		if b.modes&conflicts != 0 {
 			list = append(list, blocker{owner: b.owner, covered: b.modes.Conflicts()&^listed == 0})
@@ -349,7 +353,7 @@ func (w *keyWaiter) blockers() (list []blocker) {
 	return list
 }
 
-// holders lists those who have the key in a mode that keeps w waiting.
+// holders returns the sessions that hold the lock in a mode that conflicts with w.
 func (w *keyWaiter) holders() (list []blocker) {
 	if w.lock.compatible(w) {
 		return nil
@@ -364,7 +368,7 @@ func (w *keyWaiter) holders() (list []blocker) {
 	return list
 }
 
-// what implements wait.
+// describe implements wait.
 func (w *keyWaiter) what() string {
 	mode := w.modes
 	switch k := w.lock.key; k.Class {

@@ -5,41 +5,40 @@ import (
 	"time"
 )
 
-// A leader may have been deposed without knowing it, and its successor may serve already. Before
-// the leader answers from memory it must know that the answer can be ordered before everything
-// that a successor does. Two things prove that:
+// A leader may have been deposed without knowing it, and its successor may already be serving. Before the leader
+// answers a request from memory, it must be sure that the answer can be ordered before everything that a successor
+// does. Either of two conditions proves this:
 //
-//   - The lease holds while the sequence's mutex is held. The request counts as done at that
-//     reading of the clock. What it takes is taken under the same mutex, however long the
-//     process is paused in between.
-//   - An entry of this leadership was proposed after the request began to wait, and has been
-//     applied. The request counts as done when that entry was committed. This needs no clock, so
-//     a log that is slower than the lease stops nobody for good.
+//   - The leader lease is valid while the sequence's mutex is held. The request takes effect at that clock reading.
+//     The values are allocated under the same mutex, so a pause of the process after the check does no harm.
+//   - A log entry of this leadership was proposed after the request began to wait, and has been applied. The
+//     request takes effect when that entry was committed. This condition needs no clock, so requests make progress
+//     even if commits take longer than the lease lasts.
 //
-// An entry that was proposed before the request began proves nothing. It may have been committed,
-// and the leadership may have ended, before the request was made.
+// An entry that was proposed before the request began proves nothing: it may have been committed, and the
+// leadership lost, before the request arrived.
 
-// Confirmed tells the allocator that an entry of this leadership was applied. asked is the reading
-// of the clock before the entry was proposed. Confirmed is called in log order, before Applied is
-// called for the same entry.
+// Confirmed notifies the allocator that a log entry of this leadership has been applied. asked is the clock reading
+// from before the entry was proposed. Confirmed must be called in log order, before Applied is called for the same
+// entry.
 func (a *Allocator) Confirmed(asked time.Duration) {
 	if int64(asked) > a.confirmed.Load() {
 		a.confirmed.Store(int64(asked))
 	}
 }
 
-// allowed tells whether a request may be served from memory. at is when it began to wait.
+// mayServe reports whether a request that began to wait at the given time may be served from memory. It checks the
+// two conditions described at the top of this file.
 func (a *Allocator) allowed(at time.Duration) bool {
 	return int64(at) < a.confirmed.Load() || a.lease()
 }
 
-// unconfirmed tells whether a waiter has to wait for the lease, because it would get something
-// from memory.
+// unconfirmed reports whether w needs data from memory and must wait until leadership is confirmed.
 func (s *Sequence) unconfirmed(w *waiter) bool {
 	return (w.want == wantNext || (w.want == wantLock && !w.claimed)) && !s.a.allowed(w.at)
 }
 
-// awaitsLease tells whether the first waiter that no lock keeps waiting waits for the lease.
+// awaitsLease reports whether the first waiter that is not blocked by a lock is waiting for the leader lease.
 func (s *Sequence) awaitsLease() bool {
 	for _, w := range s.queue {
 		if s.locker == 0 || w.owner == s.locker {
@@ -49,7 +48,7 @@ func (s *Sequence) awaitsLease() bool {
 	return false
 }
 
-// wasConfirmed serves those who waited for nothing but the lease.
+// wasConfirmed serves the requests that were waiting only for the leader lease.
 func (s *Sequence) wasConfirmed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,19 +56,19 @@ func (s *Sequence) wasConfirmed() {
 	s.pump()
 }
 
-// ask puts a request on the flusher's list, and wakes the flusher.
+// submit calls put to add work to the flusher's queue, and wakes the flusher.
 func (a *Allocator) ask(put func(*due)) {
 	a.due.mu.Lock()
 	put(&a.due)
 	a.due.mu.Unlock()
 	a.due.awake()
 	if a.term.Load() == 0 {
-		a.due.fail(ErrNotServing) // Stop may have looked before
+		a.due.fail(ErrNotServing) // Stop may have drained the queue already.
 	}
 }
 
-// Confirm returns nil if no other node can have served before this call. It knows that because the
-// lease holds, or because an entry was proposed after the call and has been applied.
+// Confirm returns nil if no successor of this leader can have served a request before the call. It returns
+// immediately if the leader lease is valid. Otherwise it waits until a newly proposed log entry has been applied.
 func (a *Allocator) Confirm(ctx context.Context) error {
 	if a.term.Load() != 0 && a.lease() {
 		return nil
@@ -84,8 +83,7 @@ func (a *Allocator) Confirm(ctx context.Context) error {
 	}
 }
 
-// fail gives an error to those who wait for the lease or for an errand. Sequences on the list are
-// forgotten.
+// fail empties the queue. Pending Confirm calls and tasks fail with err.
 func (d *due) fail(err error) {
 	_, confirms, errands := d.take()
 	answer(confirms, err)

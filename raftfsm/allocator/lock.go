@@ -10,25 +10,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// locks knows which owner holds which sequence and which key, and who waits for whom. An owner
-// waits for one thing at a time, since a session does one thing at a time.
+// locks is the leader's lock table. It records the holders of sequence locks and key locks, and the wait-for graph.
+// A session executes one statement at a time, so it waits for at most one lock.
 type locks struct {
 	mu       sync.Mutex
 	held     map[uint64][]*Sequence
-	waits    map[uint64]wait // by owner: what it waits for because of a lock
+	waits    map[uint64]wait // The lock request that each owner is blocked on.
 	keys     map[engine.LockKey]*keyLock
-	owned    map[uint64]map[*keyLock]struct{} // the keys that an owner holds
-	stacks   map[uint64]*stack                // by owner
-	changed  [1024]uint64                     // see changedAt
+	owned    map[uint64]map[*keyLock]struct{} // The keys that each owner holds.
+	stacks   map[uint64]*stack                // The transaction locks of each owner.
+	changed  [1024]uint64                     // Log indexes of recent commits, hashed by key; see changedAt.
 	reclaims reclaims
-	// looked counts how many blockers were looked at in searches for deadlocks. Only tests read
-	// it.
+	// visited counts the blockers that deadlock searches have examined. Only tests read it.
 	looked uint64
 }
 
-// Lock keeps all other owners from using a sequence until Unlock, and returns its exact position,
-// which only owner can change until then. Sequences may be locked in any order: the owner whose
-// wait would complete a deadlock gets 40P01.
+// Lock prevents all other sessions from using a sequence until Unlock. It returns the exact position, which only
+// owner can change until then. Sequences may be locked in any order: a request that would cause a deadlock fails
+// with 40P01 (deadlock_detected).
 func (a *Allocator) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	w, err := a.await(ctx, wantLock, owner, id)
 	if err != nil {
@@ -37,7 +36,7 @@ func (a *Allocator) Lock(ctx context.Context, owner uint64, id engine.SequenceID
 	return w.position, nil
 }
 
-// AwaitUnlock waits until no other owner has the sequence locked.
+// AwaitUnlock waits until no other session holds the sequence's lock.
 func (a *Allocator) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	_, err := a.await(ctx, wantFree, owner, id)
 	return err
@@ -57,7 +56,7 @@ func (a *Allocator) await(ctx context.Context, what want, owner uint64, id engin
 	return w, s.wait(ctx, w)
 }
 
-// Unlock gives back all locks that owner holds.
+// Unlock releases all sequence locks that owner holds. A pinned lock is released when it is unpinned.
 func (a *Allocator) Unlock(owner uint64) {
 	a.locks.mu.Lock()
 	list := a.locks.held[owner]
@@ -83,7 +82,7 @@ func (s *Sequence) setLocker(owner uint64) {
 	s.a.locks.mu.Unlock()
 }
 
-// setLocked notes who has the sequence locked; 0: nobody. s.mu and locks.mu are held.
+// setLocked sets the holder of the sequence's lock; 0 means unlocked. s.mu and locks.mu must be held.
 func (s *Sequence) setLocked(owner uint64) {
 	if s.locker = owner; owner == 0 {
 		s.lock = nil
@@ -91,7 +90,7 @@ func (s *Sequence) setLocked(owner uint64) {
 	s.lockedBy.Store(owner)
 }
 
-// claim makes owner the holder of a free sequence; s.mu is held.
+// claim makes owner the holder of the sequence's lock. s.mu must be held.
 func (l *locks) claim(owner uint64, s *Sequence) {
 	l.mu.Lock()
 	s.setLocked(owner)
@@ -99,7 +98,7 @@ func (l *locks) claim(owner uint64, s *Sequence) {
 	l.mu.Unlock()
 }
 
-// noteGrant records the position at which owner was granted the lock. s.mu is held.
+// noteGrant records the position at which owner was granted the lock. s.mu must be held.
 func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	switch {
 	case s.lock == nil:
@@ -110,7 +109,7 @@ func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	}
 }
 
-// release undoes a claim; s.mu is held.
+// release undoes claim. s.mu must be held.
 func (l *locks) release(owner uint64, s *Sequence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,17 +137,17 @@ func (l *locks) unblock(w *waiter) {
 	l.mu.Unlock()
 }
 
-// pid returns the process ID of an owner's session. If the session is on another node, the upper
-// half of owner is that node's number.
+// pid returns the process ID of an owner's session, which is the low 32 bits. For a session on another node, the
+// high 32 bits identify that node.
 func pid(owner uint64) uint32 { return uint32(owner) }
 
-// waiting implements wait.
+// ownerID implements wait.
 func (w *waiter) waiting() uint64 { return w.owner }
 
 // blockers implements wait.
 func (w *waiter) blockers() []blocker { return []blocker{{owner: w.seq.locker}} }
 
-// what implements wait.
+// describe implements wait.
 func (w *waiter) what() string {
 	return fmt.Sprintf("%s on relation %d of database %d", w.want.lockMode(), w.seq.id.Sequence, w.seq.id.Database)
 }

@@ -2,8 +2,8 @@ package allocator
 
 import "seqd/engine"
 
-// Locks lists the locks that owners hold and wait for, in no order. It is empty unless this node
-// leads.
+// Locks returns the locks that sessions hold or wait for, in no particular order. The list is empty unless this
+// node is the leader.
 func (a *Allocator) Locks() []engine.LockState {
 	l := &a.locks
 	l.mu.Lock()

@@ -8,25 +8,24 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Pace finds how many values to take at a time. Under load they last for a while. Without load
-// they are no more than PostgreSQL logs ahead.
+// Pace adapts the size of a refill to the rate at which values are used. Under load, a refill is sized to last a
+// given time. Otherwise it is the 32 values that PostgreSQL logs ahead.
 type Pace struct {
-	batch uint64 // how many at a time
-	used  uint64 // since at
+	batch uint64 // Current refill size, in values.
+	used  uint64 // Values used since the last Step.
 	at    time.Duration
 	begun bool
 }
 
-// NewPace starts with what PostgreSQL logs ahead.
+// NewPace returns a Pace that starts at the 32 values that PostgreSQL logs ahead.
 func NewPace() Pace { return Pace{batch: sequence.LogVals} }
 
-// Use counts values that were handed out.
+// Use records that n values were allocated.
 func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
 
-// Step returns how many values to take now, so that they last for span at the rate since the last
-// step. The result is at most most, and at least what PostgreSQL logs ahead. It at most doubles
-// from step to step, so that a burst of a few values does not count as load. It at most halves,
-// unless a second has gone by.
+// Step returns the size of the next refill, chosen to last for span at the rate measured since the previous Step.
+// The size is capped at limit, but is never less than 32. It at most doubles in each step, so that a short burst
+// does not count as load. It at most halves, unless a second has passed since the previous step.
 func (p *Pace) Step(now, span time.Duration, most uint64) uint64 {
 	if p.begun {
 		last := max(now-p.at, 1)
@@ -45,7 +44,7 @@ func (p *Pace) Step(now, span time.Duration, most uint64) uint64 {
 	return p.batch
 }
 
-// mulDiv is a × b / c, at most 2^63.
+// mulDiv returns a * b / c without intermediate overflow, capped at math.MaxInt64.
 func mulDiv(a, b, c uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	if hi >= c {

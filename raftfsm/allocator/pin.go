@@ -12,8 +12,8 @@ import (
 // Held lists the locks that a session has been granted and has not released.
 type Held struct {
 	Owner uint64
-	// Top is the ticket of the transaction's newest lock on a table, row, unique key or name. It stands
-	// for all of these locks (see rows.go), and is 0 if there are none.
+	// Top is the ticket of the transaction's newest lock on a table, row, unique key or name. It identifies the
+	// whole set of these locks (see rows.go), and is 0 if there are none.
 	Top       uint64
 	Keys      []HeldKey
 	Sequences []HeldSequence
@@ -28,9 +28,9 @@ type HeldKey struct {
 // HeldSequence is a lock that was taken with Lock.
 type HeldSequence struct {
 	ID engine.SequenceID
-	At engine.Position // Result of the transaction's first call of Lock.
-	// Reclaimed reports that the lock was lost and taken again. That counts only if no other session has
-	// locked the sequence under this leader.
+	At engine.Position // Position that the transaction's first Lock call returned.
+	// Reclaimed reports that the lock was lost and reacquired. A reacquired lock is valid only if no other session
+	// has locked the sequence under this leader.
 	Reclaimed bool
 }
 
@@ -48,13 +48,13 @@ var ErrLocksLost = sqlstate.New(sqlstate.SerializationFailure, "could not serial
 	WithDetail("The leader changed, or this node could not reach it. Another session may have held the locks in the meantime.").
 	WithHint("The transaction might succeed if retried.")
 
-// Pin checks that a session holds all the locks in h, and keeps them until unpin is called, whatever
-// happens to the session. If a lock was lost, Pin returns ErrLocksLost, and c must not be executed.
-// c is nil if the session has nothing to propose.
+// Pin checks that a session holds all the locks in h, and keeps them held until unpin is called, even if the
+// session closes. c is the command that depends on the locks, or nil if there is none. If a lock was lost, Pin
+// returns ErrLocksLost, and c must not be executed.
 //
-// The caller calls unpin once c has been applied, or can no longer be applied in this term. The
-// argument is the log index if c succeeded, and 0 otherwise. A successful Commit releases the locks
-// that h.Top stands for.
+// The caller must call unpin once c has been applied, or can no longer be applied in this term. The argument is the
+// log index if c succeeded, and 0 otherwise. A successful Commit also releases the transaction locks that h.Top
+// identifies.
 func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err error) {
 	commit, _ := c.(*engine.Commit)
 	if h.Empty() && (commit == nil || len(commit.Rows) == 0) {
@@ -82,11 +82,12 @@ func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err
 	return unpin, nil
 }
 
-// pinKeys pins the owner's stack. The locks in h.Keys are pushed onto the stack until it is unpinned,
-// so that UnlockKey cannot free them earlier.
+// pinKeys pins the owner's txLocks. It temporarily adds the locks in h.Keys to them, so that UnlockKey cannot
+// release those before unpin.
 //
-// A commit with rows but no ticket names the versions of whole tables, which the log checks. Its
-// tables are locked in the same way, so that it cannot overtake a transaction that relies on row locks.
+// A commit that changes rows without holding row locks (h.Top is 0) relies on table versions, which the state
+// machine checks. pinKeys also locks the tables of such a commit, so that it cannot overtake a transaction that
+// relies on row locks.
 func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*stack, error) {
 	l := &a.locks
 	l.mu.Lock()
@@ -116,7 +117,8 @@ func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*stack, error) {
 	return nil, ErrLocksLost
 }
 
-// unpin ends one pin of a stack. With ends, a successful command releases the whole stack.
+// unpin removes one pin from a transaction's locks. If ends is set and the command succeeded (index is not 0), all
+// of the locks are released with the last pin.
 func (l *locks) unpin(s *stack, index uint64, ends bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,15 +133,15 @@ func (l *locks) unpin(s *stack, index uint64, ends bool) {
 		return
 	}
 	close(s.unpinned)
-	l.cut(s, min(s.keep, len(s.locks))) // The stack is empty if the leadership has ended.
+	l.cut(s, min(s.keep, len(s.locks))) // s.locks is empty if the leadership has ended.
 	l.tidy(s, 0)
 }
 
-// sequenceLock is one grant of the lock on a sequence. The sequence's mutex guards it.
+// sequenceLock represents one acquisition of a sequence's lock. The sequence's mutex guards it.
 type sequenceLock struct {
 	seq      *Sequence
 	at       engine.Position // Position of the sequence when the lock was granted.
-	first    bool            // No earlier grant was made in this leadership.
+	first    bool            // This is the first time the sequence was locked in this leadership.
 	pins     int             // Number of commands in progress that rely on the lock.
 	released bool            // The owner has unlocked the sequence; the last unpin frees it.
 }

@@ -10,17 +10,17 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// want is what a waiter waits for.
+// want is the type of a queued request.
 type want byte
 
 const (
-	wantNext   want = iota // values
-	wantSetVal             // leave to propose a SetVal
-	wantLock               // the lock
-	wantFree               // the news that nobody else has the lock
+	wantNext   want = iota // Allocate values.
+	wantSetVal             // Wait for permission to propose a SetVal.
+	wantLock               // Acquire the sequence's lock.
+	wantFree               // Wait until no other session holds the lock.
 )
 
-// lockMode is PostgreSQL's name of the lock that the request takes there.
+// lockMode returns the name of the lock mode that PostgreSQL uses for this type of request.
 func (w want) lockMode() string {
 	if w == wantLock {
 		return "ShareRowExclusiveLock"
@@ -28,27 +28,27 @@ func (w want) lockMode() string {
 	return "RowExclusiveLock"
 }
 
-// waiter is a request that could not be served at once.
+// waiter is a request in a sequence's queue.
 type waiter struct {
 	want  want
 	owner uint64
 	seq   *Sequence
-	at    time.Duration // the clock when it began to wait
+	at    time.Duration // Time at which the request began to wait.
 	ctx   context.Context
 
-	// Guarded by seq.mu.
+	// The following fields are guarded by seq.mu.
 	finished bool
-	blocked  bool // another owner's lock keeps it waiting, and locks.waits has it
-	claimed  bool // wantLock: it has the lock, but waits for a reservation or a SetVal under way
+	blocked  bool // The request is blocked by another session's lock, and is in locks.waits.
+	claimed  bool // For wantLock: the lock is held, but a reservation or SetVal is still in flight.
 
-	done chan struct{} // closed when finished; then the results below are set
+	done chan struct{} // Closed when the request finishes and its results are set.
 	err  error
-	// wantNext
-	size  uint64 // of a fetch, 0: as CACHE says
+	// Fields for wantNext.
+	size  uint64 // Number of values to fetch; 0 means the sequence's CACHE.
 	block sequence.Block
 	epoch uint64
-	batch []Fetch // NextBatch: what it still waits for, else nil
-	// wantLock
+	batch []Fetch // The unfilled results of a batch request; nil for a single fetch.
+	// Result of wantLock.
 	position engine.Position
 }
 
@@ -60,8 +60,8 @@ func (w *waiter) finish(err error) {
 	close(w.done)
 }
 
-// enqueue appends a request to the queue, and serves all requests that can be served. size is that
-// of a fetch, 0: as CACHE says.
+// enqueue appends a request to the queue, and then serves as much of the queue as possible. size is the number of
+// values to fetch; 0 means the sequence's CACHE. s.mu must be held.
 func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (*waiter, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
@@ -72,8 +72,8 @@ func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (
 	return w, nil
 }
 
-// wait waits until a request is finished. If the request is served at the very moment in which ctx
-// ends, it counts as served: otherwise its value would be lost.
+// wait blocks until the request finishes or ctx is canceled. If both happen at the same time, the request's result
+// is returned, so that its values are not lost.
 func (s *Sequence) wait(ctx context.Context, w *waiter) error {
 	select {
 	case <-w.done:
@@ -92,12 +92,12 @@ func (s *Sequence) wait(ctx context.Context, w *waiter) error {
 		s.a.locks.release(w.owner, s)
 	}
 	w.finish(canceled(ctx))
-	s.pump() // who stood behind it may go on
+	s.pump() // Later requests may be able to proceed now.
 	return w.err
 }
 
-// canceled returns the error for a context that has ended. It is the cause that the session gave,
-// if clients can be told that.
+// canceled returns the error for a canceled context. It uses the context's cause if that is an error meant for
+// clients, such as a statement timeout.
 func canceled(ctx context.Context) *sqlstate.Error {
 	if e := sqlstate.From(context.Cause(ctx)); e.Code != sqlstate.InternalError {
 		return e
@@ -107,9 +107,9 @@ func canceled(ctx context.Context) *sqlstate.Error {
 	return e
 }
 
-// pump serves the queue in order until a request has to wait. If values or the lease are what is
-// missing, it asks for a reservation. While the sequence is locked only the lock's holder is
-// served.
+// serveQueue serves queued requests in order until one has to wait. If that request needs more reserved values or
+// the leader lease, serveQueue requests a reservation. While the sequence is locked, only the lock holder is
+// served. s.mu must be held.
 func (s *Sequence) pump() {
 	if s.dropped != nil {
 		s.failAll(s.dropped)
@@ -118,11 +118,11 @@ func (s *Sequence) pump() {
 	if len(s.queue) == 0 {
 		return
 	}
-	short := false // of reserved values, or of the lease
+	short := false // A request needs more reserved values or the leader lease.
 	kept := s.queue[:0]
 	for i, w := range s.queue {
 		if !w.claimed && w.ctx.Err() != nil {
-			w.finish(canceled(w.ctx)) // nobody takes the answer any more: a value would be lost
+			w.finish(canceled(w.ctx)) // Do not waste values on a canceled request.
 			continue
 		}
 		if s.locker != 0 && w.owner != s.locker {
@@ -143,7 +143,7 @@ func (s *Sequence) pump() {
 			}
 		}
 		kept = append(kept, w)
-		if !w.claimed { // else the loop goes on, and finds all others blocked by the new holder
+		if !w.claimed { // If w has taken the lock, continue in order to mark the other requests as blocked.
 			kept = append(kept, s.queue[i+1:]...)
 			break
 		}
@@ -155,7 +155,7 @@ func (s *Sequence) pump() {
 	}
 }
 
-// serve gives a waiter what it wants if that is possible now.
+// serve tries to complete a request, and reports whether it finished.
 func (s *Sequence) serve(w *waiter) bool {
 	switch w.want {
 	case wantNext:
@@ -172,7 +172,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			return false
 		}
 		if w.size > 0 {
-			s.pace = pace // a range says nothing of the single values that others will ask for
+			s.pace = pace // A range request does not predict the demand for single values.
 		}
 		w.block, w.epoch = block, s.epoch.Load()
 		s.use.by = w.owner
@@ -185,8 +185,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			w.claimed = true
 			s.a.locks.claim(w.owner, s)
 		}
-		// The holder of the lock computes with the position. A reservation or a SetVal that is
-		// under way would still change it.
+		// The lock holder relies on the position staying the same, so wait for any reservation or SetVal in flight.
 		if s.inflight || s.setvals > 0 {
 			return false
 		}
@@ -200,8 +199,8 @@ func (s *Sequence) serve(w *waiter) bool {
 	return true
 }
 
-// block notes that a waiter waits for the holder of the lock. If the holder waits for the waiter
-// in turn, the waiter is ended with an error, and block returns true.
+// block records that w is waiting for the lock holder. If that would cause a deadlock, block fails w and returns
+// true.
 func (s *Sequence) block(w *waiter) bool {
 	if w.blocked {
 		return false
@@ -214,7 +213,7 @@ func (s *Sequence) block(w *waiter) bool {
 	return false
 }
 
-// failAll ends all waiters.
+// failAll fails all queued requests with err.
 func (s *Sequence) failAll(err *sqlstate.Error) {
 	for _, w := range s.queue {
 		w.finish(err)
@@ -222,8 +221,8 @@ func (s *Sequence) failAll(err *sqlstate.Error) {
 	s.queue = nil
 }
 
-// failNext gives an error to the waiters whose reservation failed: those that wait for values or
-// for the lease, and that no lock keeps waiting.
+// failNext fails the requests that depended on a failed reservation: those that are waiting for values or for the
+// leader lease, and are not blocked by a lock.
 func (s *Sequence) failNext(err error) {
 	s.queue = slices.DeleteFunc(s.queue, func(w *waiter) bool {
 		if (w.want != wantNext && !s.unconfirmed(w)) || (s.locker != 0 && w.owner != s.locker) {

@@ -2,23 +2,23 @@ package allocator
 
 import "seqd/engine"
 
-// Values that sessions have cached, and those that nodes have in stock, are handed out without the
-// leader. But while a transaction has the sequence locked nobody else may get any.
+// Values in session caches and node caches are returned without asking the leader. But while a transaction holds a
+// sequence's lock, no other session may get values from it.
 //
-// So a lock counts only when no node hands out such values without asking first. A log entry
-// (engine.Recheck) makes all nodes ask the leader again, once for each sequence. The leader waits
-// for the nodes as it does after a change that voids their values (lease.Grants). No new entry is
-// needed if no node has asked about the sequence since the last one.
+// A lock therefore takes effect only when every node must ask the leader before it uses its cached values. An
+// engine.Recheck log entry makes all nodes ask again, once for each sequence, and the leader waits until they have
+// applied it or their cache leases have expired (see lease.CacheLeases). No new entry is needed if no node has
+// asked about the sequence since the previous one.
 //
-// On the leader itself sessions look at the lock directly (Free).
+// Sessions on the leader check the lock directly, with Free.
 
-// recheck counts the engine.Rechecks of this leadership.
+// recheck describes the engine.Recheck entries that were applied in this leadership.
 type recheck struct {
-	count uint64 // how many were applied
-	index uint64 // log index of the last one
+	count uint64 // Number of entries applied.
+	index uint64 // Log index of the latest entry.
 }
 
-// rechecked notes an engine.Recheck that was applied.
+// rechecked records that an engine.Recheck entry was applied.
 func (a *Allocator) rechecked(index, term uint64) {
 	if term != a.term.Load() {
 		return
@@ -30,9 +30,10 @@ func (a *Allocator) rechecked(index, term uint64) {
 	a.recheck.Store(&now)
 }
 
-// Unheard tells whether nodes may still hand out values of a sequence, which somebody has just
-// locked, without asking. If not, index is that of the last engine.Recheck, and holds for nodes
-// that have applied it. kept is false if nodes and sessions can't have values of this sequence.
+// NeedsRecheck is called after the sequence has been locked. needed reports whether a new engine.Recheck entry is
+// required to stop nodes from using their cached values. If it is not, index is the log index of the previous
+// entry, which the nodes must still have applied. cached is false if the sequence's values are never cached, in
+// which case there is nothing to wait for.
 func (s *Sequence) Unheard() (unheard, kept bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,16 +47,15 @@ func (s *Sequence) Unheard() (unheard, kept bool, index uint64) {
 	return false, true, last.index
 }
 
-// tell notes that a node was told that the sequence is not locked: told is how many
-// engine.Rechecks there had been. s.mu is held.
+// noteUnlocked records that a node has been informed that the sequence is unlocked, so that the next lock needs a
+// new engine.Recheck entry. s.mu must be held.
 func (s *Sequence) tell() {
 	if last := s.a.recheck.Load(); last != nil {
 		s.told = last.count
 	}
 }
 
-// Free tells whether no other owner has the sequence locked. The answer counts only if this node
-// leads.
+// Free reports whether the sequence is unlocked or is locked by owner. The result is meaningful only on the leader.
 func (s *Sequence) Free(owner uint64) bool {
 	locker := s.lockedBy.Load()
 	return locker == 0 || locker == owner

@@ -6,32 +6,36 @@ import (
 	"seqd/engine"
 )
 
-// A new leader starts without locks, and nodes reclaim the locks that their sessions held under its
-// predecessor. A reclaimed lock must be as good as one that was never lost: no other session may have
-// held it in between. Three checks ensure that.
+// A new leader starts with an empty lock table, and nodes reclaim the locks that their sessions held under its
+// predecessor.
 //
-//   - The node reclaims a lock only within the lifetime of its last grant (see package forward), so
-//     the previous leader cannot have freed it.
-//   - The leader accepts claims only for LockLease after it started, and only for locks that it has
-//     not granted to another session. A lock that expired under this leader is therefore lost permanently.
+// Invariant: a lock is reclaimed only if no other session can have held it in between. Three checks ensure this:
+//
+//   - A node reclaims a lock only before the lock's lease expires (see package forward), so the previous leader
+//     cannot have released it.
+//   - The new leader accepts claims only during the first LockLease of its leadership (the reclaim window), and
+//     only for locks that it has not granted to another session. A lock that expired under this leader is therefore
+//     lost permanently.
 //   - No third leader may have served in between (see SetPredecessor).
 //
-// Advisory locks protect work that seqd cannot roll back, so they also get a grace period in which no
-// other session can take them.
+// Advisory locks protect work that seqd cannot roll back, so they also get a grace period in which no other session
+// can take them.
 
 const (
 	// LockLease is how long a leader keeps the locks of a node that has stopped renewing them.
 	LockLease = 8 * time.Second
-	// maxGranted bounds the memory of the reclaim window. The window closes when it is reached.
+	// maxGranted limits how many granted locks are remembered during the reclaim window. The window closes early
+	// when the limit is reached.
 	maxGranted = 1 << 16
-	// tryGrace is how long a request that must not wait for other sessions waits for the grace period
-	// to end. That is usually enough for all nodes to reclaim their locks.
+	// tryGrace is how long a try-lock request waits for the grace period to end before it reports the lock as
+	// unavailable. That is usually enough for all nodes to reclaim their locks.
 	tryGrace = time.Second
 )
 
 // reclaims is the state of the reclaim window and of the grace period. locks.mu guards it.
 type reclaims struct {
-	// granted has the locks that this leadership has newly granted. It is nil once the window has closed.
+	// granted records the locks that this leader has granted to new holders. It is nil once the reclaim window has
+	// closed.
 	granted     map[engine.LockKey]engine.LockModes
 	until       time.Duration // Clock reading at which the window closes.
 	predecessor uint64        // Log index at which the previous leadership began.
@@ -72,10 +76,9 @@ func (a *Allocator) SetPredecessor(index uint64) {
 	a.locks.reclaims.predecessor = index
 }
 
-// GraceKeys begins the grace period, in which advisory locks are granted only to their previous
-// holders. It ends when KeysReclaimed has been called for each of the nodes, or after LockLease. By
-// then a node that has not answered has terminated the sessions that held locks. Call GraceKeys
-// before Start.
+// StartGracePeriod begins the grace period, in which advisory locks are granted only to their previous holders. The
+// period ends when KeysReclaimed has been called for each of the nodes, or after LockLease. By then, an
+// unresponsive node has terminated its sessions that held locks. Call StartGracePeriod before Start.
 func (a *Allocator) GraceKeys(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
 	l.mu.Lock()

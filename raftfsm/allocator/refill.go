@@ -11,27 +11,26 @@ import (
 )
 
 const (
-	// horizon is how long a reservation should last under load, so that the log
-	// is written a few times a second whatever the rate.
+	// horizon is how long a reservation should last under load, so that the Raft log is written a few times per
+	// second at any rate.
 	horizon = 250 * time.Millisecond
-	// If commits are slow a reservation lasts for commitsAhead of them, but for horizonMax at
-	// most. Half of a reservation must outlast the commit of the next one, with room for bad
-	// moments.
+	// When commits are slow, a reservation is sized to last commitsAhead commit latencies, up to horizonMax. The
+	// next one is requested when half is used, so that half must outlast a commit, with a margin for latency
+	// spikes.
 	commitsAhead = 8
 	horizonMax   = 2 * time.Second
-	// lapShare limits a reservation to this part of what is left on a bounded
-	// sequence's lap (unless that is less than PostgreSQL itself logs): a crash
-	// must not use up a small sequence.
+	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit, so that
+	// a crash cannot exhaust a small sequence. The 32 values that PostgreSQL logs ahead are always allowed.
 	lapShare = 1024
-	// maxItems is how many laps of a short CYCLE one entry reserves.
+	// maxItems is the maximum number of cycles of a short CYCLE sequence that one log entry reserves.
 	maxItems = 64
 )
 
-// due is the list of sequences that need a reservation.
+// workQueue holds the flusher's pending work. list contains the sequences that need a reservation.
 type due struct {
 	mu   sync.Mutex
 	list []*Sequence
-	// confirms are readers of memory that wait for the lease, see Confirm.
+	// confirms has one channel for each Confirm call that is waiting for a log entry.
 	confirms []chan error
 	errands  []*errand
 	wake     chan struct{}
@@ -47,7 +46,7 @@ func (d *due) add(s *Sequence) {
 func (d *due) awake() {
 	select {
 	case d.wake <- struct{}{}:
-	default: // the flusher is awake already
+	default: // A wakeup is already pending.
 	}
 }
 
@@ -59,15 +58,15 @@ func (d *due) take() ([]*Sequence, []chan error, []*errand) {
 	return list, confirms, errands
 }
 
-// request puts the sequence on the list for the next reservation.
+// request asks the flusher to include the sequence in the next reservation. s.mu must be held.
 func (s *Sequence) request() {
 	s.inflight = true
 	s.a.due.add(s)
 }
 
-// flush writes reservations. Its goroutine is called the flusher. It proposes one entry at a time,
-// for all sequences that became due while the entry before was under way. flush does not hand out
-// the reserved values: Applied adds them to the sequences when the entry is applied.
+// flush is the main loop of the flusher goroutine. It proposes one log entry at a time, which covers all sequences
+// that requested a reservation while the previous entry was in flight. flush does not make the reserved values
+// available; Applied does that when the entry is applied.
 func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 	defer close(done)
 	for {
@@ -100,7 +99,7 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 		if len(c.Items) == 0 && len(confirms) == 0 && len(unconfirmed) == 0 {
 			continue
 		}
-		_, err := a.propose(context.Background(), c) // not ctx: Release must know the outcome
+		_, err := a.propose(context.Background(), c) // Do not use ctx, because Release must know the outcome even after Stop.
 		answer(confirms, err)
 		a.doubt = err != nil
 		if err != nil {
@@ -115,7 +114,7 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 	}
 }
 
-// surplus tells whether a reservation is more than PostgreSQL logs for one value.
+// hasSurplus reports whether a reservation is larger than the one that PostgreSQL would log for a single nextval.
 func surplus(items []engine.ReserveItem, logVals uint64) bool {
 	total := uint64(0)
 	for _, item := range items {
@@ -124,10 +123,10 @@ func surplus(items []engine.ReserveItem, logVals uint64) bool {
 	return total > logVals+1
 }
 
-// count notes a reservation that was made.
+// count updates the statistics after a successful reservation.
 func (a *Allocator) count(items []engine.ReserveItem) {
 	if len(items) == 0 {
-		return // the entry only renewed the lease
+		return // The entry only renewed the leader lease.
 	}
 	a.refills.Add(1)
 	for _, item := range items {
@@ -135,28 +134,28 @@ func (a *Allocator) count(items []engine.ReserveItem) {
 	}
 }
 
-// Refilled returns how many reservations this node has made as leader, and of how many values. One
-// reservation is for all sequences that needed one.
+// Refilled returns the number of reservation entries that this node has committed as leader, and the total number
+// of values that they reserved. One entry can cover many sequences.
 func (a *Allocator) Refilled() (refills, values uint64) {
 	return a.refills.Load(), a.reserved.Load()
 }
 
-// failed gives an error to those who wait for a reservation that failed. The reservation may still
-// be applied if its outcome is unknown; then Applied adds its values.
+// failed reports err to the requests that were waiting for a failed reservation. If the outcome is unknown, the
+// reservation may still be applied, and Applied then adds its values as usual.
 func (a *Allocator) failed(list []*Sequence, err error) {
 	for _, s := range list {
 		s.mu.Lock()
 		s.inflight = false
-		s.low = 0 // no use asking again before somebody waits
+		s.low = 0 // Do not retry until a request is waiting.
 		s.failNext(sqlstate.From(err))
 		s.pump()
 		s.mu.Unlock()
 	}
 }
 
-// plan appends the reservation that the sequence needs now. It covers what the waiters take.
-// Beyond that it covers what PostgreSQL would log or, under load, what lasts for the horizon. only
-// means that the sequence needs no values, just the lease.
+// plan appends the reservation that the sequence currently needs to items. The reservation covers the waiting
+// requests, plus the values that PostgreSQL would log ahead or, under load, enough values to last for horizon.
+// leaseOnly reports that the sequence needs no values, but needs a log entry to renew the leader lease.
 func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, only bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +168,7 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		if s.awaitsLease() {
 			return items, true
 		}
-		s.inflight = false // the holder's position must stay what it is
+		s.inflight = false // The position must not change while the sequence is locked.
 		s.pump()
 		return items, false
 	}
@@ -188,14 +187,14 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 			return items, true
 		}
 		s.inflight = false
-		s.low = 0 // the lap ends here
+		s.low = 0 // There is nothing more to reserve, so stop refilling in advance.
 		s.pump()
 	}
 	return items, false
 }
 
-// demand returns how many values the waiters at the head of the queue will take, up to the first
-// that waits for something else, and the position after that.
+// demand returns the number of values that the queued requests will take, and the position after them. It stops at
+// the first request that is not for values, and ignores requests that are blocked by a lock.
 func (s *Sequence) demand() (total uint64, after sequence.State) {
 	after = s.state
 	force := s.checkpoint != s.a.checkpoints.Load()
@@ -218,18 +217,18 @@ func (s *Sequence) demand() (total uint64, after sequence.State) {
 	return total, after
 }
 
-// ahead returns how many values are to be reserved beyond position at.
+// ahead returns how many values to reserve beyond the position at.
 func (s *Sequence) ahead(at sequence.State) uint64 {
 	n := min(uint64(at.LogCount), s.a.logVals)
 	if s.pace.batch <= sequence.LogVals {
-		return n // light use: PostgreSQL's own numbers
+		return n // Under light load, reserve the same amount as PostgreSQL.
 	}
 	lap := max(s.def.Params.StepsLeft(at.LastValue)/lapShare, sequence.LogVals)
 	return max(n, min(s.pace.batch, lap))
 }
 
-// reserve appends items for the next n values after the replicated position. It appends several
-// items if the values lie on several laps of a CYCLE sequence.
+// reserve appends items that reserve the next n values after the replicated position. A CYCLE sequence needs an
+// additional item each time it wraps around.
 func (s *Sequence) reserve(items []engine.ReserveItem, n uint64) []engine.ReserveItem {
 	at := s.replicated
 	for range maxItems {

@@ -7,28 +7,27 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Returned is a block of values that a node had taken in advance (NextAhead). The node is about to
-// stop, and will not hand them out.
+// Returned is a block of unused values from the node cache of a node that is shutting down (see NextAhead).
 type Returned struct {
 	ID    engine.SequenceID
 	Epoch uint64
 	Block sequence.Block
 }
 
-// returnedMost is how many returned blocks a sequence keeps until the blocks behind them are
-// returned, too.
+// maxReturned is the maximum number of returned blocks that a sequence keeps while it waits for later blocks to be
+// returned.
 const returnedMost = 64
 
-// Return takes back values that a node has not handed out. They can be handed out again if nothing
-// behind them was. The nodes of a cluster may stop in any order, so a block waits until the one
-// behind it is returned. If that never happens the block is skipped.
+// Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.
+// Nodes may shut down in any order, so a block is kept until all later blocks have been returned too. If that never
+// happens, its values are skipped.
 func (s *Sequence) Return(r Returned) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.serving() != nil {
 		return
 	}
-	// No session received these values. They count as skipped unless untake makes them available again.
+	// No session received these values. They count as skipped unless rewind makes them available again.
 	s.use.back += int64(r.Block.Count())
 	s.count(-int64(r.Block.Count()))
 	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
@@ -48,7 +47,8 @@ func (s *Sequence) Return(r Returned) {
 	}
 }
 
-// untake sets the position back to before b, the newest values, and makes b reserved again.
+// rewind moves the exact position back to just before b, and adds b to the reserved values again. b must be the
+// most recently allocated block.
 func (s *Sequence) untake(b sequence.Block) {
 	p := s.def.Params
 	before := b.First - b.Increment

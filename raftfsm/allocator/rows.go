@@ -8,38 +8,38 @@ import (
 	"seqd/engine"
 )
 
-// A transaction's locks on tables, rows, unique keys and names are a stack, since ROLLBACK TO gives back the
-// newest. Its node and the leader both keep the stack. Each lock has the ticket of the request that took
-// it, so the ticket of the topmost names the whole stack. Every request and the commit name it: that is
-// how it is noticed that locks were lost.
+// A transaction's locks on tables, rows, unique keys and names are kept in order of acquisition, because ROLLBACK
+// TO SAVEPOINT releases the newest ones. Both the session's node and the leader keep this list. Each lock carries
+// the ticket (a serial number) of the request that acquired it, so the ticket of the newest lock identifies the
+// whole list. Every request, and the commit, includes that ticket, which lets the leader detect lost locks.
 //
-// Unique and foreign keys rely on these locks, since the log does not look into rows. See Pin.
+// Unique and foreign key constraints rely on these locks, because the state machine does not inspect rows. See Pin.
 
-// RowAction is what a RowRequest asks for.
+// RowAction is the operation that a RowRequest performs.
 type RowAction byte
 
-// Row actions. They travel between nodes, so their numbers stay.
+// The values of RowAction are sent between nodes and must not change.
 const (
-	RowsLock    RowAction = 1 // take Locks[0], and wait for it
-	RowsTry     RowAction = 2 // take Locks[0] if it is free
-	RowsNumber  RowAction = 3 // give Count numbers for new rows of the table of Locks[0]
-	RowsRelease RowAction = 4 // no more than give back what lies above Top
-	RowsKeep    RowAction = 5 // the transaction lives
-	RowsRegain  RowAction = 6 // take all Locks again, which were lost after Sure
+	RowsLock    RowAction = 1 // Acquire Locks[0], waiting if necessary.
+	RowsTry     RowAction = 2 // Acquire Locks[0] if it is available.
+	RowsNumber  RowAction = 3 // Assign Count new row numbers in the table Locks[0].
+	RowsRelease RowAction = 4 // Only release the locks newer than Top.
+	RowsKeep    RowAction = 5 // Renew the lease on the transaction's locks.
+	RowsRegain  RowAction = 6 // Reacquire all Locks, which were lost after ValidThrough.
 )
 
-// RowRequest is a request about the locks of a transaction. All but RowsKeep first give back what lies
-// above Top, so a request whose answer got lost leaves nothing behind.
+// RowRequest is a request that concerns a transaction's locks. Every action except RowsRenew first releases the
+// locks newer than Top, so a lost reply cannot leak a lock.
 type RowRequest struct {
 	Do RowAction
-	// Ticket is greater than that of all earlier requests of the node. A request that a later one has
-	// overtaken is refused.
+	// Ticket increases with every request from a node. A request that arrives after a newer one of the same
+	// transaction is rejected.
 	Ticket uint64
-	Top    uint64 // the ticket of the newest lock that the transaction has; 0: it has none
+	Top    uint64 // Ticket of the transaction's newest lock; 0 if it has none.
 	Locks  []RowLock
 	Count  uint32
-	Sure   uint64 // see RowAnswer
-	// Lease is how long the locks are kept without another request; 0: for good.
+	Sure   uint64 // See RowAnswer.ValidThrough.
+	// Lease is how long the leader keeps the locks without a further request; 0 means indefinitely.
 	Lease time.Duration
 }
 
@@ -48,49 +48,52 @@ type RowLock struct {
 	Key    engine.LockKey
 	Modes  engine.LockModes
 	Ticket uint64
-	// Next is the number behind those that the transaction has got for rows of a table; 0: none.
+	// Next is, for a table lock, one more than the last row number assigned to the transaction; 0 if it has none.
 	Next uint32
 }
 
-// RowAnswer is the answer to a RowRequest.
+// RowAnswer is the reply to a RowRequest.
 type RowAnswer struct {
-	Lost  bool // the transaction has not the locks that it names; nothing was done
-	Got   bool // it has got the lock
+	Lost  bool // The transaction no longer holds the locks up to Top; nothing was done.
+	Got   bool // The requested lock was granted.
 	First uint32
-	// Sure is a log index up to which all commits have respected the transaction's locks.
+	// ValidThrough is a log index up to which the transaction is known to have held its locks, so that no commit up
+	// to it conflicts with them.
 	Sure uint64
-	// Seen is the log index that a node must have applied to see what earlier holders have done.
+	// MustApply is the log index that the node must apply in order to see the changes made by earlier holders of
+	// the lock.
 	Seen uint64
 }
 
-// Log is what locks on rows need to know of the replicated state.
+// Log provides the parts of the replicated state that row locking needs.
 type Log interface {
 	Applied() uint64
 	Contents() *engine.Contents
 }
 
-// stack has the locks of one transaction. locks.mu guards it.
+// txLocks holds the locks of one transaction, in order of acquisition. locks.mu guards it.
 type stack struct {
 	owner  uint64
-	ticket uint64 // of the last request
+	ticket uint64 // Ticket of the latest request.
 	locks  []stacked
 	waiter *keyWaiter
 	lease  *time.Timer
-	// pins counts the commands in progress that rely on the stack, and unpinned is closed after the
-	// last. All locks but the first keep are released then.
+	// pins counts the commands in flight that rely on these locks. When the last one finishes, unpinned is closed
+	// and only the first keep locks are retained.
 	pins     int
 	unpinned chan struct{}
 	keep     int
 }
 
-// stacked is a lock in a stack. added are the modes that the owner did not have before.
+// txLock is one entry in txLocks. added contains the modes that the transaction did not already hold.
 type stacked struct {
 	lock   *keyLock
 	added  engine.LockModes
 	ticket uint64
 }
 
-// height returns how many locks there are up to the one with a ticket, -1 if it is not there.
+// height returns the number of locks up to and including the one whose ticket is top, or -1 if there is no such
+// lock.
 func (s *stack) height(top uint64) int {
 	if top == 0 {
 		return 0
@@ -103,7 +106,7 @@ func (s *stack) height(top uint64) int {
 	return -1
 }
 
-// LockRows answers a request about the locks of owner's transaction.
+// LockRows executes a RowRequest for owner's transaction.
 func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRequest) (r RowAnswer, err error) {
 	if q.Do == RowsRelease {
 		return r, a.releaseRows(owner, q)
@@ -127,7 +130,7 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 	if err != nil || r.Lost {
 		return r, err
 	}
-	r.Sure = log.Applied() // before the look at the stack, which shows that it was there until then
+	r.Sure = log.Applied() // Read the index first. The check below then proves that the locks were still held at this index.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	top := q.Top
@@ -140,14 +143,14 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 		}
 	}
 	if s.height(top) < 0 {
-		return RowAnswer{}, ErrNotServing // the next attempt finds out what is left
+		return RowAnswer{}, ErrNotServing // The retry will find out which locks remain.
 	}
 	l.tidy(s, q.Lease)
 	return r, nil
 }
 
-// enter returns the stack of an owner, with locks.mu held. What may change the stack waits for a commit
-// that is under way.
+// lockTx acquires locks.mu and returns the owner's txLocks. Unless the request is only a renewal, it first waits
+// until no command in flight has the locks pinned. On error, locks.mu is not held.
 func (a *Allocator) enter(ctx context.Context, owner uint64, q RowRequest) (*stack, error) {
 	l := &a.locks
 	for {
@@ -179,7 +182,8 @@ func (l *locks) stackOf(owner uint64) *stack {
 	return s
 }
 
-// request does what can be done without a wait, and returns the waiter for a lock, if there is one.
+// request performs the part of a RowRequest that does not block. If a lock was granted or queued, it returns the
+// waiter to pass to await.
 func (l *locks) request(a *Allocator, log Log, s *stack, q RowRequest, r *RowAnswer) (*keyWaiter, error) {
 	height := s.height(q.Top)
 	switch {
@@ -213,9 +217,9 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 	return log.Contents().Rows(table.Database, engine.OID(table.Number))
 }
 
-// regain gives a transaction the locks that it held under the previous leader (see reclaim.go). In
-// addition, no transaction that locked one of the tables may have committed since, or have got numbers
-// for rows that this one may have, too.
+// reclaim restores the locks that a transaction held under the previous leader. In addition to the conditions in
+// reclaim.go, it requires that no other transaction that locked one of the tables has committed since, or has been
+// assigned row numbers that may overlap with this transaction's.
 func (l *locks) regain(log Log, s *stack, q RowRequest, now time.Duration) bool {
 	if q.Sure < l.reclaims.predecessor {
 		return false
@@ -234,7 +238,8 @@ func (l *locks) regain(log Log, s *stack, q RowRequest, now time.Duration) bool 
 	return true
 }
 
-// seize takes a lock before all who wait for it, unless somebody holds it.
+// acquireNow acquires a lock ahead of all waiters. It returns false if another session holds the lock in a
+// conflicting mode.
 func (l *locks) seize(s *stack, x RowLock) bool {
 	w, _ := l.want(&keyWaiter{owner: s.owner, modes: x.Modes, stack: s, ticket: x.Ticket}, x.Key, KeyRequest{Again: true})
 	return w != nil
@@ -255,8 +260,8 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 	return nil
 }
 
-// cut ends a transaction's wait, and gives back all its locks but the first ones. While a commit is under
-// way that is put off.
+// truncate cancels the transaction's pending lock request and releases all but its first height locks. If the locks
+// are pinned, the release is deferred until they are unpinned.
 func (l *locks) cut(s *stack, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)
@@ -278,7 +283,8 @@ func (l *locks) cut(s *stack, height int) {
 	s.locks = slices.Delete(s.locks, height, len(s.locks))
 }
 
-// tidy forgets a stack that has nothing, and begins the lease of another anew.
+// renewOrForget removes s from the lock table if it is empty. Otherwise, if lease is not 0, it restarts the timer
+// that releases the transaction's locks.
 func (l *locks) tidy(s *stack, lease time.Duration) {
 	switch {
 	case l.stacks[s.owner] != s:
@@ -296,7 +302,7 @@ func (l *locks) tidy(s *stack, lease time.Duration) {
 		timer = time.AfterFunc(lease, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if s.lease == timer { // or the lease was renewed while this function waited for the mutex
+			if s.lease == timer { // Otherwise the lease was renewed while this function waited for the mutex.
 				l.cut(s, 0)
 				l.tidy(s, 0)
 			}
@@ -305,8 +311,8 @@ func (l *locks) tidy(s *stack, lease time.Duration) {
 	}
 }
 
-// changedAt is where it is noted at which log index a holder of a key has committed last. Keys share
-// places, so the index may be a later one.
+// changedAt returns the slot that stores the log index of the last commit by a holder of key. Keys share slots, so
+// the index may be higher than necessary.
 func (l *locks) changedAt(key engine.LockKey) *uint64 {
 	return &l.changed[(key.Number+31*uint64(key.Schema))%uint64(len(l.changed))]
 }

@@ -8,34 +8,34 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Use is what happened to a sequence since Uses returned it last.
+// Use holds a sequence's usage statistics since the previous call of Uses.
 type Use struct {
 	ID       engine.SequenceID
-	Position engine.Position // the exact one
-	Drawn    int64           // how many values were handed out; those that were returned count as less
-	Returned int64           // how many of these are skipped, unless they can be handed out again
-	By       uint64          // the owner who got the last of them, 0: nobody knows
-	// Set are the values that setval or ALTER SEQUENCE has skipped.
+	Position engine.Position // The exact position.
+	Drawn    int64           // Number of values allocated, minus those that node caches returned.
+	Returned int64           // Number of returned values that could not be reused.
+	By       uint64          // Session that received the last value; 0 if unknown.
+	// Set lists the ranges of values that setval or ALTER SEQUENCE skipped.
 	Set []engine.Run
 }
 
-// use counts what happens to a sequence. It is written under the mutex that whoever draws holds
-// anyway, beside fields that change with each value, so that counting costs next to nothing.
+// use accumulates a sequence's statistics. It is guarded by Sequence.mu, which allocation holds anyway, and is
+// stored next to fields that every allocation writes, so counting is almost free.
 type use struct {
 	drawn  int64
-	back   int64 // Use.Returned
+	back   int64 // See Use.Returned.
 	by     uint64
 	set    []engine.Run
-	listed bool // used has the sequence
+	listed bool // The sequence is in Allocator.used.
 }
 
-// used lists the sequences that have something to tell. Those that nobody uses cost nothing.
+// used lists the sequences that have unreported statistics, so that Uses does not have to scan idle sequences.
 type used struct {
 	mu   sync.Mutex
 	list []*Sequence
 }
 
-// count notes that n values were handed out. s.mu is held.
+// count records that n values were allocated. s.mu must be held.
 func (s *Sequence) count(n int64) {
 	s.use.drawn += n
 	if !s.use.listed {
@@ -50,11 +50,12 @@ func (s *Sequence) listUse() {
 	s.a.used.mu.Unlock()
 }
 
-// countSet notes that a command sets the position anew. That of a sequence which has given no value yet
-// is where it begins, and skips none. term is that of the command. s.mu is held.
+// countSet records the values that a command skips by moving the position to to. term is the command's Raft term.
+// If the sequence has not returned a value yet (is_called is false), the command only sets its starting point, and
+// nothing counts as skipped. s.mu must be held.
 func (s *Sequence) countSet(term uint64, to sequence.State) {
 	if term != s.term || term != s.a.term.Load() {
-		return // s.state is the exact position only during this node's own leadership
+		return // s.state is the exact position only while this node is the leader.
 	}
 	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled {
 		now := time.Now().UnixMilli()
@@ -66,8 +67,9 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 }
 
-// setTo returns to where a transaction has set the positions of sequences. What it has drawn from there on it
-// has skipped no more than others. Positions that are not in the map are those which the transaction has left.
+// setTo returns the positions to which a transaction set its sequences before it allocated values from them. Those
+// values must not be counted as skipped. For a sequence that is not in the map, the caller uses the transaction's
+// final position.
 func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	commit, ok := c.(*engine.Commit)
 	if !ok {
@@ -85,15 +87,15 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	return all
 }
 
-// DrawnBy notes who got the last value, where the request did not tell.
+// SetLastOwner records which session received the last value, for requests that do not pass an owner.
 func (s *Sequence) DrawnBy(owner uint64) {
 	s.mu.Lock()
 	s.use.by = owner
 	s.mu.Unlock()
 }
 
-// Uses returns what has happened to all sequences since the last call. After Stop it has the rest of
-// the leadership.
+// Uses returns the statistics that have accumulated since the previous call, and resets them. Call it once more
+// after Stop to collect the remainder.
 func (a *Allocator) Uses() []Use {
 	a.used.mu.Lock()
 	list := a.used.list

@@ -13,32 +13,33 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// Config is what a Backend needs.
+// Config holds the dependencies and settings of a Backend.
 type Config struct {
 	Node Node
-	// Dial returns the client for a node's cluster address; see peer.Transport.Client.
+	// Dial returns a client for the cluster port at addr; see peer.Transport.Client.
 	Dial func(addr string) Client
-	// Gateway names this process in request IDs. 0: a random number, which is right
-	// unless a test wants to know it.
+	// Gateway identifies this process in request IDs. If it is 0, a random number is used. Only tests need to set
+	// it.
 	Gateway uint64
-	// MaxWait is how long a request waits for a leader to be there. 0: DefaultMaxWait.
+	// MaxWait is how long a request waits for a leader to become available. Zero means DefaultMaxWait.
 	MaxWait time.Duration
-	// Usage has the statistics of sequences; nil: there are none.
+	// Usage holds the usage statistics of sequences. Nil disables them.
 	Usage *usage.Table
-	// Name is the node's, for those who ask who took a value, and Keep how much is kept of that.
+	// Name is the node's name, which appears in allocation records. Retention limits how many of those records are
+	// kept.
 	Name string
 	Keep Keep
 }
 
-// Defaults.
+// Default timeouts.
 const (
 	DefaultMaxWait = 10 * time.Second
-	// callTimeout is how long a call may take that waits for nothing but the log. The cluster port
-	// notices a dead connection sooner.
+	// callTimeout limits a call to the leader that does not wait for other sessions. The transport detects a dead
+	// connection sooner than this.
 	callTimeout = 5 * time.Second
 )
 
-// Backend is the cluster as sessions on this node see it.
+// Backend is the interface through which the sessions on this node use the cluster.
 type Backend struct {
 	node        Node
 	dial        func(addr string) Client
@@ -46,33 +47,33 @@ type Backend struct {
 	maxWait     time.Duration
 	callTimeout time.Duration
 
-	ctx   context.Context // ends with Close
+	ctx   context.Context // Canceled by Close.
 	end   context.CancelFunc
 	tasks sync.WaitGroup
 
 	route    atomic.Pointer[route]
-	routing  sync.Mutex // held to change route
+	routing  sync.Mutex // Held while route is replaced.
 	requests requests
 	locks    locks
 	keys     keys
 	rows     rowLocks
 	oids     oids
 	grant    grant
-	calls    atomic.Int64 // to leaders, for tests
+	calls    atomic.Int64 // Number of calls to a leader, for tests.
 	usage    *usage.Table
 	name     string
 	bounds   Keep
 	blocks   blocks
 	reporter reporter
-	arrived  atomic.Bool // see Arrive
+	arrived  atomic.Bool // See AwaitInitialSync.
 
 	mu        sync.RWMutex
 	sequences map[engine.SequenceID]*Sequence
 	waiters   sync.Pool
-	sweepAt   int // size of sequences at which the dropped ones are looked for
+	sweepAt   int // Size of sequences that triggers the next sweep.
 }
 
-// New returns a Backend. Close must be called in the end.
+// New returns a Backend and starts its background goroutines. The caller must call Close.
 func New(c Config) *Backend {
 	if c.Gateway == 0 {
 		c.Gateway = max(1, rand.Uint64())
@@ -101,8 +102,8 @@ func New(c Config) *Backend {
 	return b
 }
 
-// Close gives back the values that this node has in stock, and all locks, and ends what is under
-// way. There must be no sessions any more.
+// Close returns the node caches to the leader, releases all locks, and stops the background goroutines. All
+// sessions must already be closed.
 func (b *Backend) Close() {
 	b.returnStocks()
 	b.reportLast()
@@ -110,21 +111,21 @@ func (b *Backend) Close() {
 	b.tasks.Wait()
 }
 
-// Catalog returns the newest catalog that this node has applied.
+// Catalog returns the latest catalog that this node has applied.
 func (b *Backend) Catalog() *engine.Catalog { return b.node.Catalog() }
 
-// Contents returns the newest catalog and rows that this node has applied.
+// Contents returns the latest catalog and table rows that this node has applied.
 func (b *Backend) Contents() *engine.Contents { return b.node.Contents() }
 
-// Leads tells whether this node leads and serves, as far as it knows.
+// Leads reports whether this node believes that it is the serving leader.
 func (b *Backend) Leads() bool { return b.route.Load().self }
 
-// Silence returns how long ago this node heard from the leader, 0 if it leads.
+// Silence returns the time since this node last heard from the leader, or 0 if it is the leader.
 func (b *Backend) Silence() time.Duration { return b.node.Silence() }
 
-// CatchUp waits until this node has applied all that the leader had applied when it was asked. A
-// session calls it before it says that something does not exist, since another session may just
-// have created it.
+// CatchUp waits until this node has applied every entry that the leader had applied at the time of the call. A
+// session calls it before reporting that an object does not exist, because a session on another node may have just
+// created the object.
 func (b *Backend) CatchUp(ctx context.Context) error {
 	var index uint64
 	err := b.run(ctx, &operation{
@@ -138,8 +139,8 @@ func (b *Backend) CatchUp(ctx context.Context) error {
 	return b.caughtUp(ctx, index, err)
 }
 
-// Arrive waits until this node has caught up with the leader once since it started. Before that
-// the node may show a state from long ago. Later calls cost nothing.
+// AwaitInitialSync waits until this node has caught up with the leader for the first time since it started. Until
+// then its state may be arbitrarily stale. Later calls return immediately.
 func (b *Backend) Arrive(ctx context.Context) error {
 	if b.arrived.Load() {
 		return nil
@@ -151,8 +152,8 @@ func (b *Backend) Arrive(ctx context.Context) error {
 	return err
 }
 
-// caughtUp waits until this node has applied index, which the leader has named. If err is set it
-// returns err at once.
+// caughtUp waits until this node has applied the log index that the leader returned. If err is not nil, it returns
+// err without waiting.
 func (b *Backend) caughtUp(ctx context.Context, index uint64, err error) error {
 	if err != nil || b.await(ctx, index, b.maxWait) {
 		return err
@@ -163,7 +164,7 @@ func (b *Backend) caughtUp(ctx context.Context, index uint64, err error) error {
 	return b.errNoLeader(nil)
 }
 
-// serving returns an error if this node does not serve.
+// serving returns allocator.ErrNotServing unless this node is the serving leader.
 func (b *Backend) serving() error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing
@@ -171,7 +172,7 @@ func (b *Backend) serving() error {
 	return nil
 }
 
-// MayNotify refuses as long as a member may be there that does not know notifications in a commit.
+// MayNotify returns an error if the cluster's format version is too old for commits with notifications.
 func (b *Backend) MayNotify() error {
 	if f := b.node.Format(); f < codec.NotificationsFormat {
 		return codec.ErrOldFormat(f)
@@ -179,8 +180,8 @@ func (b *Backend) MayNotify() error {
 	return nil
 }
 
-// Checkpoint compacts the logs of this node and the leader. After it the next nextval of every
-// sequence writes to the log.
+// Checkpoint compacts the Raft log on this node and on the leader. Afterward, the next nextval of every sequence
+// restarts its log_cnt, as in PostgreSQL.
 func (b *Backend) Checkpoint(ctx context.Context) error {
 	if err := b.node.Checkpoint(ctx); err != nil {
 		return err
@@ -192,18 +193,18 @@ func (b *Backend) Checkpoint(ctx context.Context) error {
 	})
 }
 
-// oids are OIDs that the leader gave this node in advance.
+// oids caches OIDs that the leader has allocated to this node in advance.
 type oids struct {
 	mu   sync.Mutex
 	from *route
 	list []engine.OID
 }
 
-// oidBlock is how many OIDs are asked for at a time.
+// oidBlock is the number of OIDs that are requested at a time.
 const oidBlock = 32
 
-// AllocateOID returns an OID that no object has or had. After a change of the leader two sessions
-// may get the same one. Then the log refuses the later commit with 40001.
+// AllocateOID returns an OID that no object has ever had. After a failover, two sessions may get the same OID. The
+// later commit then fails with 40001 (serialization_failure).
 func (b *Backend) AllocateOID(ctx context.Context) (oid engine.OID, err error) {
 	if r := b.route.Load(); !r.self {
 		if oid, ok := b.oids.take(r); ok {

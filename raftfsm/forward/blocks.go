@@ -15,40 +15,43 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// Of sequences with the label audit=blocks it is kept who took which values (engine.Run). Each node notes
-// the runs of its sessions and reports them to the leader, about once a second. The leader puts them into
-// the log before it answers, and the node keeps them until then (usage.Table.Queue). So a node loses runs
-// only if it is killed, and sequences without the label cost nothing.
+// This file implements the allocation audit, which records which session received which values of a sequence that
+// has the label audit=blocks.
+//
+// Each node buffers the allocation records (engine.Run) of its sessions, and reports them to the leader about once
+// per second. The leader commits them to the Raft log before it replies, and the node keeps them in its outbox
+// until then (see usage.Table.Queue). A node therefore loses records only if it crashes. Sequences without the
+// label have no overhead.
 
-// blocks are runs that are not in the log yet.
+// auditBuffer holds allocation records that have not yet been moved to the outbox.
 type blocks struct {
 	mu    sync.Mutex
-	taken map[engine.SequenceID][]engine.Run // of this node's sessions, see Took
-	told  int64                              // when takeBlocks was called last, in milliseconds since 1970
+	taken map[engine.SequenceID][]engine.Run // Records of this node's sessions; see Took.
+	told  int64                              // Time of the last drainAudit call, in Unix milliseconds.
 
-	writing sync.Mutex // held by keepBlocks
+	writing sync.Mutex // Held during writeAudit.
 	swept   time.Time
 }
 
 const (
-	// mostTaken is how many runs of a sequence are noted between two reports. Those beyond it are one, of
-	// which only the values are known.
+	// maxAuditRecords is the maximum number of records that are buffered for a sequence between two reports.
+	// Further allocations are combined into one record that has only the range of values.
 	mostTaken = 2000
-	// manyTaken is how many runs tell no more which session it was.
+	// mergeThreshold is the number of records above which process IDs are dropped, so that records can be merged.
 	manyTaken = 100
-	// keepBlocksFor is how long writing them to the log may take.
+	// auditWriteTimeout limits the time for committing records to the Raft log.
 	keepBlocksFor = 5 * time.Second
-	// sweepBlocksEvery is how often old pages are looked for.
+	// auditSweepInterval is how often all sequences are checked for expired pages of records.
 	sweepBlocksEvery = 10 * time.Minute
 )
 
-// Keep bounds what is kept of the runs of each sequence.
+// Retention limits the allocation records that are kept for each sequence.
 type Keep struct {
-	Size int           // bytes
-	For  time.Duration // 0: for ever
+	Size int           // Maximum size in bytes.
+	For  time.Duration // Maximum age; 0 means unlimited.
 }
 
-// Took notes that a session took values of a sequence whose runs are kept.
+// Took records that a session received a block of values from an audited sequence.
 func (s *Sequence) Took(session uint32, b sequence.Block) {
 	s.b.note(s.id, engine.Run{Block: b, Taker: engine.Taker{PID: session}})
 }
@@ -57,7 +60,8 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 	k := &b.blocks
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	// Who looks at the runs takes one of a session that begins within another for one that was reported twice.
+	// Start after the last report. Queries treat a record that starts within another record of the same session as
+	// a duplicate.
 	now := max(time.Now().UnixMilli(), k.told+1)
 	r.From, r.Until = now, now
 	if k.taken == nil {
@@ -67,7 +71,7 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 	if len(list) == mostTaken {
 		list = b.identify(list)
 	}
-	// Discarded values have room of their own: without that record they would be reported as given.
+	// Records of discarded values have a higher limit, because without them those values would be reported as used.
 	if len(list) >= mostTaken && (r.Fate == engine.Given || len(list) >= 2*mostTaken) {
 		last := &list[len(list)-1]
 		if last.Fate != engine.Unkept {
@@ -78,7 +82,7 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 		k.taken[id] = list
 		return
 	}
-	end := max(len(list)-1, 0) // only the last one can go on with r
+	end := max(len(list)-1, 0) // Only the last record can be merged with r.
 	if end < len(list) && list[end].Taker == r.Taker && !sequence.Follows(list[end].Block, r.Block) {
 		r.From = max(now, list[end].Until+1)
 		r.Until = r.From
@@ -86,7 +90,7 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 	k.taken[id] = append(list[:end], engine.JoinRuns(append(list[end:], r))...)
 }
 
-// takeBlocks returns what the sessions of this node took since the last call, with who they are.
+// drainAudit removes and returns the buffered allocation records, with the details of their sessions filled in.
 func (b *Backend) takeBlocks() (all []usage.Taken) {
 	b.blocks.mu.Lock()
 	taken := b.blocks.taken
@@ -98,15 +102,16 @@ func (b *Backend) takeBlocks() (all []usage.Taken) {
 	return all
 }
 
-// identify says who the sessions are that took runs. If there are many, it leaves out which session it was:
-// then what the sessions of an application take together is one run.
+// identify fills in the node, role, application and address of each record's session. If there are more than
+// mergeThreshold records, it also drops the process IDs, so that adjacent records of the same application can be
+// merged.
 func (b *Backend) identify(runs []engine.Run) []engine.Run {
 	who := map[uint32]engine.Holder{}
 	many := len(runs) > manyTaken
 	for i := range runs {
 		t := &runs[i].Taker
 		if t.Node != "" || t.PID == 0 {
-			continue // it was done before, or nobody took them
+			continue // Already identified, or not associated with a session.
 		}
 		if _, known := who[t.PID]; !known {
 			who[t.PID] = b.holder(t.PID)
@@ -127,9 +132,11 @@ func (b *Backend) identify(runs []engine.Run) []engine.Run {
 	return engine.JoinRuns(runs)
 }
 
-// keepBlocks commits the runs of another node's report together with this node's outbox, and drops the
-// oldest pages where there are too many. This node must lead. After any error, including an unknown
-// outcome, the outbox keeps its runs and the other node must send its own again.
+// writeAudit commits the allocation records that another node reported, together with those in this node's outbox.
+// It also drops the oldest pages of records that exceed the retention limits. This node must be the leader.
+//
+// After any error, including an unknown outcome, the outbox keeps its records and the other node must resend its
+// own.
 func (b *Backend) keepBlocks(reported ...usage.Taken) error {
 	b.blocks.writing.Lock()
 	defer b.blocks.writing.Unlock()
@@ -146,11 +153,11 @@ func (b *Backend) keepBlocks(reported ...usage.Taken) error {
 	}
 }
 
-// commitRuns commits runs with one entry for each database. It does not depend on b.ctx, because a
-// leader that is stopping still accepts reports after Close. b.blocks.writing is held.
+// commitRecords commits allocation records, using one log entry for each database. It does not use b.ctx, because a
+// leader that is shutting down still accepts reports after Close. b.audit.writing must be held.
 func (b *Backend) commitRuns(list []usage.Taken) error {
 	if !b.node.Serving() {
-		return allocator.ErrNotServing // the catalog may be too old to show which sequences are audited
+		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
 	runs := map[engine.SequenceID][]engine.Run{}
 	if k := &b.blocks; time.Since(k.swept) > sweepBlocksEvery {
@@ -185,7 +192,8 @@ func (b *Backend) commitRuns(list []usage.Taken) error {
 	return nil
 }
 
-// pages returns the writes that add runs to those of a sequence, and drop what is too old or too much.
+// pages returns the writes that append allocation records to a sequence's stored pages of records, and that drop
+// pages beyond the retention limits.
 func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Run) (writes []engine.Write) {
 	old := db.RunPages(seq)
 	var last *engine.SecurityLabel

@@ -1,29 +1,29 @@
-// Package forward lets a session on any node work as if its node led the cluster.
+// Package forward lets a session on any node work as if that node were the leader.
 //
-// A Backend does what a session asks on this node if the node serves, and asks the
-// leader otherwise; which of the two is decided anew for every request, and a
-// request that found no leader, or that got lost, is tried again until an answer is
-// there, the session gives up, or Config.MaxWait is over. A Server is the leader's
-// side of it.
+// A Backend executes each request locally if this node is the serving leader, and forwards it to the leader
+// otherwise. A request that finds no leader or gets lost is retried until it is answered, the session cancels it,
+// or Config.MaxWait expires. A Server answers forwarded requests on the leader.
 //
-// The rules that correctness rests on:
-//   - A request for values covers only sessions that wait already, and what comes
-//     back for a session that has gone is thrown away. Values that were fetched
-//     ahead would be handed out after greater ones of other nodes.
-//     (A sequence with order "node" gives that order up: see stock.) A request may be
-//     held back for others to join, and a session may ask for all values of a pipeline
-//     that has arrived: all of that has begun before the request.
-//   - nextval may be repeated at will: a lost value is a gap. What changes anything
-//     else carries a request ID, the same one each time, so that the log executes
-//     it once; if its outcome can't be learned in time the answer is 40003.
-//   - A locked sequence keeps nobody waiting but those who have to: a request for
-//     many sessions never waits for a lock, since the lock's holder may be among
-//     those whose next request stands behind it.
-//   - Sessions use the catalog and their cached values only while the node is current, which
-//     needs the leader no more than a few times a second (see grant.go).
-//   - Locks live in the leader's memory and can be lost. Every change lists the locks of its session,
-//     and fails with 40001 unless the session has held all of them without interruption.
-//   - What a session changed has been applied on its own node when it is told so.
+// A gateway is one process of a node, identified by a random ID that changes on restart. For the terms owner, fetch
+// and epoch, see package allocator.
+//
+// # Invariants
+//
+//   - A request for values covers only nextval calls that are already waiting, and values that arrive for a
+//     canceled call are discarded. Prefetching would break the order, because a prefetched value could be returned
+//     after another node has returned a later one. A request may be delayed so that more sessions can join it, and
+//     it may cover a whole pipeline, because those calls all began before the request was sent. Sequences with
+//     order=node give up this guarantee (see nodeCache).
+//   - nextval can be retried freely, because a lost value is only a gap. A command such as setval or a commit
+//     carries a request ID that stays the same across retries, so that it is executed at most once. If its outcome
+//     cannot be determined in time, the client gets 40003 (statement_completion_unknown).
+//   - A batch of requests from several sessions never waits for a lock. Otherwise it could block the lock holder,
+//     whose own request may be in the next batch.
+//   - Sessions use the catalog and their cached values only while the node is known to be up to date. This takes
+//     only a few requests to the leader per second (see cache_lease.go).
+//   - Locks exist only in the leader's memory and can be lost. Every change lists its session's locks, and fails
+//     with 40001 (serialization_failure) unless the session has held all of them without interruption.
+//   - A session's change is applied on its own node before the change is acknowledged (read-your-writes).
 package forward
 
 import (
@@ -36,57 +36,60 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Node is this node.
+// Node is the local Raft node, as Backend and Server use it.
 type Node interface {
-	// Catalog, Applied and WaitApplied are of the local state.
+	// Catalog, Contents, Applied and WaitApplied refer to this node's copy of the replicated state.
 	Catalog() *engine.Catalog
 	Contents() *engine.Contents
-	Format() uint64 // of log entries that every member can read
+	Format() uint64 // The log format version that every member can read.
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 
-	// Replicated returns the position that the log has of a sequence. It is the exact one if nobody
-	// has used the sequence in this leadership.
+	// Replicated returns a sequence's replicated position. This equals the exact position if the sequence has not
+	// been used under the current leader.
 	Replicated(engine.SequenceID) (engine.Position, bool)
 
-	// Leader returns who leads, as far as this node knows: the node ID and the address of the
-	// cluster port, both empty if unknown. The result of LeaderChanged is closed when Leader would
-	// answer otherwise than before the call of LeaderChanged.
+	// Leader returns the node ID and cluster address of the leader, or empty strings if the leader is unknown.
+	// LeaderChanged returns a channel that is closed the next time the result of Leader changes.
 	Leader() (nodeID, clusterAddr string, isSelf bool)
 	LeaderChanged() <-chan struct{}
-	// Silence returns how long ago this node heard from a leader, or led.
+	// Silence returns the time since this node last heard from a leader or was the leader itself.
 	Silence() time.Duration
-	// Trouble returns why the cluster gets nothing done, "" if this node knows of no trouble.
+	// Trouble returns the reason why the cluster is unavailable, or "" if this node knows of none.
 	Trouble() string
-	// Serving tells whether this node leads, and its predecessor can't serve any
-	// more. LeaderChanged tells of changes.
+	// Serving reports whether this node is the leader and its predecessor's lease has expired. LeaderChanged also
+	// signals when the result changes.
 	Serving() bool
-	// Confirm returns nil if this node was the leader at some moment during the call. That it
-	// serves is no proof, since it may not have heard of its successor.
+	// Confirm returns nil if this node was the leader at some moment during the call. Serving does not prove that,
+	// because the node may not know yet that it has been deposed.
 	Confirm(ctx context.Context) error
 
-	// Now reads a clock that goes on while the machine is suspended. Holds tells whether this node
-	// leads, and no other node can. Voided returns the last log index that this node has applied
-	// and that changed the catalog or ended an epoch; next is closed when there is another one.
+	// Now reads a monotonic clock that keeps running while the machine is suspended.
+	//
+	// Holds reports whether this node holds the leader lease.
+	//
+	// Voided returns the log index of the last applied entry that changed the catalog or started a new epoch. next
+	// is closed when another such entry is applied.
 	Now() time.Duration
 	Holds() bool
 	Voided() (index uint64, next <-chan struct{})
-	// Rechecked returns the index of the last engine.Recheck that this node has applied. Since
-	// then the node must ask the leader once for each sequence whether it is locked.
+	// Rechecked returns the log index of the last engine.Recheck entry that this node has applied. After each such
+	// entry, the node must ask the leader whether a sequence is locked before it uses cached values of that
+	// sequence.
 	Rechecked() uint64
 
-	// On a node that does not serve, the methods that follow fail with allocator.ErrNotServing, or
-	// find nothing.
+	// Unless this node is the serving leader, the following methods fail with allocator.ErrNotServing or return an
+	// empty result. Sequence returns a handle on any node.
 
 	Sequence(engine.SequenceID) *allocator.Sequence
 	AllocateOID(context.Context) (engine.OID, error)
-	// Uses returns what has happened to sequences since the last call.
+	// Uses returns the usage statistics that have accumulated since the previous call.
 	Uses() []allocator.Use
 	Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error)
-	// Execute proposes a session's command if the session holds the locks that it lists. The log executes
-	// each request ID once.
+	// Execute proposes a session's command, provided that the session still holds the listed locks. The state
+	// machine executes each request ID at most once.
 	Execute(context.Context, codec.Request, allocator.Held, engine.Command) (engine.Result, error)
-	// CheckLocks returns allocator.ErrLocksLost unless the session holds the locks that it lists.
+	// CheckLocks returns allocator.ErrLocksLost unless the session still holds the listed locks.
 	CheckLocks(context.Context, allocator.Held) error
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
 	AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error
@@ -95,32 +98,32 @@ type Node interface {
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
 	KeysReclaimed(node string) error
 	LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error)
-	// Announce has followers apply the log up to an index soon.
+	// Announce prompts the followers to apply the Raft log up to index without delay.
 	Announce(index uint64)
 	Locks() []engine.LockState
-	// Grant allows a gateway to hand out values that it has kept (see lease.Grants). The
-	// permission begins when the gateway has applied index, covers the epochs that it knows then,
-	// and lasts for less than d. applied is what the gateway has applied.
+	// IssueCacheLease issues a cache lease to a gateway (see lease.CacheLeases). The lease becomes valid once the
+	// gateway has applied the returned index, and lasts less than d. applied is the log index that the gateway has
+	// applied so far.
 	Grant(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error)
-	// Checkpoint works on every node.
+	// Checkpoint works on any node, not only on the leader.
 	Checkpoint(context.Context) error
 }
 
-// Client calls a Server (see peer.Client). Its errors are the Server's own, peer.ErrNotSent or
-// peer.ErrLost.
+// Client sends requests to a Server (see peer.Client). An error is either one that the Server returned,
+// peer.ErrNotSent or peer.ErrLost.
 type Client interface {
 	Call(ctx context.Context, kind byte, body []byte) ([]byte, error)
 }
 
-// errNoLeader says that nothing happened, because no leader could be asked. It adds the reason if
-// that is known.
+// errNoLeader returns the error for a request that could not reach a leader. It includes the reason for the outage,
+// if this node knows it.
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	e := sqlstate.New(sqlstate.CannotConnectNow, "the leader of the cluster cannot be reached at the moment").
 		WithHint("Try again in a moment. A cluster has a leader while more than half of its voting nodes run and reach each other.")
 	if why := b.node.Trouble(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
-	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown { // operation.outcome decides whether that matters
+	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown { // Unknown outcomes are reported by operation.outcome, and only for changes.
 		e.Cause = cause
 	}
 	return e

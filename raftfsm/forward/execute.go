@@ -11,11 +11,11 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Every change that a session makes to the replicated state goes through execute. The request lists
-// the session's locks, and the leader checks the list before it proposes the change (allocator.Pin).
+// Every change that a session makes to the replicated state goes through execute. The request lists the session's
+// locks, and the leader verifies them before it proposes the change (see allocator.Pin).
 
-// Commit makes a transaction's changes durable and visible on this node, or none of them. It fails with
-// 40001 if the session has lost a lock. If c is nil, Commit only checks the locks.
+// Commit atomically makes a transaction's changes durable and visible on this node. It fails with 40001
+// (serialization_failure) if the session has lost a lock. If c is nil, Commit only checks the locks.
 func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	if c == nil {
 		return engine.Result{}, b.withLocks(ctx, owner, func() error { return b.checkLocks(ctx, owner) })
@@ -23,13 +23,13 @@ func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (e
 	return b.execute(ctx, owner, codec.Fit(c, b.node.Format()))
 }
 
-// CreateDatabase makes a database as a branch of another. The leader fills in c.Exact.
+// CreateDatabase creates a database from a template. The leader fills in c.Exact.
 func (b *Backend) CreateDatabase(ctx context.Context, owner uint64, c *engine.CreateDatabase) error {
 	_, err := b.execute(ctx, owner, c)
 	return err
 }
 
-// DropDatabase removes a database with all that it holds.
+// DropDatabase drops a database and all of its objects.
 func (b *Backend) DropDatabase(ctx context.Context, owner uint64, c *engine.DropDatabase) error {
 	_, err := b.execute(ctx, owner, c)
 	return err
@@ -38,7 +38,7 @@ func (b *Backend) DropDatabase(ctx context.Context, owner uint64, c *engine.Drop
 // execute executes a command at most once. See sqlstate.OutcomeOf for the meaning of the error.
 func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (r engine.Result, err error) {
 	if err := codec.Encodable(codec.Entry{Command: c}); err != nil {
-		return r, err // so that encoding can't fail later
+		return r, err // Checking now ensures that proposal.encode cannot fail.
 	}
 	if err := b.checkFormat(ctx, c); err != nil {
 		return r, err
@@ -52,8 +52,8 @@ func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (
 	return r, err
 }
 
-// withLocks calls try. If try fails because a new leader does not know the session's locks, withLocks
-// reclaims them and calls it again.
+// withLocks calls try. If try fails because a new leader does not know the session's locks, withLocks reclaims the
+// locks and calls try again.
 func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error) (err error) {
 	s := b.rows.of(owner)
 	for range regainsMax {
@@ -66,7 +66,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 				return err
 			}
 		}
-		// An older leader does not say why it rejected a commit.
+		// A leader running an older release does not report why it rejected a commit, so also retry if locks were
+		// reclaimed.
 		if !errors.Is(err, allocator.ErrLocksLost) && s.regains() == before {
 			break
 		}
@@ -80,7 +81,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 	return err
 }
 
-// held returns the locks of a session. It fails if this node knows that one is lost.
+// held returns the locks that a session holds. It fails if this node knows that one of them was lost. See heldKeys
+// for overdue.
 func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error) {
 	h = allocator.Held{Owner: owner, Sequences: b.locks.sequences(owner)}
 	if s := b.rows.of(owner); s != nil {
@@ -96,8 +98,8 @@ func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error)
 	return h, overdue, err
 }
 
-// checkLocks checks the locks of a transaction that has nothing to commit. Keys with valid grants need
-// no request, because no leader gives them to another session.
+// checkLocks verifies the locks of a transaction that has nothing to commit. Advisory locks with unexpired leases
+// need no request, because no leader can have granted them to another session.
 func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 	h, overdue, err := b.held(owner)
 	if err != nil || h.Top == 0 && len(h.Sequences) == 0 && !overdue {
@@ -123,7 +125,7 @@ func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 
 var errOldLeader = errors.New("the leader does not check locks")
 
-// proposal is one command on its way to the log, over one or more attempts.
+// proposal is the state of one command across all attempts to commit it.
 type proposal struct {
 	operation
 	b       *Backend
@@ -132,13 +134,13 @@ type proposal struct {
 	counter uint64         // Counter of the request ID.
 	held    allocator.Held // Locks that the current attempt lists.
 	sent    bool           // An attempt has been made.
-	unlocks bool           // The leader releases the transaction's stack if the current attempt succeeds.
+	unlocks bool           // The leader releases the transaction's txLocks if the current attempt succeeds.
 	result  engine.Result
 }
 
-// once proposes a command under one request ID, however many attempts that takes, so that the log
-// executes it once. The result is the log's answer. After an error the log has not executed the
-// command, unless the outcome is unknown.
+// once proposes a command, using the same request ID for all retries so that it is executed at most once. It
+// returns the state machine's result. An error means that the command was not executed, unless the error reports an
+// unknown outcome.
 func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ engine.Result, err error) {
 	p := &proposal{b: b, owner: owner, command: c}
 	if p.counter, err = b.requests.begin(ctx); err != nil {
@@ -162,7 +164,8 @@ func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ e
 	return p.result, err
 }
 
-// prepare lists the session's locks for the next attempt, and chooses a request that the leader knows.
+// prepare collects the session's locks for the next attempt, and chooses a kind of request that the leader's
+// release supports.
 func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 	p.held, _, err = p.b.held(p.owner)
 	commit, isCommit := p.command.(*engine.Commit)
@@ -172,12 +175,13 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 		next.Ticket, p.command = p.held.Top, &next
 	}
 	p.kind, p.unlocks = kindExecute, isCommit
-	if p.held.Empty() || r.old.Load() { // An older leader checks only the ticket of a commit with rows.
+	// A leader running an older release checks only row locks, and only for commits that change rows.
+	if p.held.Empty() || r.old.Load() {
 		if p.kind, p.unlocks = kindFor(p.command), hasRows; err == nil && p.held.Top != 0 && !hasRows {
 			err = p.b.keepStack(ctx, p.owner)
 		}
 	}
-	if err == allocator.ErrLocksLost && p.sent { // Only the log knows whether an earlier attempt succeeded.
+	if err == allocator.ErrLocksLost && p.sent { // Only the state machine knows whether an earlier attempt succeeded.
 		p.command, p.held = allocator.Rejected(p.command), allocator.Held{Owner: p.owner}
 		p.kind, p.unlocks, err = kindCommit, false, nil
 	}
@@ -186,18 +190,20 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 }
 
 func (p *proposal) encode() *request {
-	entry, _ := codec.EncodeEntry(codec.Entry{Request: p.b.requests.id(p.counter), Command: p.command}) // see execute
+	// execute has checked that this cannot fail.
+	entry, _ := codec.EncodeEntry(codec.Entry{Request: p.b.requests.id(p.counter), Command: p.command})
 	return &request{owner: uint32(p.owner), held: p.held, entry: codec.Pack(entry, p.b.node.Format()), work: len(entry)}
 }
 
-// awaitUnlock waits for the lock that keeps a setval from being proposed.
+// awaitUnlock waits for the release of the sequence lock that blocked a setval. lost reports whether an earlier
+// attempt may have been committed, in which case the request ID must be kept.
 func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	id := p.command.(*engine.SetVal).ID
 	if lost {
 		return p.b.AwaitUnlock(ctx, p.owner, id)
 	}
-	// Nothing was proposed under this ID. While it is in use, windowMax bounds how many new ones there
-	// can be. The wait for the lock may be long, so the ID is given up and a new one is taken later.
+	// Nothing was proposed under this request ID. Holding it during a long wait could block other requests (see
+	// windowMax), so release it and take a new one afterward.
 	p.b.requests.end(p.counter)
 	err := p.b.AwaitUnlock(ctx, p.owner, id)
 	if err == nil {
@@ -222,8 +228,8 @@ func kindFor(c engine.Command) byte {
 	return 0
 }
 
-// lead executes a session's command on the leader. After an error the log has not executed the
-// command, unless the outcome is unknown.
+// executeOnLeader executes a session's command on this node, which is the leader. An error means that the command
+// was not executed, unless the error reports an unknown outcome.
 func lead(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, err error) {
 	set, ok := c.(*engine.SetVal)
 	if !ok {
@@ -231,7 +237,7 @@ func lead(ctx context.Context, n Node, id codec.Request, h allocator.Held, c eng
 	}
 	s := n.Sequence(set.ID)
 	if s == nil {
-		return n.Execute(ctx, id, h, c) // The log knows whether an earlier attempt came before the DROP.
+		return n.Execute(ctx, id, h, c) // The sequence was dropped, but an earlier attempt may have been committed before that.
 	}
 	executed := false
 	_, err = s.TrySetVal(ctx, h.Owner, set.State, func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
@@ -245,7 +251,7 @@ func lead(ctx context.Context, n Node, id codec.Request, h allocator.Held, c eng
 	return r, err
 }
 
-// execute answers kindExecute, and the kinds of requests that have a command but no list of locks.
+// execute handles kindExecute, and the kinds of request that have a command but no list of locks.
 func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 	h := q.held
 	h.Owner = s.gateways.owner(q.gateway, q.owner)

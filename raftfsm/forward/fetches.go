@@ -8,13 +8,14 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// The answer to kindNext: runs of fetches, in the order of the sessions in the
-// request, so that a thousand values in a row are one run.
+// The reply to kindNext has one result for each session in the request, in the same order. It is run-length
+// encoded: a thousand consecutive values take a single run. Each run starts with one of these tags, followed by the
+// number of fetches that it covers.
 const (
-	runValues  byte = 0 // number of fetches, values of each, first value, increment, epoch
-	runBlocked byte = 1 // number of fetches that have to be asked for alone
-	runRefused byte = 2 // number of fetches, the error
-	runAgain   byte = 3 // number of fetches that are to be asked of the next leader
+	runValues  byte = 0 // Success; followed by values per fetch, first value, increment and epoch.
+	runBlocked byte = 1 // The sequence is locked; retry each fetch with kindNextAlone.
+	runRefused byte = 2 // Failure; followed by the error.
+	runAgain   byte = 3 // Retry on the next leader.
 )
 
 func appendFetches(b []byte, list []allocator.Fetch) []byte {
@@ -50,12 +51,12 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 	return b
 }
 
-// continues tells whether b follows a, with as many values.
+// continues reports whether fetch b directly follows fetch a in the same epoch, and has size values.
 func continues(a, b *allocator.Fetch, size uint64) bool {
 	return b.Err == nil && b.Epoch == a.Epoch && sequence.Follows(a.Block, b.Block) && b.Block.Count() == size
 }
 
-// fetches reads an answer to kindNext into out, which must be just long enough.
+// fetches decodes a reply to kindNext into out, which must have exactly one element for each fetch.
 func (r *reader) fetches(out []allocator.Fetch) error {
 	for len(out) > 0 && !r.failed {
 		kind, n := r.byte(), r.uint()
@@ -90,7 +91,7 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 	return r.end()
 }
 
-// values spreads a run over its fetches.
+// values decodes a runValues run and splits its values among the fetches. It returns false if the run is malformed.
 func (r *reader) values(run []allocator.Fetch) bool {
 	size, first, increment, epoch := r.uint(), r.int(), r.int(), r.uint()
 	if r.failed || size == 0 || increment == 0 {
@@ -100,7 +101,7 @@ func (r *reader) values(run []allocator.Fetch) bool {
 	if size > (1<<63)/n {
 		return false
 	}
-	// The multiplication may overflow. If it does, the block's count is not what it should be.
+	// The multiplication may overflow. The check of the block's count below detects that.
 	all := sequence.Block{First: first, Increment: increment, Last: int64(uint64(first) + (n*size-1)*uint64(increment))}
 	if (all.Last > all.First) != (increment > 0) && n*size > 1 || all.Count() != n*size {
 		return false

@@ -11,18 +11,18 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// waiter is a session that waits for a fetch, or for several.
+// waiter is a session that is waiting for one or more fetches.
 type waiter struct {
 	owner uint64
-	want  int // how many fetches it wants
+	want  int // Number of fetches requested.
 	since time.Time
-	gone  atomic.Bool   // the session does not wait any more
-	done  chan struct{} // gets a value when fetch is set
+	gone  atomic.Bool   // The session has stopped waiting.
+	done  chan struct{} // Signaled when fetch has been set.
 	fetch allocator.Fetch
 }
 
-// join waits for fetches, in one request with all other sessions that want some. It returns
-// fetches that follow each other as one.
+// join adds a session to the next batch and waits for the result. It requests want fetches, and returns them merged
+// into one block.
 func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.Fetch {
 	w := s.b.waiters.Get().(*waiter)
 	w.owner, w.want, w.since = owner, want, time.Now()
@@ -47,8 +47,8 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	return f
 }
 
-// leave ends the wait of a session. It returns true if the fetch is there already: then it counts.
-// Else the waiter is not used again, since a request may still refer to it.
+// leave cancels a session's wait. It returns true if the result has already arrived, in which case the caller uses
+// it. Otherwise w must not be reused, because a batch in flight may still refer to it.
 func (s *Sequence) leave(w *waiter) (served bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +64,8 @@ func (s *Sequence) leave(w *waiter) (served bool) {
 	return false
 }
 
-// fly makes requests until nobody waits, one at a time. All sessions that come while one is under
-// way are in the next.
+// sendBatches sends one batch at a time until no session is waiting. Sessions that arrive while a batch is in
+// flight join the next one.
 func (s *Sequence) fly() {
 	f := &s.flight
 	for {
@@ -87,7 +87,7 @@ func (s *Sequence) fly() {
 	}
 }
 
-// board moves waiting sessions to list, as many as one request covers. s.mu is held.
+// fillBatch moves waiting sessions from s.pending to list, up to a total of maxBatch fetches. s.mu must be held.
 func (s *Sequence) board(list []*waiter) []*waiter {
 	room := maxBatch
 	for _, w := range list {
@@ -105,16 +105,16 @@ func (s *Sequence) board(list []*waiter) []*waiter {
 	return list
 }
 
-// flight is one request. Its memory is used again for the next one.
+// batch is one request for values on behalf of several sessions. Its slices are reused for the next request.
 type flight struct {
 	waiters []*waiter
 	owners  []uint64
 	fetches []allocator.Fetch
-	served  int // how many waiters the last request has served
+	served  int // Number of waiters that the last request served.
 }
 
-// request gets a fetch for every waiter of a flight, and asks as often as that takes. Sessions
-// that come while no leader answers join the flight, so that all wait equally long.
+// request gets a result for every waiter in the batch, retrying as necessary. Sessions that arrive while no leader
+// is available join the batch, so that the same timeout applies to all of them.
 func (s *Sequence) request(f *flight) {
 	var t trouble
 	f.served = 0
@@ -137,7 +137,7 @@ func (s *Sequence) request(f *flight) {
 	}
 }
 
-// attempt asks once for all waiters.
+// attempt makes one attempt to fetch values for all waiters in the batch.
 func (s *Sequence) attempt(r *route, f *flight) {
 	f.owners = f.owners[:0]
 	for _, w := range f.waiters {
@@ -176,8 +176,9 @@ func (s *Sequence) ask(r *route, f *flight) error {
 	return nil
 }
 
-// keepUp waits until this node has applied what an answer is based on. Otherwise a session would
-// take values that it caches for void, or would not understand an error.
+// awaitApplied waits until this node has applied the log entries that a reply depends on. Otherwise a session would
+// discard new values because it does not know their epoch yet, or would get an error about a dropped sequence that
+// is still in its catalog.
 func (s *Sequence) keepUp(applied uint64, fetches []allocator.Fetch) {
 	var index uint64
 	for i := range fetches {
@@ -185,14 +186,14 @@ func (s *Sequence) keepUp(applied uint64, fetches []allocator.Fetch) {
 		case x.Err != nil && sqlstate.CodeOf(x.Err) == sqlstate.UndefinedTable:
 			index = max(index, applied)
 		case x.Err == nil && x.Block.First != x.Block.Last:
-			index = max(index, x.Epoch) // an epoch is the log index of the change that began it
+			index = max(index, x.Epoch) // An epoch is the log index of the command that started it.
 		}
 	}
 	s.b.await(s.b.ctx, index, lagMax)
 }
 
-// land hands out what an attempt brought. Waiters whose fetch has to be asked for again stay in
-// the flight. Then land returns the reason.
+// deliver passes the results of an attempt to the waiters. Waiters whose fetch must be retried stay in the batch,
+// and deliver returns the error that caused this.
 func (s *Sequence) land(f *flight) (failed error) {
 	left, fetches := f.waiters[:0], f.fetches
 	for _, w := range f.waiters {
@@ -212,9 +213,8 @@ func (s *Sequence) land(f *flight) (failed error) {
 	return failed
 }
 
-// joined returns the first fetches that follow each other as one. The rest is not needed. It is of
-// another epoch or of the next lap, or an error that the next request meets again. Values in it
-// are skipped.
+// mergeFetches merges the leading contiguous fetches into one. It stops at a new epoch, a wraparound, or an error,
+// which the next request will encounter again. The values of any remaining fetches are skipped.
 func joined(fetches []allocator.Fetch) allocator.Fetch {
 	all := fetches[0]
 	for i := 1; i < len(fetches) && all.Err == nil; i++ {
@@ -226,7 +226,7 @@ func joined(fetches []allocator.Fetch) allocator.Fetch {
 	return all
 }
 
-// finish gives a waiter its fetch. If its session has stopped waiting the values are skipped.
+// finish delivers a result to a waiter. If the session has stopped waiting, the values are skipped.
 func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,7 +236,8 @@ func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 	}
 }
 
-// expire gives an error to the sessions that have waited long enough for a leader.
+// expire fails the waiters that have waited longer than maxWait for a leader, or all of them if the Backend is
+// closed.
 func (s *Sequence) expire(f *flight, failed error) {
 	now, closed := time.Now(), s.b.ctx.Err() != nil
 	left := f.waiters[:0]

@@ -14,7 +14,7 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self || required <= max(1, b.node.Format()) {
 		return nil
 	}
-	if err := b.CatchUp(ctx); err != nil { // the leader may have just raised the format
+	if err := b.CatchUp(ctx); err != nil { // The leader may have just raised the format version.
 		return err
 	}
 	if format := b.node.Format(); required > format {

@@ -8,29 +8,29 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// A gateway that holds a lock has to attach within lockGrace, since its call may still be on the
-// way. After that it loses the lock.
+// attachTimeout is how long a gateway may hold a sequence lock without an open kindAttach call, which may still be
+// in transit when the lock is granted. After this time the leader releases the gateway's locks.
 const lockGrace = 5 * time.Second
 
-// gateways knows the nodes whose sessions this node serves as leader, and the locks that these
-// sessions hold here.
+// gateways is the leader's record of the nodes that forward requests to it, and of the locks that their sessions
+// hold.
 type gateways struct {
 	node Node
 
 	mu     sync.Mutex
-	own    uint64 // the ID of this node's own gateway; 0: none
+	own    uint64 // Gateway ID of this node; 0 if not set.
 	byID   map[uint64]*gateway
-	asking map[uint64]chan struct{}  // by owner; closed when its request for a lock has ended
-	keys   map[leasedKey]*time.Timer // Each timer frees its key.
+	asking map[uint64]chan struct{}  // Each owner's lock request in progress; closed when it finishes.
+	keys   map[leasedKey]*time.Timer // Lease timers, each of which releases its key.
 }
 
-// gateway is one run of another node's process.
+// gateway represents one process of another node.
 type gateway struct {
-	number   uint64 // ≥ 1; sessions of this node itself stand under 0
-	attached int    // calls of kindAttach that are open
-	attaches uint64 // how many such calls there have been
-	// owners has the sessions that hold locks. The value is what attaches was when the session got
-	// its newest lock.
+	number   uint64 // High 32 bits of its owner IDs. Starts at 1; local sessions use 0.
+	attached int    // Number of open kindAttach calls.
+	attaches uint64 // Total number of kindAttach calls so far.
+	// owners contains the sessions that hold sequence locks. Each maps to the value of attaches at the time it
+	// acquired its newest lock.
 	owners map[uint64]uint64
 	grace  *time.Timer
 }
@@ -40,8 +40,8 @@ func (g *gateways) init(n Node) {
 	g.keys = map[leasedKey]*time.Timer{}
 }
 
-// get returns a gateway; mu is held. It is remembered for good, for 100 bytes: its
-// number must not become another one's while sessions may be using it.
+// get returns the gateway with the given ID, creating it if necessary. g.mu must be held. Entries are never removed
+// (each takes about 100 bytes), because a gateway's number must not be reused while its sessions may still exist.
 func (g *gateways) get(id uint64) *gateway {
 	w := g.byID[id]
 	if w == nil {
@@ -51,7 +51,7 @@ func (g *gateways) get(id uint64) *gateway {
 	return w
 }
 
-// owner returns the number by which the allocator knows a session of a gateway.
+// owner returns the allocator's owner ID for a session of the gateway id.
 func (g *gateways) owner(id uint64, session uint32) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -61,9 +61,12 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 	return g.get(id).number<<32 | uint64(session)
 }
 
-// asks waits until no other request of a session for a lock or a key is under way here. A request that the
-// session has given up may still be, and gives back what it got. Server.lock and Server.lockKey rely on this
-// order: otherwise it could give back what the session has got since.
+// serialize waits until no other lock request of the same session is in progress on this node. The caller must call
+// done when its own request has finished.
+//
+// A request that the session has canceled may still be running, and releases its lock when it notices. Without this
+// ordering, it could release a lock that the session has acquired since. Server.lock and Server.lockKey rely on
+// this.
 func (g *gateways) asks(ctx context.Context, owner uint64) (done func(), err error) {
 	for {
 		g.mu.Lock()
@@ -91,11 +94,12 @@ func (g *gateways) asks(ctx context.Context, owner uint64) (done func(), err err
 	}, nil
 }
 
-// mayHold sees to a lock that a failed request may have left, and of which its session does not know. If the
-// session holds others, it goes with them. If not, the session's unlock may have come already, so it goes now.
+// releaseUnreported cleans up after a failed lock request, which may have acquired the lock without the session
+// knowing. If the session holds other sequence locks, this lock is released together with them. Otherwise it is
+// released now, because the session's unlock request may have been processed already.
 func (g *gateways) mayHold(id, owner uint64) {
 	g.mu.Lock()
-	others := id == g.own // sessions of this node give their locks back themselves
+	others := id == g.own // Local sessions release their own locks.
 	if !others {
 		_, others = g.get(id).owners[owner]
 	}
@@ -105,12 +109,12 @@ func (g *gateways) mayHold(id, owner uint64) {
 	}
 }
 
-// holds notes that a session got a lock.
+// holds records that a session has acquired a sequence lock.
 func (g *gateways) holds(id, owner uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if id == g.own {
-		return // sessions of this node give their locks back themselves
+		return // Local sessions release their own locks.
 	}
 	w := g.get(id)
 	w.owners[owner] = w.attaches
@@ -119,7 +123,7 @@ func (g *gateways) holds(id, owner uint64) {
 	}
 }
 
-// graceOver frees the locks of a gateway that has not attached.
+// attachTimedOut releases the sequence locks of a gateway that did not attach within attachTimeout.
 func (g *gateways) graceOver(w *gateway) {
 	g.mu.Lock()
 	w.grace = nil
@@ -131,8 +135,8 @@ func (g *gateways) graceOver(w *gateway) {
 	g.free(owners)
 }
 
-// takeOwners removes and returns the sessions that got their newest lock no later than an
-// attachment began.
+// takeOwners removes and returns the sessions that acquired their newest lock during or before the kindAttach call
+// with the given number.
 func (w *gateway) takeOwners(attachment uint64) (owners []uint64) {
 	for owner, since := range w.owners {
 		if since <= attachment {
@@ -156,7 +160,7 @@ func (g *gateways) unlock(id, owner uint64) {
 	g.node.Unlock(owner)
 }
 
-// attach notes that a gateway has attached, and returns the number of the attachment.
+// attach records the start of a gateway's kindAttach call, and returns the serial number of that call.
 func (g *gateways) attach(id uint64) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -166,9 +170,9 @@ func (g *gateways) attach(id uint64) uint64 {
 	return w.attaches
 }
 
-// detach frees the locks that sessions got up to an attachment, which has ended. A gateway that
-// has attached anew already loses them, too: it can't be told from one that will never give them
-// back.
+// detach is called when a kindAttach call ends. It releases the sequence locks that were acquired during or before
+// that call. It does so even if the gateway has already attached again, because the leader cannot know whether the
+// gateway will ever release them.
 func (g *gateways) detach(id, attachment uint64) {
 	g.mu.Lock()
 	w := g.get(id)

@@ -2,34 +2,33 @@ package forward
 
 import "time"
 
-// gather decides how long a request is held back so that more sessions can join it. A leader's
-// work grows with the number of requests, and hardly with the number of values. Without gather,
-// sessions whose clients ask again at once would fall into two halves, and each would wait while
-// the other is served.
+// gather decides how long to delay a batch so that more sessions can join it. The leader's load depends on the
+// number of requests much more than on the number of values. Without a delay, clients that call nextval in a loop
+// would split into two groups, each waiting while the other is served.
 //
-// The sessions that a request is held back for have begun to wait before it departs, so this
-// changes nothing about the order of values.
+// The delay does not affect the order of values, because every call in a batch still begins before the batch is
+// sent.
 type gather struct {
-	around  int           // sessions served by the last request, and those that waited when it ended
-	at      time.Time     // when that was
-	trip    time.Duration // how long a request takes, as a moving average
-	enough  int           // a request departs when so many wait; 0: none is held back
-	full    chan struct{} // gets a value when enough sessions wait
-	missed  int           // how often in a row too few sessions came in time
-	holding int           // how many of the next requests are not held back, because too few came before
+	around  int           // Number of sessions that the last batch served, plus those waiting when it finished.
+	at      time.Time     // Time at which the last batch finished.
+	trip    time.Duration // Moving average of a batch's round-trip time.
+	enough  int           // Number of waiters that ends the current delay; 0 if no batch is delayed.
+	full    chan struct{} // Signaled when target is reached.
+	missed  int           // Number of consecutive delays in which too few sessions arrived.
+	holding int           // Number of batches to send without a delay, as a backoff after misses.
 	timer   *time.Timer
 }
 
 const (
-	// A request is held back for at most gatherMax, nor longer than gatherTrips requests take.
+	// A batch is delayed for up to gatherTrips round trips, clamped to between gatherMin and gatherMax.
 	gatherMax   = 2 * time.Millisecond
 	gatherMin   = 20 * time.Microsecond
 	gatherTrips = 3
-	// missedMax bounds the requests that are not held back after a miss, to 1 << missedMax.
+	// missedMax caps the backoff: after a miss, at most 1 << missedMax batches are sent without a delay.
 	missedMax = 7
 )
 
-// joined notes that one more session waits, and how many there are now.
+// joined is called when a session starts waiting. It ends the delay if enough sessions are now waiting.
 func (g *gather) joined(waiting int) {
 	if g.enough > 0 && waiting >= g.enough {
 		g.enough = 0
@@ -37,14 +36,14 @@ func (g *gather) joined(waiting int) {
 	}
 }
 
-// landed notes that a request has ended, how long it took, and how many sessions are around.
+// finished records the round-trip time of a completed batch and the number of active sessions.
 func (g *gather) landed(now time.Time, took time.Duration, around int) {
 	g.around, g.at = around, now
 	g.trip += (took - g.trip) / 8
 }
 
-// expected returns how many sessions must wait before a request departs. That is most of those
-// that were around a moment ago, since some do something else now.
+// expected returns how many sessions the next batch should wait for. This is three quarters of the recently active
+// sessions, since some will have moved on to other work.
 func (g *gather) expected(now time.Time) int {
 	if g.holding > 0 {
 		g.holding--
@@ -56,8 +55,8 @@ func (g *gather) expected(now time.Time) int {
 	return g.around * 3 / 4
 }
 
-// awaitOthers holds a request back if it is likely that other sessions are about to join. s.mu is
-// held, and given up while it waits.
+// awaitOthers delays a batch if more sessions are likely to join it soon. s.mu must be held, and is released during
+// the delay.
 func (s *Sequence) awaitOthers() {
 	g := &s.gather
 	enough := g.expected(time.Now())
@@ -82,14 +81,14 @@ func (s *Sequence) awaitOthers() {
 	if g.enough == 0 {
 		g.missed = 0
 		select {
-		case <-g.full: // the last one came just as the time was over
+		case <-g.full: // Drain the signal if it raced with the timer.
 		default:
 		}
 		return
 	}
 	g.enough = 0
 	if len(s.filling) >= enough/2 {
-		return // enough came for it to be worth while
+		return // Enough sessions arrived to make the delay worthwhile.
 	}
 	g.missed = min(g.missed+1, missedMax)
 	g.holding = 1 << g.missed

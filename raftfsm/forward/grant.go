@@ -11,30 +11,31 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// A node is current if it has applied every acknowledged change of the catalog, and every acknowledged
-// change that invalidates cached values. The leader is current while it holds its lease. Another node
-// is current while it holds a grant, because the leader acknowledges such a change only when each node
-// with a grant has applied it (see lease.Grants).
+// A node is current (up to date) if it has applied every acknowledged change that modifies the catalog or
+// invalidates cached values. The leader is current while it holds the leader lease. A follower is current while it
+// holds a cache lease, because the leader acknowledges such a change only after every holder of a cache lease has
+// applied it (see lease.CacheLeases).
 
-// grant is this node's grant, and the sessions that wait for one. Only keepGrant asks the leader.
+// cacheLease is the state of this node's cache lease. Only maintainCacheLease renews it.
 type grant struct {
-	until atomic.Int64 // Reading of the node's clock at which the grant expires; 0 if there never was one.
-	used  atomic.Bool  // A session has needed the grant since keepGrant last checked.
-	// cutOff reports that TryCurrent has given up, and that no renewal has succeeded since.
+	until atomic.Int64 // Clock reading at which the lease expires; 0 if there never was one.
+	used  atomic.Bool  // A session has needed the lease since maintainCacheLease last checked.
+	// cutOff is set when TryCurrent times out, and cleared by the next successful renewal.
 	cutOff atomic.Bool
-	wake   chan struct{} // Receives a value when next is set.
+	wake   chan struct{} // Signaled when next is set.
 
 	mu   sync.Mutex
-	next *renewal // nil if no session waits
+	next *renewal // The renewal that sessions are waiting for; nil if there is none.
 }
 
-// renewal is a request for a grant that begins after all the sessions that wait for it have asked.
+// renewal is one request for a cache lease. It is sent only after its waiters have joined, so a successful renewal
+// covers every change that was acknowledged before they began to wait.
 type renewal struct {
 	done chan struct{}
 	err  error
 }
 
-// join returns the next renewal.
+// join returns the next renewal, and schedules one if none is pending.
 func (g *grant) join() *renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -48,7 +49,7 @@ func (g *grant) join() *renewal {
 	return g.next
 }
 
-// take removes the next renewal and returns it. The result is nil if no session waits.
+// take removes and returns the pending renewal, or nil if no session is waiting.
 func (g *grant) take() *renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -64,7 +65,8 @@ func (r *renewal) finish(err error) {
 	}
 }
 
-// Current reports whether this node is known to be current. It only reads the clock.
+// Current reports whether this node is known to be up to date. It checks the local lease and does not contact the
+// leader.
 func (b *Backend) Current() bool {
 	r := b.route.Load()
 	if r.self && b.node.Holds() {
@@ -81,9 +83,9 @@ func (b *Backend) hasGrant() bool {
 	return until != 0 && int64(b.node.Now()) < until
 }
 
-// AwaitCurrent returns nil if this node was current at some moment during the call. The catalog and the
-// epochs that the caller reads afterwards therefore include all changes that were acknowledged before
-// the call. It asks the leader only if Current is false.
+// AwaitCurrent returns nil if this node was up to date at some moment during the call. The catalog and the epochs
+// that the caller reads afterward therefore include all changes that were acknowledged before the call. It contacts
+// the leader only if Current is false.
 func (b *Backend) AwaitCurrent(ctx context.Context) error {
 	if b.Current() {
 		return nil
@@ -91,17 +93,17 @@ func (b *Backend) AwaitCurrent(ctx context.Context) error {
 	return b.awaitGrant(ctx, b.maxWait)
 }
 
-// cutOffAfter is how long the leader must have been silent before a node counts as cut off. An election
-// takes less time.
+// cutOffAfter is how long a node must fail to reach the leader before it considers itself partitioned. It is longer
+// than an election takes.
 const cutOffAfter = 4 * time.Second
 
-// TryCurrent is AwaitCurrent for a caller that can make do with an outdated catalog. It returns false
-// once the node counts as cut off, and from then on does not wait until the leader has answered again.
+// TryCurrent is like AwaitCurrent, for a caller that can tolerate a stale catalog. It returns false once the node
+// considers itself partitioned. Further calls then return false immediately, until the leader responds again.
 func (b *Backend) TryCurrent(ctx context.Context) bool {
 	if b.Current() {
 		return true
 	}
-	// A node that was paused has heard nothing for a long time either, so always wait for one step.
+	// Always wait for at least one step, because Silence is also long on a node that was merely paused.
 	const step = time.Second
 	for waited := step; !b.grant.cutOff.Load(); waited += step {
 		if b.awaitGrant(ctx, step) == nil {
@@ -117,7 +119,7 @@ func (b *Backend) TryCurrent(ctx context.Context) bool {
 	return false
 }
 
-// awaitGrant waits for a renewal, at most for the given time.
+// awaitCacheLease waits for the cache lease to be renewed, for at most limit.
 func (b *Backend) awaitGrant(ctx context.Context, limit time.Duration) error {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
@@ -138,12 +140,12 @@ func (b *Backend) awaitGrant(ctx context.Context, limit time.Duration) error {
 	}
 }
 
-// grantEvery is how often a grant in use is renewed; it lasts longer.
+// cacheLeaseInterval is the interval at which a cache lease in use is renewed. It is much shorter than the lease.
 const grantEvery = lease.RenewEvery / 2
 
-// keepGrant renews the grant when a session waits for it, and regularly while it is in use. It also
-// renews a valid grant after each change that the leader waits for, because the request tells the
-// leader that this node has applied the change.
+// maintainCacheLease renews the cache lease when a session is waiting for it, and periodically while it is in use.
+// It also renews a valid lease right after each invalidating change, because the renewal informs the waiting leader
+// that this node has applied the change.
 func (b *Backend) keepGrant() {
 	tick := time.NewTicker(grantEvery)
 	defer tick.Stop()
@@ -178,7 +180,7 @@ func (b *Backend) keepGrant() {
 	}
 }
 
-// releaseWaiters ends the wait of the sessions that asked during a renewal, if the grant is valid now.
+// releaseWaiters wakes the sessions that began to wait during a renewal, provided that the lease is now valid.
 func (b *Backend) releaseWaiters() {
 	g := &b.grant
 	g.mu.Lock()
@@ -189,17 +191,17 @@ func (b *Backend) releaseWaiters() {
 	}
 }
 
-// renewGrant asks the leader for a grant, once this node has applied the given index. A node that leads
-// needs no grant: it confirms that no other node leads.
+// renewCacheLease waits until this node has applied the given index, and then requests a cache lease from the
+// leader. The leader itself needs no cache lease, and confirms its leadership instead.
 func (b *Backend) renewGrant(applied uint64) error {
-	b.await(b.ctx, applied, lagMax) // The observer hears of a change just before it counts as applied.
+	b.await(b.ctx, applied, lagMax) // A change is signaled just before the applied index advances.
 	var asked, until time.Duration
 	var index uint64
 	var from *route
 	err := b.run(b.ctx, &operation{
 		kind: kindGrant,
 		before: func(r *route) error {
-			from, asked = r, b.node.Now() // read again before each attempt, since the grant counts from here
+			from, asked = r, b.node.Now() // The lease is measured from the start of each attempt.
 			return nil
 		},
 		request: func() *request { return &request{} },

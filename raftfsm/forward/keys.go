@@ -10,55 +10,56 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// Keys (advisory locks) protect things that seqd does not know, so a session must hear of it if it
-// loses one. Three rules see to that:
+// Advisory locks protect resources outside seqd, so a session must be notified if it loses one. In this file they
+// are called keys, and a grant is the leader's time-limited confirmation of a key. Three rules ensure the
+// notification:
 //
-//   - A grant is valid for lockLifetime from the moment at which it was requested, and the node renews
-//     it every keepEvery. The leader frees a key only after the longer allocator.LockLease.
-//   - A new leader first grants keys only to the sessions that held them (see allocator.GraceKeys).
-//   - A grant that has expired is never trusted or renewed. Its session is notified.
+//   - A grant is valid for lockLifetime from the moment it was requested, and the node renews it every
+//     lockRenewInterval. The leader releases a key only after the longer allocator.LockLease.
+//   - A new leader at first grants keys only to the sessions that held them (see allocator.StartGracePeriod).
+//   - An expired grant is never trusted or renewed, and its session is notified.
 //
-// Like the leader's lease, these rules assume that clocks run at about the same rate.
+// Like the leader lease, these rules assume that clocks run at about the same rate.
 const (
 	keepEvery    = 2 * time.Second
 	lockLifetime = 6 * time.Second
-	// staleTries is how many outdated grants in a row make a request fail that must not wait.
+	// staleTries is the number of consecutive outdated grants after which a try-lock request fails.
 	staleTries = 3
 )
 
-// ownedKey is a key that a session holds or asks for.
+// ownedKey is an advisory lock that a session holds or is requesting.
 type ownedKey struct {
 	owner     uint32
 	key       engine.LockKey
 	exclusive bool
 }
 
-// keyGrant is the leader's latest grant of a key.
+// keyGrant is the leader's latest time-limited grant of an advisory lock.
 type keyGrant struct {
 	until time.Duration // Reading of the node's clock at which the grant expires.
 	from  *route        // Leader that made the grant.
 	lost  bool
-	tell  func() // Notifies the session of the loss.
+	tell  func() // Notifies the session that the lock was lost.
 }
 
-// live reports whether the grant can still be used. A leader never frees the keys of its own sessions,
-// so their grants can be used late, provided that the same leadership confirms them. Without this
-// exception, pausing a single server would terminate its sessions.
+// live reports whether the grant can still be used. A leader never expires the locks of its own sessions, so their
+// grants remain usable past their lifetime as long as the same leader confirms them. Without this exception,
+// pausing a single-node server would terminate its sessions.
 func (g *keyGrant) live(now time.Duration, r *route) bool {
 	return !g.lost && (now < g.until || r.self && r == g.from)
 }
 
-// keys has the keys that sessions of this node hold.
+// keys tracks the advisory locks that the sessions on this node hold.
 type keys struct {
 	mu    sync.Mutex
-	held  map[uint32]map[ownedKey]*keyGrant // by owner
-	round chan struct{}                     // not nil: the keys are being renewed; closed at the end of that
-	wake  chan struct{}                     // gets a value when there may be a new leader, or a first key
-	soon  bool                              // wake will get a value within keepEvery
+	held  map[uint32]map[ownedKey]*keyGrant // Keyed by session.
+	round chan struct{}                     // Non-nil while a renewal is in progress; closed when it finishes.
+	wake  chan struct{}                     // Wakes maintainKeys after a leader change or when a renewal is due.
+	soon  bool                              // A wakeup is scheduled within lockRenewInterval.
 }
 
-// LockKey gives a session of this node a key (see allocator.LockKey). It calls lost if the key
-// can't be kept. With try it does not wait, and got is false if the key can't be had now.
+// LockKey acquires a lock for a session on this node (see allocator.LockKey). It calls lost if the lock is later
+// lost. If try is set, LockKey does not wait, and got is false if the lock is unavailable.
 func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (got bool, err error) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	for attempts := 1; ; attempts++ {
@@ -88,17 +89,17 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 		}
 		if err != nil {
 			if g.from != nil {
-				b.giveBack(k) // The leader may have granted the key.
+				b.giveBack(k) // The leader may have granted the lock despite the error.
 			}
 			return false, err
 		}
-		// The grant is outdated. If the session still holds the key, the next answer comes at once.
+		// The grant is outdated, so ask again. If the session still holds the lock, the reply is immediate.
 	}
 }
 
-// addKey records a grant. It reports false if the grant is too old to be renewed in time, as after a
-// long wait or a pause, or if it came from a previous leader. Most keys are released soon, so the
-// first renewal is after keepEvery.
+// addKey records a grant. It returns false if the grant came from a previous leader or is too old to be renewed in
+// time, which can happen after a long wait or a pause. Most locks are released quickly, so the first renewal is
+// deferred by lockRenewInterval.
 func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	k := &b.keys
 	k.mu.Lock()
@@ -122,8 +123,8 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	return true
 }
 
-// heldKeys returns the keys of a session. It fails if one was lost or has expired. overdue reports that
-// a grant is past its lifetime, so that only the leader can confirm it.
+// heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. overdue reports that a
+// grant is past its lifetime, so that only the leader can confirm that the lock is still held.
 func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool, err error) {
 	var expired []ownedKey
 	b.keys.mu.Lock()
@@ -144,7 +145,8 @@ func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool
 	return list, overdue, nil
 }
 
-// UnlockKey gives a key back. If the grant has expired, the session is first notified of the loss.
+// UnlockKey releases a lock that was taken with LockKey. If its grant has expired, the session is first notified of
+// the loss.
 func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	b.keys.mu.Lock()
@@ -158,12 +160,13 @@ func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 		g.tell()
 	}
 	if round != nil {
-		<-round // else the leader could be asked for the key again after it was given back
+		<-round // Wait, or the renewal in progress could reacquire the lock after its release.
 	}
 	b.giveBack(k)
 }
 
-// giveBack tells the leader that a key is free. A leader that can't be reached frees it by itself.
+// releaseKey asks the leader to release a lock. Errors are ignored, because the leader releases the lock anyway
+// when its lease expires.
 func (b *Backend) giveBack(k ownedKey) {
 	ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 	defer cancel()
@@ -185,7 +188,7 @@ func (k *keys) look() {
 	}
 }
 
-// where returns the keys that are not lost and whose grants match. The caller holds k.mu.
+// where returns the locks that are not lost and whose grants satisfy match. k.mu must be held.
 func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
 	for _, held := range k.held {
 		for key, g := range held {
@@ -197,8 +200,8 @@ func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
 	return list
 }
 
-// lose marks keys as lost and notifies their sessions. A lost key stays on the list until its session
-// unlocks it, so that the session cannot commit.
+// lose marks locks as lost and notifies their sessions. A lost lock stays in k.held until its session unlocks it,
+// so that the session cannot commit.
 func (k *keys) lose(list []ownedKey) {
 	for _, key := range list {
 		k.mu.Lock()
@@ -214,8 +217,8 @@ func (k *keys) lose(list []ownedKey) {
 	}
 }
 
-// keep renews this node's keys until the Backend is closed. It tells each new leader when the node has
-// reclaimed all of them.
+// maintainKeys renews this node's advisory locks until the Backend is closed. It notifies each new leader once the
+// node has reclaimed all of them.
 func (b *Backend) keep() {
 	var told *route
 	for {
@@ -231,7 +234,7 @@ func (b *Backend) keep() {
 		case err != nil && (held || r.self || r.client != nil):
 			wait = retryEvery
 		case !held:
-			wait = time.Hour // or until a session gets a key, or the leader changes
+			wait = time.Hour // Sleep until a session acquires a lock or the leader changes.
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -245,8 +248,8 @@ func (b *Backend) keep() {
 	}
 }
 
-// keepAll renews all keys. held reports whether there are any. After an error, the keys whose grants
-// have expired are lost.
+// renewAllKeys renews all advisory locks. held reports whether there are any. After an error, the locks whose
+// grants have expired are marked as lost.
 func (b *Backend) keepAll(r *route) (held bool, err error) {
 	k, now := &b.keys, b.node.Now()
 	limit := keepEvery
@@ -255,7 +258,7 @@ func (b *Backend) keepAll(r *route) (held bool, err error) {
 	k.round = round
 	list := k.where(func(g *keyGrant) bool {
 		if g.until > now {
-			limit = min(limit, g.until-now) // so that the session is notified on time
+			limit = min(limit, g.until-now) // Time out by the expiry, so that the session is notified promptly.
 		}
 		return true
 	})
@@ -275,8 +278,8 @@ func (b *Backend) keepAll(r *route) (held bool, err error) {
 	return len(list) > 0, err
 }
 
-// keepSome renews keys with one request. A renewal counts only if it arrives before the previous grant
-// expires, because the key may have been free in between otherwise.
+// renewKeys renews a list of locks with one request. A renewal is valid only if the reply arrives before the
+// previous grant expires. Otherwise another session may have held the lock in between.
 func (b *Backend) keepSome(r *route, list []ownedKey, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
@@ -302,7 +305,7 @@ func (b *Backend) keepSome(r *route, list []ownedKey, limit time.Duration) error
 	return nil
 }
 
-// regainKeys reclaims a session's keys from a new leader, without waiting for the next renewal.
+// reclaimKeys reclaims a session's advisory locks from a new leader, without waiting for the next periodic renewal.
 func (b *Backend) regainKeys(ctx context.Context, owner uint64) error {
 	held, _, err := b.heldKeys(uint32(owner))
 	for some := range slices.Chunk(held, maxKeys) {
@@ -311,13 +314,13 @@ func (b *Backend) regainKeys(ctx context.Context, owner uint64) error {
 			list[i] = ownedKey{uint32(owner), k.Key, k.Exclusive}
 		}
 		if ctx.Err() != nil || b.keepSome(b.route.Load(), list, keepEvery) != nil {
-			break // The leader will find that the keys are missing.
+			break // The leader will detect the missing locks when it checks the session's list.
 		}
 	}
 	return err
 }
 
-// askKeys asks the leader whether the sessions still hold their keys.
+// askKeys asks the leader to renew or reclaim locks, and reports for each one whether its session still holds it.
 func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept []bool, err error) {
 	switch {
 	case r.self:
@@ -342,7 +345,7 @@ func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept 
 	return kept, p.body.end()
 }
 
-// tellReclaimed tells a leader that this node has reclaimed all of its keys.
+// reportReclaimed notifies a leader that this node has reclaimed all of its advisory locks.
 func (b *Backend) tellReclaimed(ctx context.Context, r *route) error {
 	switch {
 	case r.self:
@@ -359,8 +362,9 @@ func (b *Backend) tellReclaimed(ctx context.Context, r *route) error {
 	return nil
 }
 
-// Depart tells the leader at addr that this node holds no keys. A leader that shuts down calls it after
-// Close and after the leadership transfer, so that its successor does not wait for it.
+// Depart notifies the leader at addr that this node holds no advisory locks. A leader that is shutting down calls
+// it after Close and the leadership transfer, so that its successor does not wait for it.
 func (b *Backend) Depart(ctx context.Context, addr string) {
-	_ = b.tellReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx}) // Otherwise the grace period runs out.
+	// If this fails, the grace period simply runs its full length.
+	_ = b.tellReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
 }

@@ -9,9 +9,9 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// This file has the leader's side of keys.go, and the encoding of keys.
+// This file contains the leader's side of the protocol in keys.go, and the wire encoding of lock keys.
 
-// lockKey answers kindLockKey.
+// lockKey handles kindLockKey.
 func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	owner := s.gateways.owner(q.gateway, k.owner)
@@ -25,13 +25,13 @@ func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 		return nil, err
 	}
 	if got && ctx.Err() != nil {
-		s.gateways.freeKey(leasedKey{owner, k.key, k.exclusive}) // the caller has given up and does not know that it has the key
+		s.gateways.freeKey(leasedKey{owner, k.key, k.exclusive}) // The caller has canceled and does not know that it got the lock.
 		return nil, allocator.Canceled(ctx)
 	}
 	return appendBool(nil, got), nil
 }
 
-// keepKeys answers kindKeepKeys.
+// renewKeys handles kindRenewKeys.
 func (s *Server) keepKeys(ctx context.Context, q *request) ([]byte, error) {
 	var answer []byte
 	for _, k := range q.keys {
@@ -44,10 +44,10 @@ func (s *Server) keepKeys(ctx context.Context, q *request) ([]byte, error) {
 	return answer, nil
 }
 
-// grantKey grants a key to a session of a gateway for allocator.LockLease.
+// grantKey grants a lock to a session of a gateway, with a lease of allocator.LockLease.
 func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r allocator.KeyRequest) (bool, error) {
 	key := leasedKey{s.gateways.owner(gateway, k.owner), k.key, k.exclusive}
-	s.gateways.extendKey(gateway, key, false) // An earlier lease must not free the key just after the grant.
+	s.gateways.extendKey(gateway, key, false) // Prevent an earlier lease from expiring just after the lock is granted.
 	got, err := s.node.LockKey(ctx, key.owner, k.key, r)
 	if got {
 		s.gateways.extendKey(gateway, key, true)
@@ -55,26 +55,26 @@ func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r all
 	return got, err
 }
 
-// unlockKey answers kindUnlockKey.
+// unlockKey handles kindUnlockKey.
 func (s *Server) unlockKey(_ context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	s.gateways.freeKey(leasedKey{s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive})
 	return nil, nil
 }
 
-// reclaimed answers kindReclaimed.
+// reclaimed handles kindReclaimed.
 func (s *Server) reclaimed(_ context.Context, q *request) ([]byte, error) {
 	return nil, s.node.KeysReclaimed(q.node)
 }
 
-// leasedKey is a key that a session of another node holds.
+// leasedKey is a key lock that a session on another node holds.
 type leasedKey struct {
 	owner     uint64
 	key       engine.LockKey
 	exclusive bool
 }
 
-// extendKey restarts the lease of a key. If the key has no lease, it gets one only with create.
+// extendKey restarts the lease timer of a lock. If the lock has no timer yet, one is started only if create is set.
 func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -96,7 +96,7 @@ func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
 	g.keys[k] = lease
 }
 
-// freeKey frees a key and ends its lease.
+// freeKey releases a lock and stops its lease timer.
 func (g *gateways) freeKey(k leasedKey) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,7 +107,7 @@ func (g *gateways) freeKey(k leasedKey) {
 	g.node.UnlockKey(k.owner, k.key, k.exclusive)
 }
 
-// maxKeys is how many keys one request is about at most.
+// maxKeys is the maximum number of keys in one request.
 const maxKeys = 1 << 10
 
 func appendKeys(b []byte, list []ownedKey) []byte {

@@ -12,29 +12,29 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// locks has the locks on sequences that sessions of this node hold.
+// locks tracks the sequence locks that the sessions on this node hold.
 type locks struct {
 	mu     sync.Mutex
-	owners map[uint64]*holder // Sessions that may hold locks on another node that leads, or led.
-	// taken has, for each session, the locks that it was granted.
+	owners map[uint64]*holder // Sessions that may hold locks on a remote leader, current or former.
+	// taken records the locks that each session has been granted.
 	taken map[uint64]map[engine.SequenceID]takenLock
 }
 
-// takenLock is the first grant of a lock on a sequence to a transaction.
+// takenLock records a transaction's lock on a sequence. at is the sequence's position when it was first locked.
 type takenLock struct {
 	at        engine.Position
 	from      *route
 	reclaimed bool // The lock may have been lost, and was granted again.
 }
 
-// holder is a session that may hold locks.
+// holder is a session that may hold sequence locks on a remote leader.
 type holder struct {
-	routes   []*route      // to all leaders that were asked for a lock
-	released chan struct{} // not nil: the locks are being given back; closed when that is done
+	routes   []*route      // Every leader that the session has asked for a lock.
+	released chan struct{} // Non-nil while the locks are being released; closed when that finishes.
 }
 
-// Lock keeps all other owners from using a sequence until Unlock, and returns its exact position.
-// When it returns, this node has applied all that was committed under earlier locks.
+// Lock prevents all other sessions from using a sequence until Unlock, and returns its exact position. When Lock
+// returns, this node has applied everything that earlier holders of the lock committed.
 func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	return b.lock(ctx, owner, id, false)
 }
@@ -66,8 +66,8 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 	return p, b.caughtUp(ctx, index, err)
 }
 
-// regainSequences locks a session's sequences again after the locks were lost. It fails if one of them
-// has been used in the meantime, or cannot be locked soon.
+// reclaimSequences reacquires a session's sequence locks after they were lost. It fails if one of the sequences has
+// been used in the meantime, or cannot be locked within callTimeout.
 func (b *Backend) regainSequences(owner uint64) error {
 	for _, s := range b.locks.sequences(owner) {
 		ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
@@ -80,8 +80,8 @@ func (b *Backend) regainSequences(owner uint64) error {
 	return nil
 }
 
-// AwaitUnlock waits until no other owner has the sequence locked, and until this node has applied
-// what was committed under the lock.
+// AwaitUnlock waits until no other session holds the sequence's lock, and this node has applied everything that the
+// holder committed.
 func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	var index uint64
 	err := b.run(ctx, &operation{
@@ -93,7 +93,8 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 	return b.caughtUp(ctx, index, err)
 }
 
-// note records a grant of a lock on a sequence. The position of the session's first grant is kept.
+// note records that a sequence lock was granted. If the session had locked the sequence before, the original
+// position is kept.
 func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,7 +118,7 @@ func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 // sequences lists the sequences that owner has locked, ordered by OID.
 func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
 	l.mu.Lock()
-	taken := l.taken[owner] // Only the owner changes this map.
+	taken := l.taken[owner] // Only the owner changes this map, so it can be read without the mutex.
 	l.mu.Unlock()
 	for id, x := range taken {
 		list = append(list, allocator.HeldSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
@@ -129,8 +130,8 @@ func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
 // Locks implements session.Backend.
 func (b *Backend) Locks() []engine.LockState { return b.node.Locks() }
 
-// Unlock gives back every lock of owner: those on this node at once, and those on another leader
-// soon after.
+// Unlock releases all of owner's sequence locks. Locks on this node are released immediately, and locks on a remote
+// leader asynchronously.
 func (b *Backend) Unlock(owner uint64) {
 	b.node.Unlock(owner)
 	b.locks.mu.Lock()
@@ -144,14 +145,14 @@ func (b *Backend) Unlock(owner uint64) {
 	go b.release(owner, h)
 }
 
-// begin waits until the leader has freed the locks that owner gave back before. An unlock that is
-// still on its way would also free locks that are taken now.
+// begin waits for owner's previous asynchronous Unlock to finish. Otherwise that request could also release the
+// lock that is about to be acquired.
 func (l *locks) begin(ctx context.Context, owner uint64) error {
 	l.mu.Lock()
 	h := l.owners[owner]
 	l.mu.Unlock()
 	if h == nil || h.released == nil {
-		return nil // only owner itself changes that
+		return nil // Only the owner itself sets h.released, so this does not race.
 	}
 	select {
 	case <-h.released:
@@ -161,8 +162,8 @@ func (l *locks) begin(ctx context.Context, owner uint64) error {
 	}
 }
 
-// hold notes that another node, which leads, is about to be asked for a lock. It also starts
-// attach, by which that leader knows that this node lives.
+// hold records that owner is about to request a lock from the remote leader r. It also starts attach, which lets
+// that leader detect a failure of this node.
 func (b *Backend) hold(owner uint64, r *route) {
 	r.attach.Do(func() { go b.attach(r) })
 	b.locks.mu.Lock()
@@ -180,20 +181,20 @@ func (b *Backend) hold(owner uint64, r *route) {
 	h.routes = append(h.routes, r)
 }
 
-// retryEvery is the pause before something in the background is tried again.
+// retryEvery is the delay before a background request is retried.
 const retryEvery = 50 * time.Millisecond
 
-// attach keeps one call to the leader open for as long as the route is in use. When the call ends
-// the leader frees all locks of this node's sessions.
+// attach keeps one kindAttach call to the leader open for as long as the route is in use. When the call ends, the
+// leader releases all sequence locks of this node's sessions.
 func (b *Backend) attach(r *route) {
 	for !r.replaced() && r.ctx.Err() == nil {
-		_, _ = b.ask(r.ctx, r, kindAttach, &request{}) // it ends with an error in any case
+		_, _ = b.ask(r.ctx, r, kindAttach, &request{}) // The call always ends with an error.
 		rest(r.ctx)
 	}
 }
 
-// release gives the locks of a session back to all leaders that it has asked. A leader to which
-// there is no route any more frees them by itself (see attach).
+// release sends an unlock request to every leader that the session has asked for a lock. A leader that is no longer
+// the current route releases the locks by itself (see attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	for _, r := range h.routes {
 		for to := b.heir(r); to != nil; to = b.heir(r) {
@@ -201,7 +202,7 @@ func (b *Backend) release(owner uint64, h *holder) {
 			_, err := b.ask(ctx, to, kindUnlock, &request{owner: uint32(owner)})
 			cancel()
 			if err == nil || errors.Is(err, allocator.ErrNotServing) {
-				break // who stops serving frees all locks
+				break // A leader releases all locks when it stops serving.
 			}
 			rest(to.ctx)
 		}
@@ -212,7 +213,7 @@ func (b *Backend) release(owner uint64, h *holder) {
 	close(h.released)
 }
 
-// heir returns the route by which the leader that r led to can be asked now, nil if there is none.
+// currentRouteTo returns a usable route to the same leader as r, or nil if there is none.
 func (b *Backend) heir(r *route) *route {
 	if !r.replaced() {
 		return r

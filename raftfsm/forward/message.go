@@ -10,57 +10,58 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// Kinds of requests. Numbers are never used again for something else, nor is
-// anything added to a message: a change gets a new kind.
+// Kinds of request. For compatibility between releases, numbers are never reused and message formats never change.
+// A new format needs a new kind.
 const (
-	kindNext        byte = 1  // one fetch for each of many sessions; waits for no lock
-	kindNextAlone   byte = 2  // one fetch; waits for locks
-	kindSetVal      byte = 3  // a codec.Entry with a SetVal; waits for no lock
-	kindCommit      byte = 4  // a codec.Entry with a Commit
-	kindPosition    byte = 5  // the exact position
-	kindOIDs        byte = 6  // fresh OIDs
-	kindLock        byte = 7  // see allocator.Lock
-	kindAwaitUnlock byte = 8  // see allocator.AwaitUnlock
-	kindUnlock      byte = 9  // gives back the locks of a session
-	kindAttach      byte = 10 // lasts as long as the gateway wants its locks kept
-	kindCheckpoint  byte = 11 // see node.Checkpoint
-	kindApplied     byte = 12 // what has the leader applied?
-	kindGrant       byte = 13 // see Node.Grant; the index and the duration in ms
-	kindAhead       byte = 14 // up to so many values for the node itself: none or one fetch
-	kindLockKey     byte = 15 // see allocator.LockKey
-	kindKeepKeys    byte = 16 // the gateway lives, and wants to keep these keys
-	kindUnlockKey   byte = 17 // gives a key back
-	kindBranch      byte = 18 // a codec.Entry with a CreateDatabase
-	kindDropDB      byte = 19 // a codec.Entry with a DropDatabase
-	kindReplaced    byte = 20 // the positions that were replaced last
-	kindReturn      byte = 21 // values that the node had taken ahead, see allocator.Return
-	kindRange       byte = 22 // see allocator.NextRange; waits for locks
-	kindWorkers     byte = 23 // an engine.WorkerRequest
-	kindReport      byte = 24 // a usage.Report; the answer comes after about a second
-	kindUses        byte = 25 // the statistics of a database's sequences
-	kindLockRows    byte = 26 // an allocator.RowRequest
-	kindExecute     byte = 27 // an allocator.Held, and a codec.Entry unless the locks are only to be checked
-	kindReclaimed   byte = 28 // see allocator.KeysReclaimed
+	kindNext        byte = 1  // One fetch for each of many sessions; never waits for a lock.
+	kindNextAlone   byte = 2  // One fetch; waits for locks.
+	kindSetVal      byte = 3  // A codec.Entry with a SetVal; never waits for a lock.
+	kindCommit      byte = 4  // A codec.Entry with a Commit.
+	kindPosition    byte = 5  // Read a sequence's exact position.
+	kindOIDs        byte = 6  // Allocate OIDs.
+	kindLock        byte = 7  // See allocator.Lock.
+	kindAwaitUnlock byte = 8  // See allocator.AwaitUnlock.
+	kindUnlock      byte = 9  // Release a session's sequence locks.
+	kindAttach      byte = 10 // Stays open for as long as the gateway needs its sequence locks.
+	kindCheckpoint  byte = 11 // See node.Checkpoint.
+	kindApplied     byte = 12 // Read the leader's applied log index.
+	kindGrant       byte = 13 // Request a cache lease; returns a log index and a duration in ms.
+	kindAhead       byte = 14 // Refill a node cache; returns zero or one fetch.
+	kindLockKey     byte = 15 // See allocator.LockKey.
+	kindKeepKeys    byte = 16 // Renew or reclaim advisory locks.
+	kindUnlockKey   byte = 17 // Release a lock that was taken with kindLockKey.
+	kindBranch      byte = 18 // A codec.Entry with a CreateDatabase.
+	kindDropDB      byte = 19 // A codec.Entry with a DropDatabase.
+	kindReplaced    byte = 20 // Read a sequence's recently overwritten positions.
+	kindReturn      byte = 21 // Return unused values from a node cache; see allocator.Return.
+	kindRange       byte = 22 // See allocator.NextRange; waits for locks.
+	kindWorkers     byte = 23 // An engine.WorkerRequest.
+	kindReport      byte = 24 // A usage.Report; the reply is delayed by up to a second.
+	kindUses        byte = 25 // Read the usage statistics of a database's sequences.
+	kindLockRows    byte = 26 // An allocator.RowRequest.
+	kindExecute     byte = 27 // An allocator.Held, and a codec.Entry unless only the locks are checked.
+	kindReclaimed   byte = 28 // See allocator.KeysReclaimed.
 )
 
-// maxBatch is how many sessions one kindNext covers at most.
+// maxBatch is the maximum number of fetches in one kindNext request.
 const maxBatch = 1 << 13
 
-// request has the fields of all requests, and those of some kinds.
+// request is a decoded request of any kind. The first four fields are always sent. The others are sent only for the
+// kinds that their comments name.
 type request struct {
 	gateway uint64
-	// applied is the log index that the gateway has applied. Names in the request come from its
-	// catalog, so the leader must have applied as much.
+	// applied is the log index that the gateway has applied. The request refers to objects in the gateway's
+	// catalog, so the leader must first apply the same index.
 	applied uint64
-	owner   uint32 // the session
+	owner   uint32 // Process ID of the session.
 	id      engine.SequenceID
 
-	owners []uint64   // kindNext: the sessions; 32 bits each
-	entry  []byte     // kindSetVal, kindCommit, kindBranch, kindDropDB, kindExecute; kindReport: the report as JSON
-	work   int        // length of entry before compression; not sent
+	owners []uint64   // kindNext: the session of each fetch, sent as 32 bits.
+	entry  []byte     // The encoded codec.Entry, or for kindReport the report as JSON.
+	work   int        // Length of entry before compression; not sent.
 	count  uint32     // kindOIDs, kindAhead
 	size   uint64     // kindRange
-	keys   []ownedKey // kindLockKey, kindUnlockKey: one; kindKeepKeys
+	keys   []ownedKey // kindRenewKeys; exactly one for kindLockKey and kindUnlockKey.
 	try    bool       // kindLockKey
 
 	returned []allocator.Returned // kindReturn
@@ -141,25 +142,25 @@ func (q *request) decode(kind byte, b []byte) error {
 	return r.end()
 }
 
-// status tells what became of a request.
+// status is the outcome of a request.
 type status byte
 
 const (
-	statusDone       status = 0 // what follows is the kind's own answer
-	statusNotServing status = 1 // nothing happened; the address of the leader, if known
-	statusBlocked    status = 2 // nothing happened: the sequence is locked
-	statusRefused    status = 3 // the error; a command with a request ID was not given to the log
-	statusUnknown    status = 4 // the command was given to the log, and its outcome is not known
+	statusDone       status = 0 // Success; followed by a body that depends on the kind.
+	statusNotServing status = 1 // Not the leader, no effect; followed by the leader's address, if known.
+	statusBlocked    status = 2 // The sequence is locked; no effect.
+	statusRefused    status = 3 // Failure; followed by the error. Any command was not proposed.
+	statusUnknown    status = 4 // The command was proposed, and its outcome is unknown.
 )
 
-// reply is the head of every answer.
+// reply is the decoded header of a reply, and a reader for its body.
 type reply struct {
 	status  status
-	applied uint64 // what the leader had applied when the request had been served
-	leader  string // statusNotServing
+	applied uint64 // The leader's applied log index after it handled the request.
+	leader  string // The leader's address, for statusNotServing.
 	err     *sqlstate.Error
-	body    reader // statusDone
-	from    *route // who answered
+	body    reader // The remaining bytes, for statusDone.
+	from    *route // The leader that replied.
 }
 
 func (p *reply) encode() []byte { return p.appendTo(make([]byte, 0, 64)) }
@@ -176,7 +177,7 @@ func (p *reply) appendTo(b []byte) []byte {
 	return b
 }
 
-// decode reads the head; of statusDone the caller reads the body.
+// decode decodes the header. For statusDone, the caller must then read p.body.
 func (p *reply) decode(b []byte) error {
 	r := reader{b: b}
 	p.status, p.applied = status(r.byte()), r.uint()

@@ -8,19 +8,19 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// windowMax bounds how far the counters of requests under way may lie apart. The
-// log remembers twice as many results of a gateway.
+// windowMax is the maximum difference between the counters of the oldest and the newest request in flight. The
+// state machine remembers twice that many results for each gateway.
 const windowMax = 2048
 
-// requests gives out request IDs, and knows which of them may still be sent again.
+// requests assigns request IDs, and tracks which of them may still be retried.
 type requests struct {
 	gateway uint64
 
 	mu     sync.Mutex
-	next   uint64 // the next counter
-	low    uint64 // all counters below have ended
+	next   uint64 // The next counter to assign.
+	low    uint64 // All requests with a lower counter have finished.
 	active map[uint64]bool
-	moved  chan struct{} // closed when low moves
+	moved  chan struct{} // Closed when low advances.
 }
 
 func (q *requests) init(gateway uint64) {
@@ -28,7 +28,8 @@ func (q *requests) init(gateway uint64) {
 	q.active, q.moved = map[uint64]bool{}, make(chan struct{})
 }
 
-// begin returns a new counter. It waits while requests that are much older are under way.
+// begin returns the counter for a new request ID. It blocks while the oldest request in flight is windowMax
+// counters behind.
 func (q *requests) begin(ctx context.Context) (uint64, error) {
 	for {
 		q.mu.Lock()
@@ -49,7 +50,7 @@ func (q *requests) begin(ctx context.Context) (uint64, error) {
 	}
 }
 
-// end notes that a request will not be sent again.
+// end records that a request will not be retried.
 func (q *requests) end(counter uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -64,8 +65,8 @@ func (q *requests) end(counter uint64) {
 	}
 }
 
-// id returns the request ID of a counter. It tells the log which older results it may forget by
-// now.
+// id returns the request ID for a counter. Its AckBelow field lets the state machine forget the results of finished
+// requests.
 func (q *requests) id(counter uint64) codec.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()

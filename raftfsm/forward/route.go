@@ -13,27 +13,26 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// route says where requests go. When the leader changes there is a new route, and over of the old
-// one is closed.
+// route identifies the leader to which requests are sent. When the leader changes, a new route is created and the
+// old one's superseded channel is closed.
 //
-// Calls that are under way on the old route go on for a while. A leader that hands over answers
-// each of them, with the values that it gave out or with "not serving". If nobody listened, the
-// values would be lost. A leader that has failed does not answer, but waiting for it costs no
-// time, since its successor is not there sooner.
+// Calls in flight on the old route continue for drainTimeout. During a leadership transfer, the old leader answers
+// each of them with either its values or "not serving", and abandoning the calls would lose those values. A crashed
+// leader does not answer, but the wait costs nothing, because the election takes longer.
 type route struct {
 	self      bool
-	addr      string          // "": nobody is known to lead
-	client    Client          // nil if self, or nobody is known
-	over      chan struct{}   // closed when there is a new route
-	ctx       context.Context // the context of calls; it ends afterGrace after over was closed
+	addr      string          // Cluster address of the leader; "" if it is unknown or is this node.
+	client    Client          // Nil if addr is "".
+	over      chan struct{}   // Closed when a new route replaces this one.
+	ctx       context.Context // Context for calls; canceled drainTimeout after the route is superseded.
 	end       context.CancelFunc
 	attach    sync.Once
-	old       atomic.Bool // the leader runs a release that does not know kindExecute and kindReclaimed
-	grantless atomic.Bool // the leader runs a release that gives no grants, and waits for none
+	old       atomic.Bool // The leader runs a release without kindExecute and kindReclaimed.
+	grantless atomic.Bool // The leader runs a release without cache leases.
 }
 
-// afterGrace is how long this node waits for answers of a leader that it knows to lead no more. It
-// is shorter than an election takes.
+// drainTimeout is how long this node continues to wait for replies from a former leader. It is shorter than an
+// election takes.
 const afterGrace = 500 * time.Millisecond
 
 func (r *route) replaced() bool {
@@ -45,12 +44,12 @@ func (r *route) replaced() bool {
 	}
 }
 
-// unreadable returns the error for an answer that could not be decoded.
+// unreadable returns the error for a reply that could not be decoded.
 func (r *route) unreadable(err error) error {
 	return sqlstate.Errorf(sqlstate.InternalError, "could not decode the answer of the node at %s: %w", r.addr, err)
 }
 
-// follow keeps the route up to date.
+// follow updates the route whenever the leader changes.
 func (b *Backend) follow() {
 	for {
 		changed := b.node.LeaderChanged()
@@ -64,8 +63,8 @@ func (b *Backend) follow() {
 	}
 }
 
-// look sets the route to the leader that the node knows. A node that leads but does not serve yet
-// is no leader to ask.
+// updateRoute points the route at the leader that the Raft node knows. If this node is the leader but is not
+// serving yet, the route has no leader.
 func (b *Backend) look() {
 	_, addr, self := b.node.Leader()
 	if self {
@@ -74,7 +73,7 @@ func (b *Backend) look() {
 	b.setRoute(nil, addr, self)
 }
 
-// setRoute changes the route. If old is not nil, it does so only while old is still the route.
+// setRoute replaces the route. If old is not nil, it does so only if old is still the current route.
 func (b *Backend) setRoute(old *route, addr string, self bool) {
 	b.routing.Lock()
 	defer b.routing.Unlock()
@@ -96,14 +95,14 @@ func (b *Backend) setRoute(old *route, addr string, self bool) {
 	}
 }
 
-// failure says what an error means for a request that can be repeated.
+// failure classifies an error by whether and how the request can be retried.
 type failure byte
 
 const (
-	failedForGood failure = iota // or no failure at all
-	failedSafe                   // nothing happened, try again
-	failedLost                   // something may have happened, try again
-	failedBlocked                // nothing happened: the sequence is locked
+	failedForGood failure = iota // Success, or an error that must not be retried.
+	failedSafe                   // The request had no effect; retry it.
+	failedLost                   // The request may have had an effect; retry it.
+	failedBlocked                // The request had no effect, because the sequence is locked.
 )
 
 func kindOf(err error) failure {
@@ -120,11 +119,11 @@ func kindOf(err error) failure {
 	return failedForGood
 }
 
-// errNobody says that no leader is known that could be asked.
+// errLeaderUnknown reports that this node knows of no leader to send a request to.
 var errNobody = errors.New("no leader is known")
 
-// ask calls the leader of a route, and reads the head of its answer. If the status is not
-// statusDone it returns an error.
+// ask sends a request to the route's leader and decodes the reply header. Any status other than statusDone is
+// returned as an error.
 func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*reply, error) {
 	q.gateway, q.applied = b.gateway, b.node.Applied()
 	body := q.encode(kind)
@@ -137,7 +136,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	answer, err := r.client.Call(ctx, kind, body)
 	if kind >= kindExecute && sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 		r.old.Store(true)
-		return nil, peer.ErrNotSent // The next attempt uses a request that this leader knows.
+		return nil, peer.ErrNotSent // The retry will use a kind of request that this leader supports.
 	}
 	if err != nil {
 		return nil, err
@@ -158,32 +157,32 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 		return nil, sqlstate.UnknownOutcome(nil)
 	case statusRefused:
 		if p.err.Code == sqlstate.UndefinedTable {
-			b.await(b.ctx, p.applied, lagMax) // so that this node has dropped it, too
+			b.await(b.ctx, p.applied, lagMax) // Wait until this node has applied the DROP too.
 		}
 		return nil, p.err
 	}
 	return p, nil
 }
 
-// Waits between two attempts. A change of the route ends one early, but not for
-// ever: nodes may disagree about who leads.
+// Backoff between attempts. A route change cuts the delay short, but only for the first maxEarlyRetries attempts,
+// because nodes that disagree about the leader could otherwise redirect a request in a tight loop.
 const (
 	backoffMin = 2 * time.Millisecond
 	backoffMax = 25 * time.Millisecond
 	hastyMax   = 4
-	// lagMax is how long an answer is held back until this node has caught up with it, where the
-	// session could do without.
+	// lagMax limits how long a reply is delayed for this node to catch up with the leader, in cases where catching
+	// up is not required for correctness.
 	lagMax = time.Second
 )
 
-// trouble counts failed attempts in a row.
+// retryState tracks the consecutive failed attempts of a request.
 type trouble struct {
 	attempts int
 	since    time.Time
-	lost     bool // an attempt may have had an effect
+	lost     bool // An attempt may have had an effect.
 }
 
-// failed notes a failed attempt.
+// failed records a failed attempt.
 func (t *trouble) failed(err error) {
 	if t.attempts++; t.attempts == 1 {
 		t.since = time.Now()
@@ -191,7 +190,7 @@ func (t *trouble) failed(err error) {
 	t.lost = t.lost || kindOf(err) == failedLost
 }
 
-// pause waits before the next attempt. done ends it early.
+// pause sleeps before the next attempt, with exponential backoff. It returns early if done is closed.
 func (t *trouble) pause(r *route, done <-chan struct{}) {
 	wait := time.NewTimer(min(backoffMin<<min(t.attempts-1, 10), backoffMax))
 	defer wait.Stop()
@@ -206,22 +205,23 @@ func (t *trouble) pause(r *route, done <-chan struct{}) {
 	}
 }
 
-// operation is something that a session asks for.
+// operation describes a session's request, which Backend.run executes locally or forwards to the leader.
 type operation struct {
 	kind    byte
-	request func() *request                 // for each attempt
-	local   func(ctx context.Context) error // does it on this node, which serves
-	answer  func(*reply)                    // reads statusDone
-	waits   bool                            // on the leader it may wait for other sessions, for as long as they like
-	changes bool                            // it changes replicated state, so its outcome can be unknown
-	before  func(*route) error              // if set, called before each attempt; an error ends the operation
-	inDoubt bool                            // set by run: an attempt that failed may have had an effect
-	// unblock waits for a lock because of which the operation was not begun. If it is nil, run
-	// returns ErrBlocked. lost is trouble.lost.
+	request func() *request                 // Builds the message; called for each remote attempt.
+	local   func(ctx context.Context) error // Executes the operation if this node is the leader.
+	answer  func(*reply)                    // Decodes the body of a successful reply.
+	waits   bool                            // The operation may wait indefinitely for other sessions, so it has no timeout.
+	changes bool                            // The operation changes replicated state, so its outcome can be unknown.
+	before  func(*route) error              // If set, called before each attempt; an error aborts that attempt.
+	inDoubt bool                            // Set by run if a failed attempt may have had an effect.
+	// unblock waits for the release of the lock that blocked the operation. If it is nil, run returns
+	// allocator.ErrBlocked. lost reports whether an earlier attempt may have had an effect.
 	unblock func(ctx context.Context, lost bool) error
 }
 
-// run does an operation here or on the leader.
+// run executes an operation locally or on the leader, and retries it for up to maxWait while no leader is
+// available.
 func (b *Backend) run(ctx context.Context, o *operation) error {
 	var t trouble
 	for {
@@ -235,7 +235,7 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 		began := time.Now()
 		err := b.attempt(ctx, r, o)
 		if o.waits && time.Since(began) > b.callTimeout {
-			t.attempts = 0 // it waited in a leader's queue: the leader was there
+			t.attempts = 0 // The time was spent waiting on a live leader, so restart the timeout.
 		}
 		switch kindOf(err) {
 		case failedForGood:
@@ -259,9 +259,9 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 	}
 }
 
-// outcome returns the error with which an operation ends. If an earlier attempt may have had an
-// effect, the error of the last attempt proves nothing, and the outcome is unknown. The same is true
-// if the leader's answer could not be decoded.
+// outcome returns the final error of an operation. If an earlier attempt at a change may have had an effect, the
+// failure of the last attempt proves nothing, so the outcome is unknown. The same applies if the leader's reply
+// could not be decoded.
 func (o *operation) outcome(t *trouble, err error) error {
 	if err != nil && o.changes && (t.lost || errors.Is(err, errMalformed)) {
 		return sqlstate.UnknownOutcome(err)
@@ -288,7 +288,7 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 		reply *reply
 		err   error
 	}
-	// The session's context belongs to its own goroutine, so the call has another.
+	// Only the session's goroutine may use ctx, so the call runs with a separate context.
 	done := make(chan result, 1)
 	go func() {
 		p, err := b.ask(call, r, o.kind, q)
@@ -298,8 +298,8 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	select {
 	case got = <-done:
 	case <-ctx.Done():
-		// A change cannot be canceled once it was sent, like a commit in PostgreSQL. It does not
-		// wait for other sessions, so wait for its outcome.
+		// Like a commit in PostgreSQL, a change cannot be canceled once it has been sent. It never waits for other
+		// sessions, so wait for its outcome.
 		if !o.changes {
 			cancel()
 		}
@@ -321,9 +321,9 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	return nil
 }
 
-// callContext returns the context of one call. It ends with the route. If the call waits for no
-// other session it also ends after some time. size is the uncompressed length of a log entry in the
-// request, which has to reach the leader and then be replicated and applied.
+// callContext returns the context for one call, which is canceled with the route's. Unless the call may wait for
+// other sessions, the context also has a timeout. The timeout grows with size, the uncompressed length of the
+// request's log entry, which must be sent, replicated and applied.
 func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, context.CancelFunc) {
 	if waits {
 		return context.WithCancel(r.ctx)
@@ -331,9 +331,9 @@ func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, 
 	return context.WithTimeout(r.ctx, b.callTimeout+2*peer.Allowance(size))
 }
 
-// await waits until this node has applied index, up to which the leader had come, so that the
-// session sees what it did. It gives up when ctx ends or most is over: what was done stays done.
-// It returns whether the node has applied index.
+// await waits until this node has applied the log up to index, so that a session can read its own writes. It
+// reports whether the index was reached before ctx was canceled or limit expired. A false result does not undo the
+// change.
 func (b *Backend) await(ctx context.Context, index uint64, most time.Duration) bool {
 	if b.node.Applied() >= index {
 		return true

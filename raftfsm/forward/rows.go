@@ -14,41 +14,41 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// rowLocks has the locks on tables, rows, unique keys and names that transactions of this node hold: see
+// rowLocks tracks the locks on tables, rows, unique keys and names that the transactions on this node hold. See
 // allocator.RowRequest.
 type rowLocks struct {
 	tickets atomic.Uint64
 	mu      sync.Mutex
-	stacks  map[uint64]*stack // by owner
+	stacks  map[uint64]*stack // Keyed by owner.
 }
 
-// stack has the locks of one transaction.
+// txLocks holds the locks of one transaction, in order of acquisition.
 type stack struct {
 	owner uint64
-	timer *time.Timer // calls keepRows
-	// keeping has a value while the leader is asked to keep the locks, or to give them again. Who gives locks
-	// back waits for that, or they could be taken once more afterwards.
+	timer *time.Timer // Calls renewRows periodically.
+	// renewing is a semaphore that is held while the locks are renewed or reclaimed. Releasing locks also takes it,
+	// so that a renewal in flight cannot reacquire them afterward.
 	keeping chan struct{}
 
 	mu       sync.Mutex
 	locks    []allocator.RowLock
-	next     map[engine.LockKey]uint32 // see allocator.RowLock
-	sure     uint64                    // see allocator.RowAnswer
-	seen     uint64                    // what the node must have applied before the next lock counts
-	until    time.Duration             // reading of the node's clock at which the last grant of the locks expires
-	doubt    bool                      // the leader may have given a lock whose answer has not come
+	next     map[engine.LockKey]uint32 // See allocator.RowLock.Next.
+	sure     uint64                    // See allocator.RowAnswer.ValidThrough.
+	seen     uint64                    // Log index that this node must apply before it uses the next lock.
+	until    time.Duration             // Clock reading at which the lease on the locks expires.
+	doubt    bool                      // The leader may have granted a lock whose reply was lost.
 	lost     bool
-	regained int // how often
+	regained int // Number of times the locks were reclaimed.
 }
 
-// alone takes keeping until done is called. It is no mutex, since simulated time stands still while
-// somebody waits for one.
+// lockRenewal holds the renewing semaphore until done is called. It uses a channel instead of a mutex because
+// simulated time does not advance while a goroutine waits for a mutex.
 func (s *stack) alone() (done func()) {
 	s.keeping <- struct{}{}
 	return func() { <-s.keeping }
 }
 
-// top names the locks; mu is held.
+// top returns the ticket of the newest lock, or 0 if there is none. s.mu must be held.
 func (s *stack) top() uint64 {
 	if len(s.locks) == 0 {
 		return 0
@@ -69,7 +69,7 @@ func (r *rowLocks) forget(s *stack) {
 	s.timer.Stop()
 }
 
-// look has all transactions ask for their locks now, since there may be a new leader.
+// renewAll makes all transactions renew their locks immediately, because the leader may have changed.
 func (r *rowLocks) look() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +78,7 @@ func (r *rowLocks) look() {
 	}
 }
 
-// stackOf returns the stack of an owner, a new one if it has none.
+// txLocksOf returns an owner's txLocks, creating it if necessary.
 func (b *Backend) stackOf(owner uint64) *stack {
 	b.rows.mu.Lock()
 	defer b.rows.mu.Unlock()
@@ -90,7 +90,7 @@ func (b *Backend) stackOf(owner uint64) *stack {
 				s.timer.Reset(keepEvery)
 				ctx, cancel := context.WithTimeout(b.ctx, keepEvery)
 				defer cancel()
-				_ = b.keepRows(ctx, s) // the session hears of a loss at its next lock, or its commit
+				_ = b.keepRows(ctx, s) // A loss is reported at the session's next lock request or commit.
 			}
 		})
 		b.rows.stacks[owner] = s
@@ -98,12 +98,12 @@ func (b *Backend) stackOf(owner uint64) *stack {
 	return s
 }
 
-// LocksRows tells whether all members of the cluster know locks on single rows.
+// LocksRows reports whether all members of the cluster support row-level locks.
 func (b *Backend) LocksRows() bool { return b.node.Format() >= codec.RowLocksFormat }
 
-// LockRows gives owner's transaction a lock on a table, a row or a unique key. When it returns, this node
-// has applied what earlier holders have committed. With try it does not wait, and got is false if the
-// lock can't be had now.
+// LockRows acquires a lock on a table, row or unique key for owner's transaction. When it returns, this node has
+// applied everything that earlier holders committed. If try is set, LockRows does not wait, and got is false if the
+// lock is unavailable.
 func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (got bool, err error) {
 	s := b.stackOf(owner)
 	q := allocator.RowRequest{Do: allocator.RowsLock, Locks: []allocator.RowLock{{Key: key, Modes: modes}}}
@@ -127,7 +127,7 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
 	}
 	s.mu.Unlock()
-	if added && b.node.Now() >= until-keepEvery { // After a long wait or a pause, the leader may have freed the lock.
+	if added && b.node.Now() >= until-keepEvery { // After a long wait or a pause, the lock may have expired on the leader.
 		if err = b.keepRows(ctx, s); err != nil {
 			s.mu.Lock()
 			s.locks, s.doubt = s.locks[:kept], true
@@ -137,8 +137,8 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 	return err == nil && r.Got, err
 }
 
-// RowNumbers returns the first of n numbers for new rows of a table that owner's transaction has locked.
-// No other transaction gets them.
+// RowNumbers assigns n consecutive numbers for new rows of a table, and returns the first. No other transaction
+// gets the same numbers. Owner's transaction must hold a lock on the table.
 func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error) {
 	s := b.stackOf(owner)
 	r, err := b.askHolding(ctx, s, &allocator.RowRequest{Do: allocator.RowsNumber, Locks: []allocator.RowLock{{Key: table}}, Count: n})
@@ -154,8 +154,8 @@ func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.Loc
 	return r.First, nil
 }
 
-// UnlockRows gives back the locks of owner's transaction, but for the first ones that it got. A leader that
-// can't be reached frees them by itself.
+// UnlockRows releases the locks of owner's transaction, except for the first kept locks that it acquired. If the
+// leader is unreachable, the locks are released when their lease expires.
 func (b *Backend) UnlockRows(owner uint64, kept int) {
 	s := b.rows.of(owner)
 	if s == nil {
@@ -177,7 +177,8 @@ func (b *Backend) UnlockRows(owner uint64, kept int) {
 	}
 }
 
-// askHolding makes a request of a transaction that must still have its locks, or get them again.
+// askWithLocks sends a request that requires the transaction to still hold its locks. If the leader does not know
+// the locks, askWithLocks reclaims them and retries.
 func (b *Backend) askHolding(ctx context.Context, s *stack, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
 	s.mu.Lock()
 	q.Top = s.top()
@@ -193,12 +194,11 @@ func (b *Backend) askHolding(ctx context.Context, s *stack, q *allocator.RowRequ
 	return r, allocator.ErrLocksLost
 }
 
-// regainsMax is how often one request or commit may find its locks lost, and get them again.
+// maxReclaims limits how many times one request or commit reclaims its locks and retries.
 const regainsMax = 3
 
-// keepRows renews the locks of a transaction, and reclaims them if the leader does not know them. A
-// reclaim counts only if it succeeds before the last grant expires, because the previous leader may have
-// freed the locks after that.
+// renewRows renews the locks of a transaction, and reclaims them if the leader does not know them. Reclaiming must
+// succeed before the locks' lease expires, because the previous leader may have released them after that.
 func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 	defer s.alone()()
 	s.mu.Lock()
@@ -239,7 +239,7 @@ func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 	return nil
 }
 
-// askRows brings a request to the leader. Each attempt has a ticket of its own.
+// askRows sends a RowRequest to the leader. Each attempt gets a new ticket.
 func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
 	err = b.run(ctx, &operation{
 		kind: kindLockRows, waits: q.Do == allocator.RowsLock,
@@ -259,7 +259,7 @@ func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowReq
 	return r, err
 }
 
-// keepStack is keepRows for a session that may have no locks.
+// renewTxLocks calls renewRows if the session has any transaction locks.
 func (b *Backend) keepStack(ctx context.Context, owner uint64) error {
 	if s := b.rows.of(owner); s != nil {
 		return b.keepRows(ctx, s)
@@ -267,7 +267,7 @@ func (b *Backend) keepStack(ctx context.Context, owner uint64) error {
 	return nil
 }
 
-// regains returns how often the locks were reclaimed from a new leader. s may be nil.
+// reclaimCount returns how many times the locks were reclaimed from a new leader. s may be nil.
 func (s *stack) regains() int {
 	if s == nil {
 		return 0
@@ -277,7 +277,8 @@ func (s *stack) regains() int {
 	return s.regained
 }
 
-// committed notes that the leader has given the locks back, unless they were regained behind the commit.
+// committed records that the leader released the locks as part of a commit. If they were reclaimed concurrently
+// with the commit, they stay in the list so that UnlockRows releases them.
 func (s *stack) committed(regained int) {
 	defer s.alone()()
 	s.mu.Lock()
@@ -287,7 +288,7 @@ func (s *stack) committed(regained int) {
 	}
 }
 
-// lockRows answers kindLockRows.
+// lockRows handles kindLockRows.
 func (s *Server) lockRows(ctx context.Context, q *request) ([]byte, error) {
 	q.rows.Lease = allocator.LockLease
 	r, err := s.node.LockRows(ctx, s.gateways.owner(q.gateway, q.owner), q.rows)

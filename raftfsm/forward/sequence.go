@@ -13,24 +13,24 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// Sequence is the handle of one sequence, shared by all sessions of this node.
+// Sequence is the handle of one sequence, shared by all sessions on this node.
 type Sequence struct {
 	b     *Backend
 	id    engine.SequenceID
 	local *allocator.Sequence
 	stock stock
-	// heard is what node.Rechecked returned before the leader last said that the sequence is not
-	// locked.
+	// unlockedAt is the value of node.Rechecked from just before the leader last confirmed that the sequence is
+	// unlocked.
 	heard atomic.Uint64
 
 	mu      sync.Mutex
-	filling []*waiter // the sessions that the next request will be for
-	flying  bool      // a request is under way
+	filling []*waiter // Sessions that are waiting for the next batch.
+	flying  bool      // The sendBatches goroutine is running.
 	gather  gather
-	flight  flight // used by the goroutine of fly alone
+	flight  flight // Used only by sendBatches.
 }
 
-// Sequence returns the handle of a sequence, nil if this node knows of none.
+// Sequence returns the handle of a sequence, or nil if this node does not know the sequence.
 func (b *Backend) Sequence(id engine.SequenceID) *Sequence {
 	b.mu.RLock()
 	s := b.sequences[id]
@@ -55,10 +55,10 @@ func (b *Backend) Sequence(id engine.SequenceID) *Sequence {
 	return s
 }
 
-// sweepMin is how many sequences may be known before dropped ones are looked for.
+// sweepMin is the minimum number of handles at which sweep runs.
 const sweepMin = 1024
 
-// sweep forgets the sequences that were dropped.
+// sweep removes the handles of dropped sequences. b.mu must be held.
 func (b *Backend) sweep() {
 	for id := range b.sequences {
 		if b.node.Sequence(id) == nil {
@@ -68,12 +68,11 @@ func (b *Backend) sweep() {
 	b.sweepAt = max(sweepMin, 2*len(b.sequences))
 }
 
-// Epoch returns the current epoch, as far as this node has applied the log. Cached blocks of
-// another epoch are void.
+// Epoch returns the latest epoch that this node has applied. Cached values from any other epoch are invalid.
 func (s *Sequence) Epoch() uint64 { return s.local.Epoch() }
 
-// Free tells whether no other owner has the sequence locked. It is false, too, if this node does
-// not know: AwaitFree finds out.
+// Free reports whether the sequence is known not to be locked by another session. If it returns false, call
+// AwaitFree, which asks the leader.
 func (s *Sequence) Free(owner uint64) bool {
 	if s.b.route.Load().self {
 		return s.local.Free(owner)
@@ -81,8 +80,8 @@ func (s *Sequence) Free(owner uint64) bool {
 	return s.heard.Load() == s.b.node.Rechecked() || s.b.locks.had(owner, s.id)
 }
 
-// AwaitFree waits until no other owner has the sequence locked. Another one may have locked it
-// again when AwaitFree returns, so call AwaitCurrent and Free again.
+// AwaitFree waits until no other session holds the sequence's lock. The sequence may be locked again by the time it
+// returns, so the caller must repeat AwaitCurrent and Free.
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {
@@ -92,25 +91,25 @@ func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	return nil
 }
 
-// Next takes one fetch of CACHE values, or fewer at the sequence's limit or at the end of what
-// this node has in stock. It waits while another owner has the sequence locked.
+// Next allocates CACHE values, or fewer if the sequence reaches its limit or the node cache runs out. It waits
+// while another session holds the sequence's lock.
 func (s *Sequence) Next(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
 	return s.NextRun(ctx, owner, 1)
 }
 
-// runMax is how many values NextRun takes at most by way of another node.
+// maxForwardedValues is the maximum number of values that one NextBlock call requests from a remote leader.
 const runMax = 1024
 
-// NextRun takes as many fetches as are needed for n values. It is for a session that has n
-// requests waiting already. It takes at least one fetch, but stops early where the next values
-// can't be had at once, or don't follow the ones before. If another node leads, it is asked once.
+// NextBlock allocates values for a session that already has n nextval calls pending. It performs at least one
+// fetch, and continues until it has n values, or the next values are not immediately available or not contiguous.
+// On a follower, it takes a single request to the leader.
 func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.stock.any.Load() || !s.b.route.Load().self) {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {
 			return block, epoch, err
 		}
-		s.passed() // what is left of the stock is void now
+		s.passed() // The next value comes from the leader, so any cached values would be out of order.
 	}
 	if s.b.route.Load().self {
 		block, epoch, err := s.local.NextRun(ctx, owner, n)
@@ -122,9 +121,9 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 	if s.local.Ones() {
 		want = int(min(n, runMax))
 	}
-	if want > 1 && s.local.Cycles() { // single fetches could reach into the next lap, where they would be skipped
+	if want > 1 && s.local.Cycles() { // Individual fetches could cross the wraparound, and the values after it would be skipped.
 		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
-		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // a leader of 0.1.0 knows no ranges
+		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // A leader running version 0.1.0 does not support ranges.
 			return block, epoch, err
 		}
 		want = 1
@@ -136,14 +135,14 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 	if f.Err != nil {
 		return sequence.Block{}, 0, s.explain(f.Err)
 	}
-	if s.local.PerNode() > 0 { // asked again, since the order may have changed, and a refill may have begun
+	if s.local.PerNode() > 0 { // Check again: the order setting may have changed, or a refill may have started.
 		s.passed()
 	}
 	return f.Block, f.Epoch, nil
 }
 
-// explain replaces the error for a dropped sequence by the one that this node itself gives, which
-// has the sequence's name.
+// clientError replaces the leader's error for a dropped sequence with the local one, which includes the sequence's
+// name.
 func (s *Sequence) explain(err error) error {
 	if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
 		if dropped := s.local.Dropped(); dropped != nil {
@@ -153,8 +152,8 @@ func (s *Sequence) explain(err error) error {
 	return err
 }
 
-// NextRange takes n values that follow each other, whatever CACHE and the sequence's order say, or
-// as many as are left at its limit. It asks the leader once, however many they are.
+// NextRange allocates n consecutive values regardless of the sequence's CACHE and order settings, or fewer if the
+// sequence reaches its limit. It takes a single request to the leader.
 func (s *Sequence) NextRange(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	f := s.fetch(ctx, kindRange, &request{id: s.id, owner: uint32(owner), size: n},
 		func(ctx context.Context) (sequence.Block, uint64, error) { return s.local.NextRange(ctx, owner, n) })
@@ -164,13 +163,13 @@ func (s *Sequence) NextRange(ctx context.Context, owner, n uint64) (sequence.Blo
 	return f.Block, f.Epoch, nil
 }
 
-// nextAlone takes one fetch for a session that has to wait for a lock.
+// nextAlone performs one fetch outside a batch, for a session that must wait for a lock.
 func (s *Sequence) nextAlone(ctx context.Context, owner uint64) allocator.Fetch {
 	return s.fetch(ctx, kindNextAlone, &request{id: s.id, owner: uint32(owner)},
 		func(ctx context.Context) (sequence.Block, uint64, error) { return s.local.Next(ctx, owner) })
 }
 
-// fetch takes one fetch, here or by asking the leader.
+// fetch performs one fetch, either locally or on the leader.
 func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 	local func(context.Context) (sequence.Block, uint64, error)) (f allocator.Fetch) {
 	f.Err = s.b.run(ctx, &operation{
@@ -192,8 +191,8 @@ func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 	return f
 }
 
-// SetVal sets the position. The change is committed, and applied on this node, when SetVal returns
-// without an error.
+// SetVal sets the sequence's position and returns the new epoch. On success, the change has been committed and
+// applied on this node.
 func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.State) (uint64, error) {
 	r, err := s.b.execute(ctx, owner, &engine.SetVal{ID: s.id, State: state})
 	switch {
@@ -218,12 +217,12 @@ func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) 
 	return p, s.explain(err)
 }
 
-// replacedTimeout bounds the question which position a setval has replaced. The client waits for
-// its answer meanwhile, and the answer does not depend on this.
+// replacedTimeout limits the request for the position that a setval overwrote. It is short because the client is
+// waiting, and the client's result does not depend on the reply.
 const replacedTimeout = time.Second
 
-// Replaced returns the exact position that the sequence had before the change that began an epoch.
-// It returns false if nobody knows that, or does not know it any more.
+// Replaced returns the exact position that the sequence had before the command that started the given epoch. It
+// returns false if that position is unknown or has been forgotten.
 func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if state, ok := replacedBy(s.local.Replaced(), epoch); ok || s.b.route.Load().self {
 		return state, ok

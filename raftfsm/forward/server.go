@@ -15,15 +15,15 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// Server answers the Backends of other nodes while this node serves.
+// Server handles the requests that other nodes forward while this node is the leader.
 type Server struct {
 	node     Node
 	gateways gateways
-	own      *Backend  // nil: unknown
-	quick    sync.Pool // of *quick
+	own      *Backend  // This node's Backend; nil until SetBackend is called.
+	quick    sync.Pool // Pool of *fastPathBuffers.
 }
 
-// NewServer returns the server of a node.
+// NewServer returns the Server for a node.
 func NewServer(n Node) *Server {
 	s := &Server{node: n}
 	s.quick.New = func() any { return &quick{} }
@@ -31,8 +31,9 @@ func NewServer(n Node) *Server {
 	return s
 }
 
-// Own tells the server which requests come from its own node. A node that has just begun to lead
-// may ask itself for a moment. The allocator must know its sessions by the same numbers then.
+// SetBackend lets the server recognize requests from its own node. A node that has just become the leader may
+// briefly forward requests to itself, and its sessions must have the same owner IDs as when they call the allocator
+// directly.
 func (s *Server) Own(b *Backend) {
 	s.gateways.mu.Lock()
 	s.gateways.own = b.gateway
@@ -40,7 +41,7 @@ func (s *Server) Own(b *Backend) {
 	s.own = b
 }
 
-// Register makes the server answer calls at a node's cluster port.
+// Register installs the server's handlers on the node's cluster port.
 func (s *Server) Register(t *peer.Transport) {
 	t.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		return s.Handle(ctx, kind, body)
@@ -50,14 +51,14 @@ func (s *Server) Register(t *peer.Transport) {
 	})
 }
 
-// quick is the memory of one HandleQuick.
+// fastPathBuffers holds the reusable memory for one HandleQuick call.
 type quick struct {
 	request request
 	fetches []allocator.Fetch
 }
 
-// HandleQuick answers a request that needs no waiting: one for values that are reserved. It
-// appends the answer to b. ok is false if Handle has to answer.
+// HandleQuick is the non-blocking fast path for kindNext requests whose values are already reserved. It appends the
+// reply to b. If ok is false, the request must be passed to Handle.
 func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
 		return nil, false
@@ -80,12 +81,11 @@ func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	return appendFetches(p.appendTo(b), m.fetches), true
 }
 
-// aheadMax is how long a request waits until this node, if it leads already, also serves, and
-// until it has applied what the gateway has applied.
+// readyTimeout is how long a request waits for a newly elected leader to start serving, and also for the leader to
+// catch up with the gateway's applied index.
 const aheadMax = 2 * time.Second
 
-// Handle answers one request. ctx must end when the caller gives up or its
-// connection is gone.
+// Handle handles one request. ctx must be canceled when the caller cancels the request or its connection closes.
 func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	var q request
 	handle := handlers[kind]
@@ -110,8 +110,8 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	return append(p.encode(), answer...), nil
 }
 
-// serving waits until this node serves, if it leads already. It returns an error if it does not
-// lead.
+// serving waits until this node starts serving, if it has been elected. It returns an error if this node is not the
+// leader.
 func (s *Server) serving(ctx context.Context) error {
 	if s.node.Serving() {
 		return nil
@@ -134,8 +134,8 @@ func (s *Server) serving(ctx context.Context) error {
 	}
 }
 
-// reach waits until this node has applied what the gateway has applied. A follower may be a moment
-// ahead of the leader's own state machine.
+// awaitApplied waits until this node has applied the log up to the gateway's index. A follower can be briefly ahead
+// of the leader's state machine.
 func (s *Server) reach(ctx context.Context, index uint64) error {
 	if s.node.Applied() >= index {
 		return nil
@@ -148,7 +148,7 @@ func (s *Server) reach(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// refuse returns the answer to a request that failed.
+// errorReply returns the encoded reply for a failed request.
 func (s *Server) refuse(err error) []byte {
 	p := reply{applied: s.node.Applied()}
 	switch kindOf(err) {
@@ -167,8 +167,7 @@ func (s *Server) refuse(err error) []byte {
 	return p.encode()
 }
 
-// handlers has the function that answers each kind of request. It returns the body that follows
-// statusDone.
+// handlers maps each kind of request to its handler, which returns the body of a successful reply.
 var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error){
 	kindNext:        (*Server).next,
 	kindNextAlone:   (*Server).nextAlone,
@@ -233,7 +232,7 @@ func (s *Server) nextRange(ctx context.Context, q *request) ([]byte, error) {
 	})
 }
 
-// fetch takes one fetch for one session.
+// fetch performs one fetch for one session, and encodes the result.
 func (s *Server) fetch(q *request, take func(seq *allocator.Sequence, owner uint64) (sequence.Block, uint64, error)) ([]byte, error) {
 	seq, err := s.sequence(q.id)
 	if err != nil {
@@ -311,8 +310,7 @@ func (s *Server) unlock(_ context.Context, q *request) ([]byte, error) {
 	return nil, nil
 }
 
-// attach answers kindAttach. It returns when the gateway's connection is gone, or the gateway ends
-// the call.
+// attach handles kindAttach. It blocks until the gateway cancels the call or its connection closes.
 func (s *Server) attach(ctx context.Context, q *request) ([]byte, error) {
 	attachment := s.gateways.attach(q.gateway)
 	<-ctx.Done()
@@ -326,14 +324,14 @@ func (s *Server) checkpoint(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Checkpoint(ctx)
 }
 
-// applied answers kindApplied; the head of the answer has the index. This node must still lead
-// when it is asked, or the index may not be the newest.
+// applied handles kindApplied. The index is sent in the reply header, so the handler only confirms leadership: a
+// deposed leader's index could be stale.
 func (s *Server) applied(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Confirm(ctx)
 }
 
-// grant answers kindGrant: it tells a gateway for how long it may hand out values that its
-// sessions have cached.
+// cacheLease handles kindCacheLease. It replies with the log index that the gateway must apply and the duration of
+// the lease.
 func (s *Server) grant(ctx context.Context, q *request) ([]byte, error) {
 	index, d, err := s.node.Grant(ctx, q.gateway, q.applied)
 	if err != nil {

@@ -13,48 +13,49 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// stock has the values of a sequence with order "node" (engine.OrderNode) that this node has taken
-// from the leader, to hand them out on its own. They are handed out like values that a session has
-// cached: after AwaitCurrent, and only if they belong to the epoch that Epoch returns then.
+// nodeCache holds values of a sequence with order=node (engine.OrderNode) that this node has fetched in advance. As
+// with a session cache, the values may be used only after AwaitCurrent, and only if they belong to the current
+// epoch.
 //
-// The values that a node hands out must come in the order in which it took them. So a session that
-// finds the stock empty waits for the next refill. Where the leader gives nothing in advance, a
-// session gets its value in the usual way; that voids the stock and the refill under way, whose
-// values may be smaller. A leader needs no stock, and first uses up what it had before it led.
+// Invariant: a node returns values in the order in which the leader allocated them. A session that finds the cache
+// empty therefore waits for the next refill. If the leader provides no refill, the session fetches a value
+// directly. That invalidates the cache and any refill in flight, because their values may be earlier.
+//
+// The leader needs no node cache, but first uses up any values that it cached as a follower.
 type stock struct {
-	any    atomic.Bool // left is not 0
+	any    atomic.Bool // left is not 0; readable without mu.
 	mu     sync.Mutex
 	epoch  uint64
-	blocks []sequence.Block // in the order in which they came
+	blocks []sequence.Block // Cached values, in allocation order.
 	left   uint64
 
 	pace      allocator.Pace
-	low       uint64        // refill when less is left
-	wanted    uint64        // by those who wait
-	refill    chan struct{} // closed when the refill under way has ended; nil: there is none
-	serial    uint64        // counts the events that void a refill under way
-	by        uint64        // the session that took values last
-	notBefore time.Duration // the next refill must not begin before; set after one that brought nothing
-	trip      time.Duration // how long a refill takes, as a moving average
+	low       uint64        // Refill when left falls below this.
+	wanted    uint64        // Number of values that waiting sessions need.
+	refill    chan struct{} // Closed when the refill in flight finishes; nil if there is none.
+	serial    uint64        // Incremented to invalidate the refill in flight.
+	by        uint64        // The session that used the cache last.
+	notBefore time.Duration // Earliest time of the next refill; set after a refill returns no values.
+	trip      time.Duration // Moving average of a refill's round-trip time.
 }
 
 const (
-	// stockSpan is how long a refill should last under load. If the leader is far away it should
-	// last for tripsAhead times the time that a refill takes. The next refill is asked for when
-	// half of the last one is left. That half must outlast the asking, with room for bad moments.
+	// refillSpan is how long a refill should last under load. If the leader is far away, a refill is instead sized
+	// to last tripsAhead round trips. The next one is requested when half is used, so that half must outlast a
+	// round trip, with a margin for latency spikes.
 	stockSpan  = 250 * time.Millisecond
 	tripsAhead = 8
-	// stockMax bounds one refill, besides the leader's own bound.
+	// maxRefill is the maximum number of values in one refill. The leader applies its own limit as well.
 	stockMax = 1 << 20
-	// refillPause is how long after a refill that brought nothing the next one is tried.
+	// refillPause is the delay before another refill is attempted after one that returned no values.
 	refillPause = 100 * time.Millisecond
-	// A session that finds the stock empty waits for a refill, but other sessions may use that up
-	// first. After stockTries refills it asks the leader itself.
+	// refillTries is how many refills a session waits for before it asks the leader directly. Other sessions may
+	// use up a refill first.
 	stockTries = 4
 )
 
-// nextPerNode takes up to cache values from the stock. ok is false if the stock has none, and the
-// leader has to be asked in the usual way.
+// nextPerNode takes up to cache values from the node cache, waiting for a refill if necessary. If ok is false, the
+// caller must fetch values from the leader directly.
 func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequence.Block, epoch uint64, ok bool, err error) {
 	for range stockTries {
 		if s.stock.any.Load() {
@@ -78,14 +79,14 @@ func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequ
 	return b, 0, false, nil
 }
 
-// confirmed returns the epoch whose values may be handed out now. It waits while another owner has
-// the sequence locked.
+// confirmed waits until this node is up to date and no other session holds the sequence's lock. It returns the
+// epoch whose cached values may be used.
 func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
 	for {
 		if err := s.b.AwaitCurrent(ctx); err != nil {
 			return 0, err
 		}
-		if s.Free(owner) { // only after AwaitCurrent does this node surely know of a lock
+		if s.Free(owner) { // Check after AwaitCurrent, or this node might not know of a lock yet.
 			return s.Epoch(), nil
 		}
 		if err := s.AwaitFree(ctx, owner); err != nil {
@@ -94,7 +95,7 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 	}
 }
 
-// takeStock takes up to n values of an epoch, and starts a refill if few are left.
+// takeCached takes up to n values of the given epoch from the node cache, and starts a refill if few are left.
 func (s *Sequence) takeStock(owner, epoch, n uint64) (sequence.Block, bool) {
 	k := &s.stock
 	k.mu.Lock()
@@ -119,8 +120,8 @@ func (s *Sequence) takeStock(owner, epoch, n uint64) (sequence.Block, bool) {
 	return head, true
 }
 
-// awaitRefill returns a channel that is closed when the refill under way has ended. It starts one
-// if there is none, and returns nil if that is not possible.
+// awaitRefill starts a refill unless one is in flight, and returns a channel that is closed when the refill
+// finishes. It returns nil if no refill can be started.
 func (s *Sequence) awaitRefill(owner, n uint64) <-chan struct{} {
 	k := &s.stock
 	k.mu.Lock()
@@ -133,8 +134,8 @@ func (s *Sequence) awaitRefill(owner, n uint64) <-chan struct{} {
 	return k.refill
 }
 
-// startRefill asks the leader for values in the background, unless that is under way or
-// of no use; s.stock.mu is held.
+// startRefill requests values from the leader in the background. It does nothing if there is no remote leader, a
+// refill is in flight, or refills are paused. s.cache.mu must be held.
 func (s *Sequence) startRefill() {
 	k, r, now := &s.stock, s.b.route.Load(), s.b.node.Now()
 	if r.client == nil || k.refill != nil || now < k.notBefore {
@@ -158,14 +159,14 @@ func (s *Sequence) startRefill() {
 		case serial == k.serial && s.b.route.Load() == r:
 			s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
 			s.b.reporter.stocked(s)
-		default: // this node may have handed out greater values
+		default: // This node may have returned later values in the meantime.
 			s.Unused(0, f.Block, engine.SkippedByNode, true)
 		}
 	}()
 }
 
-// add adds values to the stock, unless they are of an older epoch, and so void. It returns how many
-// values were void, there or here. mu is held.
+// add appends a block to the cache. If the block and the cached values belong to different epochs, the older values
+// are discarded, and add returns their number. k.mu must be held.
 func (k *stock) add(b sequence.Block, epoch uint64) (void uint64) {
 	switch {
 	case epoch < k.epoch:
@@ -180,8 +181,8 @@ func (k *stock) add(b sequence.Block, epoch uint64) (void uint64) {
 	return void
 }
 
-// passed voids the stock and the refill under way, because a session got a greater value from the
-// leader directly.
+// invalidateCache discards the node cache and any refill in flight. It is called when a session gets a later value
+// directly from the leader.
 func (s *Sequence) passed() {
 	k := &s.stock
 	k.mu.Lock()
@@ -194,7 +195,7 @@ func (s *Sequence) passed() {
 	k.any.Store(false)
 }
 
-// fetchAhead asks the leader once for values to hand out later. ok is false if it gave none.
+// fetchAhead makes one request to the leader for a refill. ok is false if it returned no values.
 func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok bool) {
 	ctx, cancel := s.b.callContext(r, false, 0)
 	defer cancel()
@@ -206,12 +207,11 @@ func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok 
 	if p.body.fetches(list) != nil || len(list) == 0 || list[0].Err != nil {
 		return f, false
 	}
-	s.b.await(s.b.ctx, list[0].Epoch, lagMax) // until then this node takes them for void
+	s.b.await(s.b.ctx, list[0].Epoch, lagMax) // The values are unusable until this node has applied their epoch.
 	return list[0], true
 }
 
-// ahead answers kindAhead: it gives a node values that the node will hand out on its own, as one
-// fetch, or none.
+// ahead handles kindAhead. It replies with one block of values for the node cache, or with none.
 func (s *Server) ahead(ctx context.Context, q *request) ([]byte, error) {
 	seq, err := s.sequence(q.id)
 	if err != nil {

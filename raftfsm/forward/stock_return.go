@@ -10,18 +10,17 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// A node that stops gives back what it has in stock. So a clean stop skips no value of sequences
-// with order "node" either, if the nodes behind it in line return theirs, too (see
-// allocator.Return).
+// A node that shuts down returns its node caches to the leader. A clean shutdown therefore skips no values of an
+// order=node sequence, provided that the nodes that fetched later values return theirs too (see allocator.Return).
 
 const (
-	// returnLimit is how long a node that stops tries to give its stock back.
+	// returnTimeout limits the time that a shutdown spends returning the node caches.
 	returnLimit = time.Second
-	// returnMost is how many sequences are in one message.
+	// maxReturnedBlocks is the maximum number of blocks in one kindReturn request.
 	returnMost = 1 << 12
 )
 
-// returnStocks gives everything back to the leader.
+// returnCaches returns the values in all node caches to the leader.
 func (b *Backend) returnStocks() {
 	list := b.takeStocks()
 	if len(list) == 0 {
@@ -37,13 +36,13 @@ func (b *Backend) returnStocks() {
 			answer: func(*reply) {},
 		})
 		if err != nil {
-			return // a leader of the release before, or none: what is left is skipped
+			return // There is no leader, or it runs an older release. The remaining values are skipped.
 		}
 		list = list[n:]
 	}
 }
 
-// takeStocks empties the stocks of all sequences; the newest values of each come first.
+// drainCaches empties all node caches and returns their blocks, newest first for each sequence.
 func (b *Backend) takeStocks() (list []allocator.Returned) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -53,7 +52,7 @@ func (b *Backend) takeStocks() (list []allocator.Returned) {
 		for i := len(k.blocks) - 1; i >= 0; i-- {
 			list = append(list, allocator.Returned{ID: id, Epoch: k.epoch, Block: k.blocks[i]})
 		}
-		k.serial++ // a refill under way is void
+		k.serial++ // Invalidate any refill in flight.
 		k.blocks, k.left = nil, 0
 		k.any.Store(false)
 		k.mu.Unlock()
@@ -61,7 +60,7 @@ func (b *Backend) takeStocks() (list []allocator.Returned) {
 	return list
 }
 
-// takeBack gives values back to the sequences of the node that leads.
+// returnValues passes returned blocks to the allocator on the leader.
 func takeBack(n Node, list []allocator.Returned) {
 	for _, r := range list {
 		if s := n.Sequence(r.ID); s != nil {
@@ -70,7 +69,7 @@ func takeBack(n Node, list []allocator.Returned) {
 	}
 }
 
-// returned answers kindReturn.
+// returned handles kindReturn.
 func (s *Server) returned(_ context.Context, q *request) ([]byte, error) {
 	takeBack(s.node, q.returned)
 	return nil, nil

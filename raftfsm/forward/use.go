@@ -17,40 +17,40 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// The leader counts how sequences are used (package usage). What it can't see the other nodes report:
-// who their sessions are, and which values these had cached and will not hand out. The answer has what
-// changed in the leader's table, so every node has a copy of it.
+// The leader keeps the usage statistics of sequences (see package usage). Followers report the information that the
+// leader lacks: the details of their sessions, and the cached values that they have discarded. The reply contains
+// the changes to the leader's statistics, so every node has a copy.
 
-// reporter has what this node is to tell the leader.
+// reporter holds the statistics that this node has yet to report to the leader.
 type reporter struct {
-	who atomic.Pointer[func(session uint32) engine.Holder] // see Identify
+	who atomic.Pointer[func(session uint32) engine.Holder] // See Identify.
 
-	stop    context.CancelFunc // ends shareUses
-	stopped chan struct{}      // closed when shareUses has returned
+	stop    context.CancelFunc // Stops shareUses.
+	stopped chan struct{}      // Closed when shareUses has returned.
 
 	mu    sync.Mutex
-	skips usage.Report       // those that are in no report yet
-	stock map[*Sequence]bool // the sequences of which this node may have a stock
+	skips usage.Report       // Skipped values that are not in a report yet.
+	stock map[*Sequence]bool // Sequences whose node cache may be non-empty.
 
-	// The rest belongs to the goroutine of shareUses, and to reportLast after that has returned.
-	last         usage.Report // the report that is sent, again and again until there is an answer
-	sent         bool         // there was none yet
-	queuedEnd    uint64       // position in the outbox after the runs of last
-	life, serial uint64       // of the last copy
+	// The remaining fields are used only by shareUses, and by reportLast after shareUses has returned.
+	last         usage.Report // The current report, which is resent until it is acknowledged.
+	sent         bool         // last has been sent but not acknowledged.
+	queuedEnd    uint64       // Position in the outbox just after the records in last.
+	life, serial uint64       // Version of the last copy of the statistics received.
 }
 
 const (
-	// usesEvery is how often the leader counts.
+	// usesEvery is the interval at which the leader updates the statistics.
 	usesEvery = time.Second
-	// oldLeaderPause is the time until the next report to a leader that does not know reports.
+	// oldLeaderPause is the delay between reports if the leader's release does not support them.
 	oldLeaderPause = 10 * time.Second
-	// reportRetry is the time until a report is sent again while the leader is changing.
+	// reportRetry is the delay before a report is resent during a leader change.
 	reportRetry = 50 * time.Millisecond
-	// mostSkips is how many sequences a report has at most.
+	// maxSkips is the maximum number of entries for skipped values in one report.
 	mostSkips = 10_000
 )
 
-// Identify sets what tells who the sessions of this node are.
+// Identify sets the function that looks up the role, application and address of a session on this node.
 func (b *Backend) Identify(who func(session uint32) engine.Holder) { b.reporter.who.Store(&who) }
 
 func (b *Backend) holder(session uint32) engine.Holder {
@@ -60,8 +60,8 @@ func (b *Backend) holder(session uint32) engine.Holder {
 	return engine.Holder{}
 }
 
-// Unused records that values were discarded from the cache of a session, or from the node cache if
-// session is 0. counted reports whether the statistics have counted them as allocated.
+// Unused records that values were discarded from a session cache, or from the node cache if session is 0. counted
+// reports whether the statistics have counted them as allocated.
 func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool) {
 	if counted {
 		s.skip(b.Count(), why)
@@ -75,7 +75,7 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 	}
 }
 
-// skip is Unused for the statistics alone.
+// skip counts n values as skipped in the statistics. Unlike Unused, it creates no allocation record.
 func (s *Sequence) skip(n uint64, why engine.SkipReason) {
 	if s.b.usage == nil || n == 0 {
 		return
@@ -101,7 +101,7 @@ func (r *reporter) takeSkips() []usage.Skip {
 	return list
 }
 
-// stocked notes that this node has taken values of a sequence ahead.
+// addCached records that a sequence's node cache has been refilled.
 func (r *reporter) stocked(s *Sequence) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +111,7 @@ func (r *reporter) stocked(s *Sequence) {
 	r.stock[s] = true
 }
 
-// held returns what this node has in stock.
+// held returns the number of values in each non-empty node cache.
 func (r *reporter) held() (list []usage.Skip) {
 	r.mu.Lock()
 	stock := slices.Collect(maps.Keys(r.stock))
@@ -142,16 +142,17 @@ func (b *Backend) startReports() {
 	})
 }
 
-// shareUses counts while this node leads, and reports to the leader otherwise.
+// shareUses runs until ctx is canceled. It updates the statistics while this node is the leader, and sends reports
+// to the leader otherwise.
 func (b *Backend) shareUses(ctx context.Context) {
 	for ctx.Err() == nil {
 		r := b.route.Load()
 		err := b.share(ctx, r, false)
-		_ = b.usage.Save(false) // statistics are no reason to trouble anybody
+		_ = b.usage.Save(false) // A failure to save statistics is not worth reporting.
 		pause := usesEvery
 		switch {
 		case err == nil && !r.self:
-			continue // the leader has kept the report waiting
+			continue // The leader has already delayed its reply, so do not sleep.
 		case sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported:
 			pause = oldLeaderPause
 		case errors.Is(err, allocator.ErrNotServing):
@@ -167,8 +168,8 @@ func (b *Backend) shareUses(ctx context.Context) {
 	}
 }
 
-// share passes this node's skips and audit records to the leader, which may be this node. If last is
-// set, the leader answers at once.
+// share passes this node's counts of skipped values and its allocation records to the leader, which may be this
+// node. If last is set, the leader replies without its usual delay.
 func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	switch {
 	case r.self:
@@ -181,8 +182,8 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	return b.report(ctx, r, last)
 }
 
-// withdrawReport takes back the skips of a report that no leader has answered. Its audit records are
-// still in the outbox.
+// withdrawReport abandons an unacknowledged report, and queues its counts of skipped values again. Its allocation
+// records are still in the outbox.
 func (b *Backend) withdrawReport() {
 	if m := &b.reporter; m.sent {
 		m.sent = false
@@ -190,22 +191,23 @@ func (b *Backend) withdrawReport() {
 	}
 }
 
-// countUses has the table count, and say who the sessions of this node are. The node must lead.
+// countUses updates the statistics from the allocator and from this node's own sessions. This node must be the
+// leader.
 func (b *Backend) countUses() {
 	b.usage.Count(b.node.Uses)
 	b.usage.Hold(b.gateway, b.reporter.held())
 	b.usage.Abandon()
 	if skips := b.reporter.takeSkips(); !b.usage.Unused(skips...) {
-		b.reporter.addSkips(skips...) // for the next leader
+		b.reporter.addSkips(skips...) // Keep them for the next leader.
 	}
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == 0 }) {
 		b.usage.Name(owner, b.holder(uint32(owner)))
 	}
 }
 
-// reportLast delivers the remaining skips and audit records of a node that is stopping, and tells the
-// leader that the node cache is empty. Whatever it cannot deliver is saved with the statistics, and is
-// delivered after the next start.
+// reportLast sends a node's final report during shutdown. The report has the remaining counts of skipped values and
+// allocation records, and states that the node caches are empty. Anything that cannot be delivered is saved with
+// the statistics and sent after the next start.
 func (b *Backend) reportLast() {
 	if b.usage == nil {
 		return
@@ -217,7 +219,7 @@ func (b *Backend) reportLast() {
 	ctx, cancel := context.WithTimeout(b.ctx, returnLimit)
 	defer cancel()
 	for ctx.Err() == nil {
-		repeated := m.sent // an unanswered report is sent again unchanged, so another one must follow it
+		repeated := m.sent // An unacknowledged report is resent unchanged, so another one must follow it.
 		err := b.share(ctx, b.route.Load(), true)
 		queued, _, _ := b.usage.Queued()
 		if len(queued) == 0 && (err != nil || !repeated) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
@@ -231,13 +233,13 @@ func (b *Backend) reportLast() {
 	b.usage.Defer(m.takeSkips())
 }
 
-// answer is the answer to a report.
+// reportReply is the leader's reply to a report.
 type answer struct {
 	usage.Copy
-	Who []uint32 // the sessions that the next report is to name
+	Who []uint32 // Sessions whose details the next report should include.
 }
 
-// report sends a report to the leader. Until one is answered, it sends the same report again.
+// report sends a report to the leader. If the previous report was not acknowledged, it sends that one again.
 func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	m := &b.reporter
 	b.usage.Queue(b.takeBlocks()...)
@@ -273,8 +275,8 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	return nil
 }
 
-// report answers kindReport. It keeps the report waiting for a second, so that somebody who looks at the
-// statistics meanwhile can have a new one at once.
+// report handles kindReport. It delays the reply for up to a second (long polling). When a client queries the
+// statistics, the leader replies early, which makes the follower send a fresh report immediately.
 func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	b := s.own
 	if b == nil || b.usage == nil {
@@ -286,7 +288,7 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	}
 	over := s.node.LeaderChanged()
 	gateway := s.gateways.owner(q.gateway, 0)
-	b.countUses() // what the report is about
+	b.countUses() // First count the allocations that the report refers to.
 	for session, h := range r.Names {
 		b.usage.Name(gateway|uint64(session), h)
 	}
@@ -314,8 +316,8 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// SequenceUses returns the statistics of the sequences of a database that have been used. If the
-// leader runs a release without statistics, it returns this node's last copy, marked as estimated.
+// SequenceUses returns the usage statistics of a database's sequences, omitting those that have never been used. If
+// the leader runs a release without statistics, it returns this node's last copy, marked as estimated.
 func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses []engine.SequenceUse, err error) {
 	if b.usage == nil {
 		return nil, nil
@@ -341,7 +343,8 @@ func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses [
 	return uses, err
 }
 
-// gatherUses has all nodes report, and returns what is known then. This node must lead.
+// gatherUses collects a fresh report from every node, and returns the updated statistics. This node must be the
+// leader.
 func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine.SequenceUse, error) {
 	if !b.node.Serving() {
 		return nil, allocator.ErrNotServing
@@ -349,7 +352,7 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 	b.countUses()
 	complete := b.usage.Gather(ctx)
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
-		b.usage.Gather(ctx) // a report was on its way when it was asked who they are
+		b.usage.Gather(ctx) // A second round gets the session details that the first one requested.
 	}
 	if err := b.keepBlocks(); err != nil {
 		return nil, err
@@ -379,8 +382,8 @@ func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// Replicated returns the position that the log has of a sequence. A sequence that is not among the
-// SequenceUses goes on from there.
+// Replicated returns a sequence's replicated position. A sequence that SequenceUses does not list will continue
+// from this position.
 func (b *Backend) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	return b.node.Replicated(id)
 }

@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// Numbers travel as varints (signed ones zigzag), strings and bytes behind their
-// length. There are no optional fields: what has to change gets a new kind.
+// In messages, integers are encoded as varints (zigzag if signed), and strings and byte slices are length-prefixed.
+// There are no optional fields: a format change requires a new kind of request.
 
 var errMalformed = errors.New("malformed message")
 
@@ -15,7 +15,7 @@ func appendBytes[T ~string | ~[]byte](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// reader reads a message. After an error it returns zeros; end tells.
+// reader decodes a message. After an error, all methods return zero values and end reports the error.
 type reader struct {
 	b      []byte
 	failed bool
@@ -79,7 +79,7 @@ func (r *reader) bool() bool {
 	return v == 1
 }
 
-// bytes returns a part of the message.
+// bytes reads a length-prefixed byte slice. The result shares memory with the message.
 func (r *reader) bytes() []byte {
 	n := r.uint()
 	if n > uint64(len(r.b)) {
@@ -93,7 +93,8 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) string() string { return string(r.bytes()) }
 
-// count reads how many elements follow, each at least one byte long.
+// count reads the length of a list. It fails if the length exceeds limit or the number of remaining bytes, since
+// each element takes at least one byte.
 func (r *reader) count(most uint64) int {
 	n := r.uint()
 	if n > most || n > uint64(len(r.b)) {

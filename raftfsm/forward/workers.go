@@ -9,8 +9,8 @@ import (
 	"seqd/raftfsm/workers"
 )
 
-// Workers leases, renews, releases or lists the worker IDs of a database. If the leader is lost while it
-// leases one, another one is leased: the first comes back when its time is over.
+// Workers leases, renews, releases or lists the worker IDs of a database. If the leader fails during a lease
+// request, the retry may lease a second ID. The first one becomes available again when it expires.
 func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) (ids []engine.LeasedID, err error) {
 	o := &operation{
 		kind:    kindWorkers,
@@ -23,7 +23,7 @@ func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.Wor
 		answer: func(p *reply) { ids = p.body.leasedIDs() },
 	}
 	if err = b.run(ctx, o); err == nil && q.Do == engine.WorkerRelease && len(ids) == 0 && o.inDoubt {
-		err = sqlstate.UnknownOutcome(nil) // The lease has ended, but an earlier attempt may have ended it.
+		err = sqlstate.UnknownOutcome(nil) // The lease no longer exists, but an earlier attempt may have released it.
 	}
 	return ids, err
 }

@@ -20,17 +20,17 @@ type Clock struct {
 	mu   sync.Mutex // Held while base is replaced.
 }
 
-// instant is a reading of the monotonic clock and of the wall clock.
+// instant is a simultaneous reading of the monotonic clock and the wall clock.
 type instant struct{ monotonic, wall time.Duration }
 
-// calibration is the reading of the boot clock at an instant.
+// calibration records what the boot clock read at a given instant.
 type calibration struct {
 	at   instant
 	boot time.Duration
 }
 
-// tolerance is the largest error of a calibration, and the shortest suspend that is noticed. It is
-// negligible next to the 240 ms by which a lease ends early.
+// tolerance is the maximum error of a calibration, and the shortest suspend that is detected. It is negligible
+// compared with the safety margin of a lease (240 ms).
 const tolerance = time.Millisecond
 
 // NewClock returns a Clock that follows BootClock.
@@ -42,7 +42,7 @@ func NewClock() *Clock {
 	}}
 }
 
-// Now returns the time since the machine started, including the time in which it was suspended.
+// Now returns the time since the machine booted, including time spent suspended.
 func (c *Clock) Now() time.Duration {
 	now := c.read()
 	if base := c.base.Load(); base != nil && inStep(base.at, now) {
@@ -56,7 +56,8 @@ func inStep(from, to instant) bool {
 	return (to.wall - from.wall - (to.monotonic - from.monotonic)).Abs() < tolerance
 }
 
-// calibrate reads the boot clock. It tries again if the process was interrupted around the reading.
+// calibrate reads the boot clock and stores a new calibration. It retries if the process was interrupted during the
+// reading.
 func (c *Clock) calibrate() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,18 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootClock returns the time since the machine started, including the time in which it was
-// suspended.
+// BootClock returns the time since the machine booted, including time spent suspended.
 func BootClock() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("the boot clock can't be read: " + err.Error()) // it is in every kernel since 2.6.39
+		panic("the boot clock can't be read: " + err.Error()) // CLOCK_BOOTTIME exists since Linux 2.6.39.
 	}
 	return time.Duration(t.Nano())
 }
 
-// BootID tells this boot of the machine from every other one, "" if there is no
-// telling.
+// BootID returns a string that uniquely identifies the current boot of the machine, or "" if it is unavailable.
 func BootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -6,10 +6,9 @@ import "time"
 
 var started = time.Now()
 
-// BootClock is a monotonic clock. Where it stops while the machine is suspended,
-// a suspended leader of several may hand out values out of order.
+// BootClock returns a monotonic time. On systems where this clock stops during a suspend, a cluster's leader may
+// return values out of order after it resumes.
 func BootClock() time.Duration { return time.Since(started) }
 
-// BootID tells this boot of the machine from every other one; here there is no
-// telling.
+// BootID returns "", because this operating system has no supported way to identify a boot.
 func BootID() string { return "" }

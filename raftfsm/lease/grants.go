@@ -5,78 +5,84 @@ import (
 	"time"
 )
 
-// A node uses its own catalog, and the values that its sessions have cached (CACHE), without asking
-// the leader. DDL makes that catalog outdated, and setval, ALTER and DROP invalidate those values.
-// Such a change must not be acknowledged while any node may still use the old state, or a value could
-// be returned twice. But a node learns of the change when it applies it, which is later, and for a
-// node that is cut off much later. What follows says "values", and holds for the catalog as well.
+// CacheLeases is the leader's table of cache leases.
 //
-// So a node hands out such values only under a grant. It reads its clock, Asked, and
-// asks the leader, which notes who asks, and answers with D and the log index of the
-// last such change. From when the node has applied that index until Asked + 0.8 D it may
-// hand out values of the epochs that it knows. Before a leader acknowledges a change
-// that voids values elsewhere it waits until each node that has a grant says that it
-// has applied the change (with its next request for a grant), or D has passed since
-// it last asked.
+// A node uses its local catalog and its cached sequence values without asking the leader. DDL makes that catalog
+// stale, and setval, ALTER SEQUENCE and DROP SEQUENCE invalidate those values. A node learns of such a change only
+// when it applies the Raft log entry, which can be much later if the node is partitioned.
 //
-//   - A node that is paused between looking at its clock and handing out: the session
-//     looks after its client's request has arrived. The value counts as taken at that
-//     reading, when no change had been acknowledged of which the node did not know.
-//   - A node that is cut off: its grant ends by its own clock, 0.8 D after it asked,
-//     before D is over by the leader's. Clocks' rates matter as with the leader's lease.
-//   - A leader that was deposed: it notes the grant first, then looks whether its own
-//     lease holds, then answers. So whoever has a grant from it asked before its lease
-//     ended. Its successor does not know these grants. It assumes that every node got
-//     one at the end of the old lease, so changes have to wait until D after that end.
-//   - The leader's own sessions look at its lease instead: a successor serves after it.
-//   - A cluster of a single node has nobody to wait for, not even after a restart: to
-//     become one it waits until the other's grant is over (Bar).
+// Invariant: the leader does not acknowledge such a change while any node may still use the old state. Otherwise a
+// duplicate value could be returned.
+//
+// A node therefore uses its catalog and cached values only while it holds a cache lease. To get one, the node reads
+// its clock (call that time T) and asks the leader. The leader registers the node, and replies with the lease
+// duration D and the log index of the last invalidating change. The cache lease is valid from the moment the node
+// has applied that index until T + 0.8 D. Before the leader acknowledges an invalidating change, it waits for every
+// node that holds a cache lease: either the node reports in its next renewal that it has applied the change, or D
+// has passed since its last request.
+//
+// The protocol handles the following cases:
+//
+//   - A node is paused between checking its clock and returning a value. The session checks the clock after the
+//     client's request has arrived, so the value counts as allocated at the time of the check. At that time the
+//     node knew of every acknowledged change.
+//   - A node is partitioned. Its cache lease expires after 0.8 D on its own clock, which is before D has passed on
+//     the leader's clock. The assumption about clock rates is the same as for the leader lease.
+//   - A leader has been deposed. A leader first registers the node, then checks its own leader lease, and then
+//     replies, so every cache lease was requested before the leader lease expired. The successor does not know
+//     these cache leases. It assumes that every node got one just as the old leader lease expired, and delays
+//     changes until D after that time.
+//   - The leader's own sessions check the leader lease instead, because no successor serves before it expires.
+//   - A single-node cluster never waits, not even after a restart. Before a cluster shrinks to one node, it waits
+//     for all cache leases to expire (see SetDisabled).
 type Grants struct {
 	now func() time.Duration
 
 	mu      sync.Mutex
 	barred  bool
-	unknown time.Duration       // grants of earlier leaders may be in use until then
-	nodes   map[uint64]*grantee // by gateway, which is one run of a node's process
-	changed chan struct{}       // closed when a node is known to have applied more
+	unknown time.Duration       // Time until which cache leases from earlier leaders may be in use.
+	nodes   map[uint64]*grantee // Keyed by gateway ID, which identifies one process of a node.
+	changed chan struct{}       // Closed when a node reports a higher applied index.
 }
 
-// grantee is a node that may have a grant.
+// leaseholder is a node that may hold a cache lease.
 type grantee struct {
-	until   time.Duration // when its newest one has ended
-	applied uint64        // what the node had applied when it asked last
+	until   time.Duration // Expiry time of the node's latest cache lease.
+	applied uint64        // Highest applied log index that the node has reported.
 }
 
-// NewGrants returns a table without grants.
+// NewCacheLeases returns an empty table.
 func NewGrants(now func() time.Duration) *Grants {
 	return &Grants{now: now, nodes: map[uint64]*grantee{}, changed: make(chan struct{})}
 }
 
-// Open begins a leadership. Grants of earlier leaders may be in use until unknown. What this node
-// itself has granted in an earlier leadership stays known.
+// Open is called when this node becomes the leader. Cache leases issued by earlier leaders may be in use until the
+// time unknown. The table keeps the leases that this node issued in its own earlier terms.
 func (g *Grants) Open(unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.unknown = max(g.unknown, unknown)
 }
 
-// Bar(true) stops the giving of grants, Bar(false) allows it again.
+// SetDisabled stops or resumes issuing cache leases.
 func (g *Grants) Bar(barred bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.barred = barred
 }
 
-// Barred tells whether nobody gets a grant.
+// Disabled reports whether issuing cache leases is disabled.
 func (g *Grants) Barred() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.barred
 }
 
-// Note notes that a node is about to get a grant for d, and what the node has applied. It returns
-// false if the node must not get one. The caller must read the index that the grant is for after
-// this call. Then a change is either known to the grant, or finds the grant here.
+// Register records that a node is about to get a cache lease of duration d, and the log index that the node has
+// applied. It returns false if issuing is disabled.
+//
+// The caller must read the index of the last invalidating change after this call. That order ensures that every
+// change is either covered by the index or finds the lease in the table.
 func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -88,7 +94,7 @@ func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 	if x == nil {
 		for id, old := range g.nodes {
 			if old.until <= now {
-				delete(g.nodes, id) // its process has ended, or it has not asked for long
+				delete(g.nodes, id) // The process has exited or stopped renewing.
 			}
 		}
 		x = &grantee{}
@@ -103,8 +109,8 @@ func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 	return true
 }
 
-// Wait returns true when no node can hand out values any more that the entry at index has voided.
-// That entry must have been applied. Wait returns false if stop is closed before.
+// Wait blocks until no node can still use state that the log entry at index invalidated. The entry must already
+// have been applied on this node. Wait returns false if stop is closed first.
 func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
 	pending, unknown := g.behind(index)
 	for {
@@ -134,8 +140,8 @@ func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
 	}
 }
 
-// behind returns the nodes that may not have applied index, with the end of their grants. Later
-// grants need no look, since they are for index or more.
+// lagging returns the nodes that may not have applied index, with the expiry times of their cache leases. Leases
+// issued later can be ignored, because they become valid only once the node has applied index.
 func (g *Grants) behind(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -148,7 +154,7 @@ func (g *Grants) behind(index uint64) (pending map[uint64]time.Duration, unknown
 	return pending, g.unknown
 }
 
-// Left returns for how long any grant can still be in use, those of earlier leaders included.
+// Left returns the time until all cache leases have expired, including those issued by earlier leaders.
 func (g *Grants) Left() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,25 +1,25 @@
-// Package lease decides when a leader may serve from memory (Holder, Waiter), and
-// when any node may hand out values that its sessions have cached (Grants). It is
-// pure: no goroutine, no clock of its own, no raft.
+// Package lease decides when a leader may serve requests from memory (the leader lease: Holder and Waiter), and
+// when any node may use its catalog and cached values (the cache lease: CacheLeases). The package starts no
+// goroutines and does not depend on Raft. Callers supply the clock.
 //
-// A leader proposes an entry that says "I hold the lease for D", having read its
-// clock first: that reading is Asked. Once the entry is applied the leader serves
-// from memory until Asked + 0.8 D. Everybody else who comes to lead waits D from when
-// it received the last such entry of another holder before serving anything, and
-// before proposing a lease of its own. So the times in which two leaders serve do
-// not overlap, although a leader that is paused or cut off does not know that it
-// was deposed.
+// To get the leader lease, a leader reads its clock (call that time T) and then proposes a Raft log entry that
+// claims the lease for a duration D. Once the entry is applied, the leader serves from memory until T + 0.8 D. Any
+// other node that becomes the leader waits until D has passed since it received the last such entry. Until then it
+// serves nothing and proposes no lease of its own.
 //
-// What this rests on, and what not:
-//   - No value comes twice and no change is lost whatever clocks do: reservations
-//     and the log's terms see to that. The lease is about order alone.
-//   - Two clocks may run up to 10 % wrong in opposite directions: 0.8 / 0.9 of D
-//     ends before 1.0 / 1.1 of D. Where they start, and jumps of the time of day,
-//     do not matter: no reading is compared with one of another machine.
-//   - The holder's clock must go on while the machine is suspended (BootClock).
-//   - A hypervisor that stops the guest's clocks is not covered.
+// Invariant: the periods in which two leaders serve never overlap, even if a paused or partitioned leader does not
+// know that it has been deposed.
 //
-// The checked models of all this are in model_test.go and grants_model_test.go.
+// The assumptions are as follows:
+//   - Uniqueness and durability do not depend on clocks. Reservations and Raft terms guarantee them. The leader
+//     lease only guarantees the order of values.
+//   - Two clocks may each drift by up to 10% in opposite directions, because 0.8 D / 0.9 is less than D / 1.1.
+//     Clock offsets and jumps of the wall clock do not matter, because readings from different machines are never
+//     compared.
+//   - The holder's clock must keep running while the machine is suspended (see BootClock).
+//   - A hypervisor must not stop the guest's clocks.
+//
+// The protocols are model-checked in model_test.go and cache_lease_model_test.go.
 package lease
 
 import (
@@ -28,49 +28,50 @@ import (
 	"time"
 )
 
-// The figures of a lease.
+// Timing of the leader lease.
 const (
-	// Duration is D.
+	// Duration is the length of a lease, called D in the package comment.
 	Duration = 1200 * time.Millisecond
-	// RenewEvery is how often a lease in use is renewed, before it gets short.
+	// RenewEvery is the interval at which a lease in use is renewed.
 	RenewEvery = 400 * time.Millisecond
-	// WarmFor is how long an unused lease is kept up.
+	// WarmFor is how long a lease continues to be renewed after its last use.
 	WarmFor = 10 * time.Second
 )
 
-// Serve returns for how long the holder of a lease of duration d may serve: 0.8 d.
+// UsableFor returns how long the holder may use a lease of duration d, which is 0.8 d. The remainder is a margin
+// for clock drift.
 func Serve(d time.Duration) time.Duration { return d * 8 / 10 }
 
-// Record is what the log says about the lease.
+// Record is a leader lease as stored in the Raft log.
 type Record struct {
-	Holder string // node ID; "" if there never was a lease
-	Boot   string // the boot of the machine, or the life of the process, that holds it
-	Term   uint64 // the raft term in which the holder led
-	// Millis is the duration, in ms. 0: the holder gave the lease back.
+	Holder string // Node ID of the holder; "" if no lease was ever taken.
+	Boot   string // Identifies the holder's machine boot or, failing that, its process.
+	Term   uint64 // Raft term in which the holder was the leader.
+	// Millis is the duration in milliseconds. Zero means that the holder released the lease.
 	Millis uint64
 }
 
-// Duration returns for how long other nodes wait before they serve.
+// Duration returns how long other nodes must wait before they serve.
 func (r Record) Duration() time.Duration { return time.Duration(r.Millis) * time.Millisecond }
 
-// Holder is the leader's side: whether it may serve from memory now.
+// Holder tracks the leader lease on the leader, and reports whether the node may serve from memory.
 type Holder struct {
 	now    func() time.Duration
 	exempt atomic.Bool
-	until  atomic.Int64 // when the right to serve ends, by now; 0: there is none
-	used   atomic.Bool  // since the last call of Due
+	until  atomic.Int64 // Clock reading at which the lease expires; 0 if there is no lease.
+	used   atomic.Bool  // The lease has been used since the last call of Due.
 
 	mu       sync.Mutex
-	term     uint64        // 0: no leadership, whatever is applied
-	asked    time.Duration // when the newest lease was asked for
+	term     uint64        // Current term as leader; 0 if not the leader.
+	asked    time.Duration // Time at which the latest lease was requested.
 	lastUsed time.Duration
 }
 
-// NewHolder returns a holder without a lease. now is the machine's BootClock.
+// NewHolder returns a Holder without a lease. The clock now must keep running during a suspend, as BootClock does.
 func NewHolder(now func() time.Duration) *Holder { return &Holder{now: now} }
 
-// Open begins a leadership. An exempt one needs no lease: its node is the only voter, so that
-// nobody can be elected without its consent.
+// Open is called when this node becomes the leader in a term. An exempt leader needs no lease: it is the only
+// voter, so no other node can be elected without its vote.
 func (h *Holder) Open(term uint64, exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -79,8 +80,8 @@ func (h *Holder) Open(term uint64, exempt bool) {
 	h.exempt.Store(exempt)
 }
 
-// Close ends the leadership. From then on Holds says no, even if an entry that was proposed before
-// is applied later. A lease may be given back only after that.
+// Close is called when this node stops being the leader. Afterward Holds returns false, even if a lease entry that
+// was proposed earlier is still applied. The lease must not be released in the Raft log before Close.
 func (h *Holder) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,19 +90,19 @@ func (h *Holder) Close() {
 	h.exempt.Store(false)
 }
 
-// Exempt changes whether the leadership needs a lease. Before a second voter is added the
-// leadership must need a lease, and have one.
+// Exempt sets whether the leader may serve without a lease. Before a second voter is added, the leader must give up
+// the exemption and acquire a lease.
 func (h *Holder) Exempt(exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.exempt.Store(exempt && h.term != 0)
 }
 
-// Exempted tells whether the leadership needs no lease.
+// Exempted reports whether the leader may serve without a lease.
 func (h *Holder) Exempted() bool { return h.exempt.Load() }
 
-// Applied tells the holder that a lease entry was applied. asked is the reading of the clock
-// before the entry was proposed. Applied returns true if the entry belongs to this leadership.
+// Applied extends the lease after a lease entry has been applied. asked is the clock reading from before the entry
+// was proposed. Applied reports whether the entry is a lease of the current term; other entries are ignored.
 func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,8 +114,8 @@ func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	return true
 }
 
-// Holds tells whether the node may serve from memory at this moment. Ask it after a value was
-// taken and before it is given away.
+// Holds reports whether the node may serve from memory at this moment. The check must come after the client's
+// request has arrived and before a value is returned to the client.
 func (h *Holder) Holds() bool {
 	if h.exempt.Load() {
 		return true
@@ -126,8 +127,8 @@ func (h *Holder) Holds() bool {
 	return until != 0 && int64(h.now()) < until
 }
 
-// Due tells whether the lease is to be renewed now. That is so if the lease is in use, and was
-// last asked for at least every ago. The caller asks regularly.
+// Due reports whether the lease should be renewed now: it was used within WarmFor, and at least the interval every
+// has passed since it was last requested. The caller polls Due regularly.
 func (h *Holder) Due(every time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// Waiter tells a new leader how long it has to wait for its predecessor's lease. Every node has
-// one. It hears of every applied lease entry, also while the log is replayed.
+// Waiter computes how long a new leader must wait for its predecessor's lease to expire. Every node has one, which
+// is notified of every applied lease entry, including during replay of the Raft log.
 type Waiter struct {
 	now        func() time.Duration
 	node, boot string
 
 	mu     sync.Mutex
 	record Record
-	until  time.Duration // when the record's holder serves no more, as seen from here
+	until  time.Duration // Local time by which the lease in record has certainly expired.
 }
 
-// NewWaiter returns the waiter of a node. boot tells this boot of the machine from
-// every other one. now may be any monotonic clock: one that stops in a suspend
-// only makes the wait longer.
+// NewWaiter returns the Waiter for a node. boot identifies the current boot of the machine. now may be any
+// monotonic clock: a clock that stops during a suspend only lengthens the wait.
 func NewWaiter(node, boot string, now func() time.Duration) *Waiter {
 	return &Waiter{now: now, node: node, boot: boot}
 }
 
-// Applied tells the waiter of a lease entry, in log order, and when this node received it. It is
-// also called after a snapshot was restored, with the last lease in it. Then received is the
-// present time, as if the lease had just been asked for. A lease that comes behind its own release
-// in the log is in force again.
+// Applied records a lease entry and the time at which this node received it. Entries must be passed in log order. A
+// lease entry that follows a release in the log takes effect normally.
+//
+// After a snapshot is restored, Applied is called with the snapshot's lease and the current time, as if the lease
+// had just been requested.
 func (w *Waiter) Applied(r Record, received time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -35,15 +35,16 @@ func (w *Waiter) Applied(r Record, received time.Duration) {
 	case r.Millis == 0:
 		until = 0
 	case r.Holder == w.record.Holder && r.Boot == w.record.Boot:
-		until = max(until, w.until) // should D ever become smaller
+		until = max(until, w.until) // A renewal with a shorter duration must not shorten the wait.
 	}
 	w.record, w.until = r, until
 }
 
-// Wait returns how much longer a leader has to wait before it may serve. This node's own lease is
-// no reason to wait. Either this process has stopped serving before, or an earlier process on this
-// boot of the machine had the lease. That process is gone, since this one has the data folder's
-// lock.
+// Wait returns how much longer a new leader must wait before it may serve.
+//
+// A node does not wait for its own lease. That lease belonged either to this process, which has already stopped
+// serving, or to an earlier process since the same boot. The earlier process has exited, because this one holds the
+// lock on the data directory.
 func (w *Waiter) Wait() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,9 +55,8 @@ func (w *Waiter) Wait() time.Duration {
 	return max(0, w.until-w.now())
 }
 
-// Ended returns when the last holder's lease ended, as seen from here. It returns the present time
-// if the lease was given back, or was this node's own. Whoever led before this node served until
-// then at most.
+// Ended returns an upper bound, on the local clock, for the time at which the previous leader stopped serving. This
+// is the expiry time of the last lease, or the current time if that lease was released or was this node's own.
 func (w *Waiter) Ended() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,15 +68,14 @@ func (w *Waiter) Ended() time.Duration {
 	return min(w.until, now)
 }
 
-// Record returns the last lease entry.
+// Record returns the last applied lease entry.
 func (w *Waiter) Record() Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.record
 }
 
-// Left returns for how long the last holder may still serve, as far as this node can tell. The
-// holder may be this node.
+// Left returns an upper bound for how much longer the last lease holder may serve. The holder may be this node.
 func (w *Waiter) Left() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

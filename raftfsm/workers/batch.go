@@ -11,21 +11,21 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A fleet starts all of its processes at once, and each takes a number. So whatever has come while one
-// commit was under way goes into the next one together.
+// Many clients often start at the same time, and each leases a worker ID. Requests are therefore batched: all
+// requests that arrive while one commit is in flight go into the next commit.
 
-// Most is how many worker IDs of a database can be leased at a time.
+// MaxLeases is the maximum number of worker IDs that can be leased in one database at the same time.
 const Most = 10_000
 
-// change is a request that changes the state.
+// change is a queued request that modifies the replicated state.
 type change struct {
 	database engine.OID
 	request  engine.WorkerRequest
-	leased   *engine.WorkerID // the outcome of this one, once it is committed
+	leased   *engine.WorkerID // The worker ID that was leased or released; valid after the commit.
 	done     chan error
 }
 
-// change puts a request into the queue, and returns its outcome.
+// change queues a request and waits for its result.
 func (p *Pools) change(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	c := &change{database: database, request: q, done: make(chan error, 1)}
 	p.mu.Lock()
@@ -57,7 +57,7 @@ func (p *Pools) withdraw(c *change) bool {
 	return i >= 0
 }
 
-// put puts a change into the queue. mu must be held.
+// enqueue appends a change to the queue, and starts the work goroutine if necessary. p.mu must be held.
 func (p *Pools) put(c *change) {
 	p.queue = append(p.queue, c)
 	if !p.busy {
@@ -66,7 +66,7 @@ func (p *Pools) put(c *change) {
 	}
 }
 
-// work goes through the queue, and ends with it.
+// work commits one batch at a time until the queue is empty.
 func (p *Pools) work() {
 	for {
 		p.mu.Lock()
@@ -81,13 +81,13 @@ func (p *Pools) work() {
 		if writes := b.list(); len(writes) > 0 {
 			err = p.config.Commit(context.Background(), &engine.Commit{Database: b.database, Writes: writes})
 		} else if len(b.changes) > 0 {
-			err = p.config.Confirm(context.Background()) // that nothing had to be done is only known to a leader
+			err = p.config.Confirm(context.Background()) // Only the leader can know that there is nothing to change.
 		}
 		p.settle(b, err)
 	}
 }
 
-// batch is a commit for several requests of one database.
+// batch combines several requests for one database into one commit.
 type batch struct {
 	database engine.OID
 	begun    time.Duration
@@ -95,20 +95,20 @@ type batch struct {
 	writes   map[engine.Key]engine.Write
 	ended    map[lease]bool
 	pools    map[string]map[int64]*number
-	lowest   map[string]int64 // below it no number of the pool is free
-	last     number           // the record of LastToken
+	lowest   map[string]int64 // For each pool, the lowest number that may be free.
+	last     number           // The record that stores the last token issued (engine.LastToken).
 	count    int
 }
 
-// number is a number that somebody has, or had.
+// number is a worker ID that is leased or has expired.
 type number struct {
 	engine.WorkerID
 	version uint64
-	touched bool // by this batch
-	over    bool // its time is
+	touched bool // This batch has leased or released the ID.
+	over    bool // The lease has expired.
 }
 
-// next makes a batch of all in the queue that is for the same database as the first. mu must be held.
+// next builds a batch from all queued changes that are for the same database as the first one. p.mu must be held.
 func (p *Pools) next() *batch {
 	b := &batch{database: p.queue[0].database, begun: p.config.Now(), writes: map[engine.Key]engine.Write{},
 		ended: map[lease]bool{}, pools: map[string]map[int64]*number{}, lowest: map[string]int64{}}
@@ -135,7 +135,7 @@ func (p *Pools) next() *batch {
 	return b
 }
 
-// read notes which numbers are leased. mu must be held.
+// read loads the database's worker IDs into the batch, and marks the expired ones. p.mu must be held.
 func (p *Pools) read(b *batch, db *engine.Database) {
 	p.meet(db)
 	for id, version := range db.WorkerIDs {
@@ -158,7 +158,7 @@ func (p *Pools) read(b *batch, db *engine.Database) {
 	}
 }
 
-// add carries out a request within the batch.
+// add applies a request to the batch. date is the current Unix time in milliseconds.
 func (b *batch) add(c *change, date int64) error {
 	id := c.request.ID
 	pool := b.pools[id.Pool]
@@ -172,7 +172,7 @@ func (b *batch) add(c *change, date int64) error {
 			c.leased = &n.WorkerID
 		}
 		return nil
-	default: // of Sweep
+	default: // An empty request from Sweep, which only triggers a batch.
 		return nil
 	}
 	if pool == nil {
@@ -211,7 +211,7 @@ func (b *batch) drop(n *number) {
 	b.writes[key] = &engine.Drop{Key: key, Expect: n.version}
 }
 
-// list returns all writes of the batch, which also removes the leases that are over.
+// list returns the batch's writes, including the removal of expired leases.
 func (b *batch) list() []engine.Write {
 	for _, pool := range b.pools {
 		for _, n := range pool {
@@ -229,8 +229,8 @@ func (b *batch) list() []engine.Write {
 	})
 }
 
-// settle ends a batch, and answers its requests. A batch whose outcome is unknown may commit at any
-// later time, so the leases that it ends must never be renewed again.
+// finish records the outcome of a batch and answers its requests. A batch whose outcome is unknown may still commit
+// at any later time, so the leases that it removes must never be renewed again.
 func (p *Pools) settle(b *batch, err error) {
 	p.mu.Lock()
 	if outcome := sqlstate.OutcomeOf(err); outcome != sqlstate.NotCommitted {

@@ -1,16 +1,19 @@
-// Package workers leases worker IDs on the leader: numbers from 0 up that nobody else has as long as
-// they are renewed, for generators of IDs that need one for each process.
+// Package workers implements worker ID leases on the leader. A worker ID is a number, starting at 0, that belongs
+// to one client for as long as the client renews the lease. Snowflake-style ID generators need one for each
+// process.
 //
-// Who has which number is in the state (engine.WorkerID), so it outlives leaders and restarts. Time is
-// measured by the leader alone, with a clock that knows nothing of the date. A renewal is in its memory
-// only, and costs no log entry. A new leader doesn't know the renewals of its predecessor. So it counts
-// each lease from the moment in which it began to serve, which is after the last renewal that the
-// predecessor has acknowledged. It counts those of a database that is a copy from when it first saw them.
+// The assignment of IDs is replicated (engine.WorkerID), so it survives failovers and restarts. Only the leader
+// measures time, and it uses a monotonic clock. Renewals are kept in the leader's memory and need no Raft log
+// entry, so a new leader does not know them. It restarts every lease at the moment it begins to serve, which is
+// later than any renewal that its predecessor acknowledged. In a database that was copied from a template, leases
+// start when the leader first sees them.
 //
-// A lease that is over is removed from the state soon, or a new leader would give it its time anew.
+// Expired leases are removed from the replicated state promptly, because a new leader would otherwise restart them
+// too.
 //
-// The holder counts from the moment before it asked, which is earlier than the leader's. Clocks may go at
-// different rates: the number goes to somebody else only when a tenth of the time more is over.
+// A client measures its lease from just before it sent the request, so the lease expires for the client before it
+// expires on the leader. To allow for clock drift, the leader waits an additional 10% of the duration before it
+// reassigns the ID.
 package workers
 
 import (
@@ -26,48 +29,50 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Config is what Pools needs of the node.
+// Config holds the functions that Pools needs from the node.
 type Config struct {
-	// Now reads a clock that goes on while the machine is suspended.
+	// Now reads a monotonic clock that keeps running while the machine is suspended.
 	Now func() time.Duration
-	// Date makes tokens greater than those of a state that was lost, and does nothing else.
+	// Date returns the wall-clock time. It is only used as a lower bound for tokens, so that they keep increasing
+	// even if the replicated state is lost.
 	Date func() time.Time
-	// Catalog returns the newest state. On a leader that serves it has all that was committed.
+	// Catalog returns the latest catalog. On a serving leader it includes every committed change.
 	Catalog func() *engine.Catalog
-	// Commit returns when the change is part of Catalog. It fails on a node that does not lead.
+	// Commit returns once the change is visible in Catalog. It fails if this node is not the leader.
 	Commit func(context.Context, *engine.Commit) error
 	// Confirm returns nil if this node was the leader at some moment during the call.
 	Confirm func(context.Context) error
 }
 
-// Pools leases the numbers of all pools of all databases while this node leads.
+// Pools manages the worker ID leases of all pools in all databases while this node is the leader.
 type Pools struct {
 	config Config
 
 	mu      sync.Mutex
-	begun   time.Duration           // when this leadership began
-	used    map[engine.OID]bool     // the databases that may have leases
-	renewed map[lease]time.Duration // when, in this leadership
-	queue   []*change               // leases and releases, which change the state
-	busy    bool                    // somebody goes through the queue
-	given   map[lease]bool          // leases that the batch under way ends
-	settled chan struct{}           // closed when that batch has ended
+	begun   time.Duration           // Time at which this node began to serve as leader.
+	used    map[engine.OID]bool     // Databases that may have leases.
+	renewed map[lease]time.Duration // Time of each lease's last renewal under this leader.
+	queue   []*change               // Lease and release requests that wait for a commit.
+	busy    bool                    // The work goroutine is running.
+	given   map[lease]bool          // Leases that the batch in flight removes.
+	settled chan struct{}           // Closed when the batch in flight has finished.
 }
 
-// lease names a lease: no two of a database have the same token.
+// lease identifies a worker ID lease. Tokens are unique within a database.
 type lease struct {
 	database engine.OID
 	token    int64
 }
 
-// revoked is the renewal time of a lease that can no longer be renewed. It is so long ago that the
-// lease has expired.
+// revoked is stored as the renewal time of a lease that can no longer be renewed. It is so far in the past that the
+// lease counts as expired.
 const revoked = time.Duration(math.MinInt64 / 2)
 
-// New returns Pools that know of no leadership yet.
+// New returns a Pools. Call Start before using it.
 func New(c Config) *Pools { return &Pools{config: c} }
 
-// Start begins a leadership. Nothing may be asked of Pools before the first one.
+// Start is called each time this node begins to serve as leader. It restarts all leases. No other method may be
+// called before the first Start.
 func (p *Pools) Start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +86,7 @@ func (p *Pools) Start() {
 	}
 }
 
-// Sweep removes leases that are over. The leader calls it from time to time.
+// Sweep removes expired leases. The leader calls it periodically.
 func (p *Pools) Sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +106,7 @@ func (p *Pools) Sweep() {
 	}
 }
 
-// Do carries out a request. Like the functions of Config it fails on a node that does not lead.
+// Do executes a request to lease, renew, release or list worker IDs. It fails if this node is not the leader.
 func (p *Pools) Do(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	switch q.Do {
 	case engine.WorkerRenew:
@@ -117,7 +122,8 @@ func (p *Pools) Do(ctx context.Context, database engine.OID, q engine.WorkerRequ
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not know action %d with worker IDs", q.Do)
 }
 
-// renew notes that the holder of an ID is still there.
+// renew extends a lease. If the batch in flight is removing the lease, renew first waits for the outcome of that
+// batch.
 func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.WorkerID) error {
 	name := lease{database, id.Token}
 	for {
@@ -142,7 +148,7 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 		p.renewed[name] = p.config.Now()
 	}
 	p.mu.Unlock()
-	// Only a leader knows the newest state, and only its memory counts.
+	// Confirm leadership in both cases: only the leader has the latest state, and only its renewals count.
 	if err := p.config.Confirm(ctx); err != nil || held {
 		return err
 	}
@@ -171,8 +177,8 @@ func (p *Pools) list(database engine.OID) []engine.LeasedID {
 	return all
 }
 
-// meet is called before the leases of a database are looked at. Those of one that was made in this
-// leadership came with the copy, and count from now. mu must be held.
+// track must be called before a database's leases are examined. If the database was created under this leader, its
+// leases were copied from the template, and track starts them now. p.mu must be held.
 func (p *Pools) meet(db *engine.Database) {
 	if p.used[db.OID] {
 		return
@@ -183,8 +189,7 @@ func (p *Pools) meet(db *engine.Database) {
 	}
 }
 
-// left returns how long a lease goes on without being renewed; less than 0: it has ended. mu must be
-// held.
+// remaining returns the time until a lease expires, which is negative if it has already expired. p.mu must be held.
 func (p *Pools) left(database engine.OID, id *engine.WorkerID) time.Duration {
 	since, ok := p.renewed[lease{database, id.Token}]
 	if !ok {
@@ -193,7 +198,8 @@ func (p *Pools) left(database engine.OID, id *engine.WorkerID) time.Duration {
 	return since + time.Duration(id.Millis)*time.Millisecond - p.config.Now()
 }
 
-// free tells whether the number may go to somebody else.
+// reusable reports whether a worker ID may be reassigned, which requires that its lease expired more than 10% of
+// the duration ago.
 func (p *Pools) free(database engine.OID, id *engine.WorkerID) bool {
 	return p.left(database, id) < -time.Duration(id.Millis)*time.Millisecond/10
 }
