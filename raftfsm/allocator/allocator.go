@@ -54,7 +54,7 @@ const DefaultPrelogMax = 1 << 22
 
 // ErrNotServing is returned when this node is not the leader. The request had no effect, and can be retried here or
 // on another node.
-var ErrNotServing = sqlstate.New(sqlstate.CannotConnectNow, "the server is not the leader of its cluster at the moment").
+var ErrNotServing = sqlstate.New(sqlstate.CannotConnectNow, "this node is not currently the cluster leader").
 	WithHint("Try again in a moment.")
 
 // Source provides read access to the replicated state. It does its own locking.

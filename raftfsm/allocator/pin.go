@@ -172,9 +172,9 @@ func (l *sequenceLock) unpin() {
 	}
 }
 
-// Rejected returns a command that the log rejects with 40001, to be proposed instead of one whose
-// locks were lost. The leader cannot reject the request by itself: an earlier attempt with the same
-// request ID may have been committed, and only the log knows that.
+// Rejected returns a command that the state machine rejects with 40001 (serialization_failure). It is proposed in
+// place of a command whose locks were lost. The leader cannot reject that request directly: an earlier attempt with
+// the same request ID may have been committed, and only the state machine knows that.
 func Rejected(c engine.Command) *engine.Commit {
 	rejected := &engine.Commit{Writes: []engine.Write{&engine.DropSequence{OID: engine.FirstNormalObjectID, Expect: neverLogged}}}
 	switch c := c.(type) {

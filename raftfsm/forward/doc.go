@@ -118,8 +118,8 @@ type Client interface {
 // errNoLeader returns the error for a request that could not reach a leader. It includes the reason for the outage,
 // if this node knows it.
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
-	e := sqlstate.New(sqlstate.CannotConnectNow, "the leader of the cluster cannot be reached at the moment").
-		WithHint("Try again in a moment. A cluster has a leader while more than half of its voting nodes run and reach each other.")
+	e := sqlstate.New(sqlstate.CannotConnectNow, "could not reach the cluster leader").
+		WithHint("Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected.")
 	if why := b.node.Trouble(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}

@@ -107,7 +107,7 @@ func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.taken[owner][id] = grant
 }
 
-// had reports whether owner has locked a sequence.
+// had reports whether owner's current transaction has locked a sequence.
 func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -59,16 +59,16 @@ type request struct {
 	owners []uint64   // kindNext: the session of each fetch, sent as 32 bits.
 	entry  []byte     // The encoded codec.Entry, or for kindReport the report as JSON.
 	work   int        // Length of entry before compression; not sent.
-	count  uint32     // kindOIDs, kindAhead
-	size   uint64     // kindRange
+	count  uint32     // Number of OIDs or values, for kindOIDs and kindAhead.
+	size   uint64     // Number of values, for kindRange.
 	keys   []ownedKey // kindRenewKeys; exactly one for kindLockKey and kindUnlockKey.
-	try    bool       // kindLockKey
+	try    bool       // Do not wait for the lock; for kindLockKey.
 
-	returned []allocator.Returned // kindReturn
-	workers  engine.WorkerRequest // kindWorkers
-	rows     allocator.RowRequest // kindLockRows
-	held     allocator.Held       // kindExecute; the owner is not sent
-	node     string               // kindReclaimed
+	returned []allocator.Returned // Unused cached values, for kindReturn.
+	workers  engine.WorkerRequest // Payload of kindWorkers.
+	rows     allocator.RowRequest // Payload of kindLockRows.
+	held     allocator.Held       // The session's locks, for kindExecute; Owner is not sent.
+	node     string               // The sender's node ID, for kindReclaimed.
 }
 
 func (q *request) encode(kind byte) []byte {

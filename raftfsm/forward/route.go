@@ -46,7 +46,7 @@ func (r *route) replaced() bool {
 
 // unreadable returns the error for a reply that could not be decoded.
 func (r *route) unreadable(err error) error {
-	return sqlstate.Errorf(sqlstate.InternalError, "could not decode the answer of the node at %s: %w", r.addr, err)
+	return sqlstate.Errorf(sqlstate.InternalError, "could not decode the reply from the node at %s: %w", r.addr, err)
 }
 
 // follow updates the route whenever the leader changes.

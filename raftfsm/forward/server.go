@@ -90,10 +90,10 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	var q request
 	handle := handlers[kind]
 	if handle == nil {
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not know request %d of other nodes", kind)
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported request type %d from another node", kind)
 	}
 	if err := q.decode(kind, body); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "request %d of another node: %w", kind, err)
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid request of type %d from another node: %w", kind, err)
 	}
 	err := s.serving(ctx)
 	if err == nil {
@@ -318,7 +318,7 @@ func (s *Server) attach(ctx context.Context, q *request) ([]byte, error) {
 	return nil, errDetached
 }
 
-var errDetached = sqlstate.From(errors.New("the gateway has gone"))
+var errDetached = sqlstate.From(errors.New("the forwarding node has disconnected"))
 
 func (s *Server) checkpoint(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Checkpoint(ctx)

@@ -280,11 +280,11 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	b := s.own
 	if b == nil || b.usage == nil {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "this node keeps no statistics of sequences")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "sequence usage statistics are not enabled on this node")
 	}
 	var r usage.Report
 	if err := json.Unmarshal(q.entry, &r); err != nil {
-		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "the report of another node can't be read: %w", err)
+		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "could not decode the usage report from another node: %w", err)
 	}
 	over := s.node.LeaderChanged()
 	gateway := s.gateways.owner(q.gateway, 0)
@@ -372,7 +372,7 @@ func markEstimated(uses []engine.SequenceUse) {
 
 func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	if s.own == nil || s.own.usage == nil {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "this node keeps no statistics of sequences")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "sequence usage statistics are not enabled on this node")
 	}
 	list, err := s.own.gatherUses(ctx, q.id.Database)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 func BootClock() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("the boot clock can't be read: " + err.Error()) // CLOCK_BOOTTIME exists since Linux 2.6.39.
+		panic("could not read CLOCK_BOOTTIME: " + err.Error()) // CLOCK_BOOTTIME exists since Linux 2.6.39.
 	}
 	return time.Duration(t.Nano())
 }

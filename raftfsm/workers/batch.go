@@ -186,8 +186,8 @@ func (b *batch) add(c *change, date int64) error {
 	old := pool[id.Number]
 	if old == nil || old.over {
 		if b.count++; b.count > Most {
-			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "%d worker IDs are leased in this database, and there can't be more", Most).
-				WithHint("Processes that end can release theirs with seqd.release.")
+			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", Most).
+				WithHint("Release worker IDs that are no longer needed with seqd.release.")
 		}
 	}
 	if old == nil {

@@ -119,7 +119,7 @@ func (p *Pools) Do(ctx context.Context, database engine.OID, q engine.WorkerRequ
 	case engine.WorkerLease, engine.WorkerRelease:
 		return p.change(ctx, database, q)
 	}
-	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not know action %d with worker IDs", q.Do)
+	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported worker ID action %d", q.Do)
 }
 
 // renew extends a lease. If the batch in flight is removing the lease, renew first waits for the outcome of that
@@ -152,9 +152,9 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 	if err := p.config.Confirm(ctx); err != nil || held {
 		return err
 	}
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the lease of worker ID %d of pool %q is over", id.Number, id.Pool).
-		WithDetail("It was released, or not renewed in time. Somebody else may have the number now.").
-		WithHint("Stop to use the number, and take another one with seqd.lease.")
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the lease on worker ID %d in pool %q is no longer valid", id.Number, id.Pool).
+		WithDetail("The lease was released or has expired. Another client may be using the worker ID.").
+		WithHint("Stop using this worker ID, and get a new one with seqd.lease.")
 }
 
 func (p *Pools) list(database engine.OID) []engine.LeasedID {
