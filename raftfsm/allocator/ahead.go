@@ -9,7 +9,7 @@ import (
 
 // aheadDivisor limits a node cache refill to 1/8 of the values that remain before the sequence's limit, so that the
 // last values are not stranded on an idle node.
-const lapEnd = 8
+const aheadDivisor = 8
 
 // NextAhead allocates up to want values for a node cache. It allocates nothing, and returns a Fetch whose Increment
 // is 0, if the sequence does not have order=node, if it is close to its limit, or if pre-logging is disabled. It
@@ -26,7 +26,7 @@ func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 		s.mu.Unlock()
 		return Fetch{Err: ErrBlocked}
 	}
-	size := s.aheadMost(want)
+	size := s.maxAhead(want)
 	if size == 0 {
 		s.mu.Unlock()
 		return Fetch{}
@@ -37,10 +37,10 @@ func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 }
 
 // maxAhead returns how many of the wanted values a node may currently take for its cache.
-func (s *Sequence) aheadMost(want uint64) uint64 {
+func (s *Sequence) maxAhead(want uint64) uint64 {
 	if s.def.Order != engine.OrderNode {
 		return 0
 	}
 	left := s.def.Params.StepsLeft(s.state.LastValue)
-	return min(want, s.a.prelog, max(left/lapShare, min(sequence.LogVals, left/lapEnd)))
+	return min(want, s.a.prelog, max(left/reserveDivisor, min(sequence.LogVals, left/aheadDivisor)))
 }

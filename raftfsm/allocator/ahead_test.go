@@ -65,12 +65,12 @@ func TestNothingAhead(t *testing.T) {
 			t.Fatal(f.Err)
 		}
 		if f == (Fetch{}) {
-			if left > lapEnd || left == 0 {
+			if left > aheadDivisor || left == 0 {
 				t.Errorf("nothing ahead with %d left", left)
 			}
 			break
 		}
-		if n := int64(f.Block.Count()); n > max(left/lapEnd, 1) {
+		if n := int64(f.Block.Count()); n > max(left/aheadDivisor, 1) {
 			t.Errorf("%d of the last %d values for one node", n, left)
 		}
 		left = 100 - f.Block.Last

@@ -103,10 +103,10 @@ type Allocator struct {
 
 	used       used
 	locks      locks
-	due        due
+	work       workQueue
 	commitTime time.Duration // Moving average of the commit latency of reservations. Only the flusher uses it.
-	doubt      bool          // A proposal has an unknown outcome and may still be applied. Only the flusher uses it.
-	quiet      quiet         // Only the flusher uses it.
+	inDoubt    bool          // A proposal has an unknown outcome and may still be applied. Only the flusher uses it.
+	idle       idleTracker   // Only the flusher uses it.
 
 	lastTerm atomic.Uint64      // Term of the latest leadership, even after Stop.
 	end      context.CancelFunc // Stops the flusher; nil if it is not running.
@@ -123,8 +123,8 @@ func New(c Config) *Allocator {
 		prelog: c.PrelogMax, logVals: min(sequence.LogVals, c.PrelogMax),
 		sequences: map[engine.SequenceID]*Sequence{},
 		locks: locks{held: map[uint64][]*Sequence{}, waits: map[uint64]wait{}, keys: map[engine.LockKey]*keyLock{},
-			owned: map[uint64]map[*keyLock]struct{}{}, stacks: map[uint64]*stack{}},
-		due: due{wake: make(chan struct{}, 1)},
+			owned: map[uint64]map[*keyLock]struct{}{}, txs: map[uint64]*txLocks{}},
+		work: workQueue{wake: make(chan struct{}, 1)},
 	}
 }
 
@@ -133,7 +133,7 @@ func New(c Config) *Allocator {
 func (a *Allocator) Start(term uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	a.end, a.ended = cancel, make(chan struct{})
-	a.due.fail(ErrNotServing)
+	a.work.fail(ErrNotServing)
 	a.confirmed.Store(math.MinInt64)
 	a.stalled.Store(nil)
 	a.recheck.Store(nil)
@@ -166,7 +166,7 @@ func (a *Allocator) Stop() {
 	a.locks.reset()
 	a.end()
 	<-a.ended
-	a.due.fail(ErrNotServing)
+	a.work.fail(ErrNotServing)
 	a.end = nil
 }
 
@@ -201,7 +201,7 @@ func (a *Allocator) Stalled(why *sqlstate.Error) {
 	}
 	for _, s := range a.handles() {
 		s.mu.Lock()
-		s.pump()
+		s.serveQueue()
 		s.mu.Unlock()
 	}
 }

@@ -63,7 +63,7 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 		// replicated position is updated, so that Release can still free the values.
 		if term == s.a.term.Load() {
 			if len(s.ranges) == 0 {
-				s.meet(e.Block)
+				s.alignTo(e.Block)
 			}
 			s.install(e.Block)
 		}
@@ -76,7 +76,7 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 		// This indicates a bug: plan only requests reservations that the state machine accepts.
 		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "reservation for sequence \"%s\" was rejected", s.def.Name))
 	}
-	s.pump()
+	s.serveQueue()
 }
 
 // wasReset handles a command that starts a new epoch. It moves the sequence to the new position and discards all
@@ -92,7 +92,7 @@ func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.S
 	s.countSet(term, set)
 	s.reset(index, e.State) // Needed even after Stop, or Release would undo the change.
 	if s.term == s.a.term.Load() {
-		s.pump()
+		s.serveQueue()
 	}
 }
 

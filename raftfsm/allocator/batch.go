@@ -46,7 +46,7 @@ func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) 
 func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.locker != 0 || !s.open(0) || len(s.queue) > 0 || s.def.Params.Cache != 1 || s.left < uint64(len(out)) || !s.a.lease() {
+	if s.locker != 0 || !s.canServe(0) || len(s.queue) > 0 || s.def.Params.Cache != 1 || s.left < uint64(len(out)) || !s.a.lease() {
 		return false
 	}
 	w := waiter{want: wantNext, seq: s, batch: out, owner: owner}
@@ -67,7 +67,7 @@ func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 		w.at, w.ctx = s.a.now(), ctx
 		w.done = make(chan struct{})
 		s.queue = append(s.queue, w)
-		s.pump()
+		s.serveQueue()
 		s.mu.Unlock()
 		err := s.wait(ctx, w)
 		fail(w.batch, err)
@@ -92,7 +92,7 @@ func (s *Sequence) serveBatch(w *waiter) bool {
 		if !ok {
 			return false
 		}
-		s.use.by = w.owner
+		s.use.lastOwner = w.owner
 		w.batch[0] = Fetch{Block: block, Epoch: s.epoch.Load()}
 		w.batch = w.batch[1:]
 	}
@@ -108,7 +108,7 @@ func (s *Sequence) nextUnderLock(owners []uint64, out []Fetch) {
 		}
 		if block, ok, err := s.take(0); ok || err != nil {
 			out[i] = Fetch{Block: block, Epoch: s.epoch.Load(), Err: err}
-			s.use.by = owner
+			s.use.lastOwner = owner
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (a *Allocator) Branch(ctx context.Context, c *engine.CreateDatabase,
 	propose func(*engine.CreateDatabase) (engine.Result, error)) (r engine.Result, err error) {
 	command := *c
-	refused := a.between(ctx, func() {
+	refused := a.runOnFlusher(ctx, func() {
 		command.Exact = a.exact(command.Template)
 		r, err = propose(&command)
 	})
@@ -31,7 +31,7 @@ func (a *Allocator) exact(database engine.OID) (list []engine.ReleaseItem) {
 			continue
 		}
 		s.mu.Lock()
-		if s.strayed() {
+		if s.diverged() {
 			list = append(list, s.releaseItem())
 		}
 		s.mu.Unlock()
@@ -41,8 +41,8 @@ func (a *Allocator) exact(database engine.OID) (list []engine.ReleaseItem) {
 
 // diverged reports whether the exact position differs from the replicated position, or may come to differ because a
 // proposal with an unknown outcome is still applied. s.mu must be held. Only the flusher calls it.
-func (s *Sequence) strayed() bool {
-	return s.term == s.a.lastTerm.Load() && s.dropped == nil && (s.state != s.replicated || s.a.doubt)
+func (s *Sequence) diverged() bool {
+	return s.term == s.a.lastTerm.Load() && s.dropped == nil && (s.state != s.replicated || s.a.inDoubt)
 }
 
 // releaseItem returns the exact position in the form that log commands use.

@@ -19,24 +19,24 @@ import (
 // Canceling ctx interrupts the wait for the flusher, but not the wait for the commit.
 func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 	propose func(*engine.Commit) (engine.Result, error)) (r engine.Result, err error) {
-	c = a.heldStill(owner, c)
-	moved := a.goingOn(c)
+	c = a.rejectStalePositions(owner, c)
+	moved := a.needingExact(c)
 	if len(moved) == 0 {
 		return propose(c)
 	}
-	refused := a.between(ctx, func() {
-		exact, list := *c, []given(nil)
+	refused := a.runOnFlusher(ctx, func() {
+		exact, list := *c, []pendingRelease(nil)
 		for _, s := range moved {
 			s.mu.Lock()
-			if s.strayed() {
-				item, g := s.giveBack(0)
+			if s.diverged() {
+				item, g := s.trimReserved(0)
 				exact.Exact, list = append(exact.Exact, item), append(list, g)
 			}
 			s.mu.Unlock()
 		}
 		slices.SortFunc(exact.Exact, func(a, b engine.ReleaseItem) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
 		r, err = propose(&exact)
-		a.settle(list, err != nil || r.Err != nil, isUnknown(err))
+		a.finishRelease(list, err != nil || r.Err != nil, isUnknown(err))
 	})
 	if refused != nil {
 		return engine.Result{}, refused
@@ -45,7 +45,7 @@ func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 }
 
 // needingExact returns the handles of the sequences that c alters and that must continue from their exact position.
-func (a *Allocator) goingOn(c *engine.Commit) (list []*Sequence) {
+func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
 		if !ok || (put.Move != engine.MoveNone && put.Move != engine.MoveOn) {
@@ -64,7 +64,7 @@ func (a *Allocator) goingOn(c *engine.Commit) (list []*Sequence) {
 // request may have been committed.
 //
 // Only log formats before 3 write positions back in this way (engine.MoveSeen).
-func (a *Allocator) heldStill(owner uint64, c *engine.Commit) *engine.Commit {
+func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine.Commit {
 	var writes []engine.Write
 	for i, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)

@@ -32,7 +32,7 @@ func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 		}
 		a.unlockKeys(owner)
 	}
-	return a.locks.looked
+	return a.locks.visited
 }
 
 // TestCrowdAtOneLock: thousands of sessions wait for one lock, as copies of a service do
@@ -102,7 +102,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 			continue
 		}
 		want := closesCircle(l, owner, k, exclusive)
-		_, _, err := l.wantKey(a, owner, k, KeyRequest{Exclusive: exclusive})
+		_, _, err := l.acquireKey(a, owner, k, KeyRequest{Exclusive: exclusive})
 		if (err != nil) != want {
 			t.Fatalf("seed %d: owner %d for %v, exclusive %v: got %v, circle: %v", seed, owner, k, exclusive, err, want)
 		}

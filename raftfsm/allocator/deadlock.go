@@ -11,9 +11,9 @@ import (
 
 // wait is a blocked lock request, which is a node in the wait-for graph. Its methods require locks.mu.
 type wait interface {
-	waiting() uint64     // The blocked session.
+	ownerID() uint64     // The blocked session.
 	blockers() []blocker // The sessions that currently block it.
-	what() string        // The lock mode and object, for error messages.
+	describe() string    // The lock mode and object, for error messages.
 }
 
 // blocker is a session that blocks another one.
@@ -29,7 +29,7 @@ type blocker struct {
 func (l *locks) block(w *waiter) *sqlstate.Error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.noteWait(w); err != nil {
+	if err := l.addWait(w); err != nil {
 		return sqlstate.From(err)
 	}
 	return nil
@@ -37,31 +37,31 @@ func (l *locks) block(w *waiter) *sqlstate.Error {
 
 // addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. Checking here is
 // sufficient, because only a new wait can close a cycle: a session that is granted a lock stops waiting.
-func (l *locks) noteWait(w wait) error {
-	for l.inTheWay(w.waiting()) {
-		circle := l.circle(w)
-		if circle == nil {
+func (l *locks) addWait(w wait) error {
+	for l.mayBlockOthers(w.ownerID()) {
+		cycle := l.findCycle(w)
+		if cycle == nil {
 			break
 		}
-		switch l.letPass(circle) {
+		switch l.breakCycle(cycle) {
 		case nil:
-			return deadlock(circle)
+			return deadlock(cycle)
 		case w:
 			return nil
 		}
 	}
-	l.waits[w.waiting()] = w
+	l.waits[w.ownerID()] = w
 	return nil
 }
 
 // breakCycle looks for a table lock request in the cycle that is blocked only by earlier waiters, not by a holder.
 // It grants that request out of order and returns it. It returns nil if there is no such request.
-func (l *locks) letPass(circle []link) wait {
-	for _, step := range slices.Backward(circle) { // Go backward, so that the newest request is tried last.
+func (l *locks) breakCycle(cycle []link) wait {
+	for _, step := range slices.Backward(cycle) { // Go backward, so that the newest request is tried last.
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
-			w.leave()
+			w.dequeue()
 			delete(l.waits, w.owner)
-			l.give(w)
+			l.grant(w)
 			return w
 		}
 	}
@@ -70,7 +70,7 @@ func (l *locks) letPass(circle []link) wait {
 
 // mayBlockOthers reports whether another session may be waiting for owner. If not, owner cannot be part of a
 // deadlock, and the search is skipped. This keeps long queues cheap, because most waiters hold no contended lock.
-func (l *locks) inTheWay(owner uint64) bool {
+func (l *locks) mayBlockOthers(owner uint64) bool {
 	if len(l.held[owner]) > 0 {
 		return true
 	}
@@ -89,7 +89,7 @@ type link struct {
 }
 
 // findCycle returns the shortest path in the wait-for graph from w back to its owner, or nil if there is none.
-func (l *locks) circle(w wait) []link {
+func (l *locks) findCycle(w wait) []link {
 	type step struct {
 		w      wait
 		before int // Index of the step that led to this one.
@@ -98,15 +98,15 @@ func (l *locks) circle(w wait) []link {
 	seen := map[uint64]struct{}{}
 	for i := 0; i < len(steps); i++ {
 		for _, b := range steps[i].w.blockers() {
-			l.looked++
-			if b.owner == w.waiting() {
-				var circle []link
+			l.visited++
+			if b.owner == w.ownerID() {
+				var cycle []link
 				for owner := b.owner; i >= 0; i = steps[i].before {
-					circle = append(circle, link{steps[i].w, owner})
-					owner = steps[i].w.waiting()
+					cycle = append(cycle, link{steps[i].w, owner})
+					owner = steps[i].w.ownerID()
 				}
-				slices.Reverse(circle)
-				return circle
+				slices.Reverse(cycle)
+				return cycle
 			}
 			if _, ok := seen[b.owner]; ok || b.covered {
 				continue
@@ -121,10 +121,10 @@ func (l *locks) circle(w wait) []link {
 }
 
 // deadlock returns PostgreSQL's "deadlock detected" error for a cycle. locks.mu must be held.
-func deadlock(circle []link) *sqlstate.Error {
-	lines := make([]string, len(circle))
-	for i, s := range circle {
-		lines[i] = fmt.Sprintf("Process %d waits for %s; blocked by process %d.", pid(s.w.waiting()), s.w.what(), pid(s.blocker))
+func deadlock(cycle []link) *sqlstate.Error {
+	lines := make([]string, len(cycle))
+	for i, s := range cycle {
+		lines[i] = fmt.Sprintf("Process %d waits for %s; blocked by process %d.", pid(s.w.ownerID()), s.w.describe(), pid(s.blocker))
 	}
 	return sqlstate.New(sqlstate.DeadlockDetected, "deadlock detected").
 		WithDetail("%s", strings.Join(lines, "\n")).

@@ -17,7 +17,7 @@ import (
 
 // pendingRelease holds the values that were removed from a sequence, until the outcome of the log entry that
 // releases them is known.
-type given struct {
+type pendingRelease struct {
 	seq   *Sequence
 	term  uint64
 	epoch uint64
@@ -26,8 +26,8 @@ type given struct {
 
 // trimReserved removes all but the next keep reserved values from memory. It returns the new replicated position to
 // propose, and a record with which the removal can be undone. s.mu must be held.
-func (s *Sequence) giveBack(keep uint64) (engine.ReleaseItem, given) {
-	g := given{seq: s, term: s.term, epoch: s.epoch.Load()}
+func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease) {
+	g := pendingRelease{seq: s, term: s.term, epoch: s.epoch.Load()}
 	item := s.releaseItem()
 	var kept []sequence.Block
 	s.left = 0
@@ -50,7 +50,7 @@ func (s *Sequence) giveBack(keep uint64) (engine.ReleaseItem, given) {
 
 // undo restores the values that trimReserved removed. Call it only if the log entry has definitely not been
 // committed.
-func (g *given) takeBack() {
+func (g *pendingRelease) undo() {
 	s := g.seq
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,19 +60,19 @@ func (g *given) takeBack() {
 	for _, b := range g.cut {
 		s.install(b)
 	}
-	s.pump()
+	s.serveQueue()
 }
 
 // finishRelease handles the outcome of a log entry that releases values. If the entry definitely failed, the
 // sequences get their values back. If the outcome is unknown, the values stay discarded, because the entry may
 // still be applied.
-func (a *Allocator) settle(list []given, failed, unknown bool) {
-	a.doubt = a.doubt || unknown
+func (a *Allocator) finishRelease(list []pendingRelease, failed, unknown bool) {
+	a.inDoubt = a.inDoubt || unknown
 	if !failed || unknown {
 		return
 	}
 	for i := range list {
-		list[i].takeBack()
+		list[i].undo()
 	}
 }
 
@@ -86,7 +86,7 @@ func (s *Sequence) released(index uint64, e *engine.Effect) {
 
 // alignTo moves the exact position, if necessary, so that the next value is the first of the newly reserved block
 // b. The two differ only after a release with an unknown outcome, and the values in between are then skipped.
-func (s *Sequence) meet(b sequence.Block) {
+func (s *Sequence) alignTo(b sequence.Block) {
 	if next, _, err := sequence.Reserve(s.def.Params, s.state, 1); err != nil || next.First != b.First {
 		s.state = sequence.State{LastValue: b.First}
 	}
@@ -96,68 +96,68 @@ const (
 	// idleAfter is how long a sequence must be unused before it releases the extra values that it reserved under
 	// load. The flusher checks every idlePollInterval, so the release is logged within a second. After that, a
 	// crash skips no more values than in PostgreSQL.
-	quietAfter = 600 * time.Millisecond
-	quietLook  = quietAfter / 6
+	idleAfter        = 600 * time.Millisecond
+	idlePollInterval = idleAfter / 6
 	// maxIdleReleases is the maximum number of sequences that one log entry releases.
-	quietMost = 10_000
+	maxIdleReleases = 10_000
 )
 
 // idleTracker detects when a sequence with a large reservation becomes idle. It stores each sequence's last
 // observed position and the time at which it was first observed. Only the flusher uses it.
-type quiet struct {
-	seen map[*Sequence]sighting
+type idleTracker struct {
+	seen map[*Sequence]observation
 	tick <-chan time.Time
 }
 
-type sighting struct {
+type observation struct {
 	state sequence.State
 	since time.Duration
 }
 
 // track starts tracking a sequence.
-func (q *quiet) watch(s *Sequence) {
+func (q *idleTracker) track(s *Sequence) {
 	if _, known := q.seen[s]; known {
 		return
 	}
 	if q.seen == nil {
-		q.seen = map[*Sequence]sighting{}
+		q.seen = map[*Sequence]observation{}
 	}
-	q.seen[s] = sighting{since: -1}
+	q.seen[s] = observation{since: -1}
 }
 
 // nextPoll returns a channel that fires when the sequences should be checked again. The channel is nil if no
 // sequence is tracked.
-func (q *quiet) look() <-chan time.Time {
+func (q *idleTracker) nextPoll() <-chan time.Time {
 	if len(q.seen) > 0 && q.tick == nil {
-		q.tick = time.After(quietLook)
+		q.tick = time.After(idlePollInterval)
 	}
 	return q.tick
 }
 
 // releaseIdle releases the extra reserved values of all idle sequences in a single log entry. These sequences are
 // no longer tracked until their next large reservation.
-func (a *Allocator) giveBackQuiet() {
-	a.quiet.tick = nil
+func (a *Allocator) releaseIdle() {
+	a.idle.tick = nil
 	if a.stalled.Load() != nil {
 		return
 	}
 	now, c := a.now(), &engine.Release{}
-	var list []given
-	for s, last := range a.quiet.seen {
-		if len(list) == quietMost {
+	var list []pendingRelease
+	for s, last := range a.idle.seen {
+		if len(list) == maxIdleReleases {
 			break
 		}
 		s.mu.Lock()
 		switch {
 		case s.dropped != nil || s.term != a.term.Load():
-			delete(a.quiet.seen, s)
+			delete(a.idle.seen, s)
 		case last.since < 0 || s.state != last.state:
-			a.quiet.seen[s] = sighting{s.state, now}
-		case now-last.since < quietAfter || s.inflight || s.setvals > 0 || s.locker != 0 || len(s.queue) > 0:
+			a.idle.seen[s] = observation{s.state, now}
+		case now-last.since < idleAfter || s.inflight || s.setvals > 0 || s.locker != 0 || len(s.queue) > 0:
 		default:
-			delete(a.quiet.seen, s)
+			delete(a.idle.seen, s)
 			if keep := min(uint64(max(0, s.state.LogCount)), a.logVals); s.left > keep {
-				item, g := s.giveBack(keep)
+				item, g := s.trimReserved(keep)
 				c.Items, list = append(c.Items, item), append(list, g)
 				s.pace, s.low = NewPace(), 0
 			}
@@ -168,7 +168,7 @@ func (a *Allocator) giveBackQuiet() {
 		return
 	}
 	_, err := a.propose(context.Background(), c)
-	a.settle(list, err != nil, isUnknown(err))
+	a.finishRelease(list, err != nil, isUnknown(err))
 }
 
 func isUnknown(err error) bool { return sqlstate.OutcomeOf(err) == sqlstate.Unknown }

@@ -38,7 +38,7 @@ func TestQuietSequencesGiveBack(t *testing.T) {
 		if reserved := l.position(a.id).State.LastValue - lastA; reserved < 1000 {
 			t.Fatalf("only %d values are reserved: there is nothing to give back", reserved)
 		}
-		time.Sleep(3 * quietAfter)
+		time.Sleep(3 * idleAfter)
 		synctest.Wait()
 		if releases != 1 {
 			t.Errorf("%d entries that give back, not 1", releases)
@@ -70,7 +70,7 @@ func TestRefusedGiveBack(t *testing.T) {
 		s := l.create("s", nil)
 		last := burst(t, s, 50_000)
 		l.fail.Store(sqlstate.New(sqlstate.DiskFull, "full"))
-		time.Sleep(3 * quietAfter)
+		time.Sleep(3 * idleAfter)
 		synctest.Wait()
 		// What is reserved is handed out without the log.
 		if v := burst(t, s, 500); v != last+500 {

@@ -25,16 +25,16 @@ type keyLock struct {
 
 // keyHold records the modes in which a session holds a key: single for those taken with LockKey, and tx for those
 // in its txLocks.
-type keyHold struct{ single, stacked engine.LockModes }
+type keyHold struct{ single, tx engine.LockModes }
 
-func (h keyHold) modes() engine.LockModes { return h.single | h.stacked }
+func (h keyHold) modes() engine.LockModes { return h.single | h.tx }
 
 // keyWaiter is a request for the lock on a key.
 type keyWaiter struct {
 	owner  uint64
 	modes  engine.LockModes
 	at     time.Duration // Time at which the request began to wait.
-	stack  *stack        // The transaction that gets the lock; nil for a LockKey request.
+	tx     *txLocks      // The transaction that gets the lock; nil for a LockKey request.
 	ticket uint64
 	again  bool // The request renews or reclaims a lock.
 
@@ -61,20 +61,20 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 	if err := a.Confirm(ctx); err != nil {
 		return false, err // A new leader may have granted the lock to another session.
 	}
-	var impatient <-chan time.Time
+	var timeout <-chan time.Time
 	for {
-		w, grace, err := a.locks.wantKey(a, owner, key, r)
+		w, grace, err := a.locks.acquireKey(a, owner, key, r)
 		switch {
 		case err != nil:
 			return false, err
 		case grace != nil: // During the grace period, a previous holder may still reclaim the key.
-			if r.Try && impatient == nil {
-				impatient = time.After(tryGrace)
+			if r.Try && timeout == nil {
+				timeout = time.After(tryGrace)
 			}
 			select {
 			case <-grace:
 				continue
-			case <-impatient:
+			case <-timeout:
 				return false, nil
 			case <-ctx.Done():
 				return false, canceled(ctx)
@@ -133,8 +133,8 @@ func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) 
 	}
 	h := k.holders[owner]
 	h.single &^= engine.KeyMode(exclusive)
-	a.locks.hold(k, owner, h)
-	a.locks.settle(k)
+	a.locks.setHold(k, owner, h)
+	a.locks.grantWaiters(k)
 }
 
 // holds reports whether owner holds a key that it took with LockKey.
@@ -146,7 +146,7 @@ func (l *locks) holds(owner uint64, key engine.LockKey, mode engine.LockModes) b
 // acquireKey grants a lock or queues the request; use await to wait for w. If the lock is unavailable and the
 // request must not wait, w is nil. During the grace period acquireKey does nothing, and returns a channel that is
 // closed when the period ends.
-func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyRequest) (w *keyWaiter, grace chan struct{}, err error) {
+func (l *locks) acquireKey(a *Allocator, owner uint64, key engine.LockKey, r KeyRequest) (w *keyWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a.term.Load() == 0 {
@@ -159,13 +159,13 @@ func (l *locks) wantKey(a *Allocator, owner uint64, key engine.LockKey, r KeyReq
 	if r.Again && !l.holds(owner, key, mode) && !l.reclaims.allow(key, mode, now) {
 		return nil, nil, nil
 	}
-	w, err = l.want(&keyWaiter{owner: owner, modes: mode, at: now}, key, r)
+	w, err = l.acquire(&keyWaiter{owner: owner, modes: mode, at: now}, key, r)
 	return w, nil, err
 }
 
 // acquire grants the lock to w or queues w. It returns nil if the lock is unavailable and the request must not
 // wait.
-func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter, error) {
+func (l *locks) acquire(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter, error) {
 	k := l.keys[key]
 	if k == nil {
 		k = &keyLock{key: key, holders: map[uint64]keyHold{}}
@@ -174,8 +174,8 @@ func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter
 	w.lock, w.again = k, r.Again
 	_, holds := k.holders[w.owner]
 	switch {
-	case k.compatible(w) && (holds || r.Again || !behind(w, k.queue)):
-		l.give(w)
+	case k.compatible(w) && (holds || r.Again || !blockedByQueue(w, k.queue)):
+		l.grant(w)
 		l.forgetUnused(k)
 		return w, nil
 	case r.Try || r.Again:
@@ -187,8 +187,8 @@ func (l *locks) want(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWaiter
 	}
 	w.done = make(chan struct{})
 	k.queue = slices.Insert(k.queue, at, w)
-	if err := l.noteWait(w); err != nil {
-		w.leave()
+	if err := l.addWait(w); err != nil {
+		w.dequeue()
 		return nil, err
 	}
 	return w, nil
@@ -210,13 +210,13 @@ func (k *keyLock) compatible(w *keyWaiter) bool {
 func (k *keyLock) inOrder() bool { return k.key.Class != engine.LockRow }
 
 // blockedByQueue reports whether w must wait behind one of the earlier requests in before.
-func behind(w *keyWaiter, before []*keyWaiter) bool {
+func blockedByQueue(w *keyWaiter, before []*keyWaiter) bool {
 	conflicts := w.modes.Conflicts()
 	return w.lock.inOrder() && slices.ContainsFunc(before, func(b *keyWaiter) bool { return b.modes&conflicts != 0 })
 }
 
 // setHold sets the modes in which owner holds a key. The zero keyHold removes owner from the holders.
-func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
+func (l *locks) setHold(k *keyLock, owner uint64, h keyHold) {
 	for i := range k.holders[owner].modes().Each {
 		k.held[i]--
 	}
@@ -240,16 +240,16 @@ func (l *locks) hold(k *keyLock, owner uint64, h keyHold) {
 }
 
 // grant grants the lock to w and wakes it.
-func (l *locks) give(w *keyWaiter) {
+func (l *locks) grant(w *keyWaiter) {
 	h := w.lock.holders[w.owner]
 	switch {
-	case w.stack == nil:
+	case w.tx == nil:
 		h.single |= w.modes
 	case w.modes != engine.AwaitingWriter:
-		w.stack.locks = append(w.stack.locks, stacked{w.lock, w.modes &^ h.stacked, w.ticket})
-		h.stacked |= w.modes
+		w.tx.locks = append(w.tx.locks, txLock{w.lock, w.modes &^ h.tx, w.ticket})
+		h.tx |= w.modes
 	}
-	l.hold(w.lock, w.owner, h)
+	l.setHold(w.lock, w.owner, h)
 	if !w.again && w.modes != engine.AwaitingWriter {
 		l.reclaims.note(w.lock.key, w.modes, w.at)
 	}
@@ -259,7 +259,7 @@ func (l *locks) give(w *keyWaiter) {
 }
 
 // dequeue removes the request from its lock's queue and marks it as finished.
-func (w *keyWaiter) leave() {
+func (w *keyWaiter) dequeue() {
 	w.finished = true
 	if i := slices.Index(w.lock.queue, w); i >= 0 {
 		w.lock.queue = slices.Delete(w.lock.queue, i, i+1)
@@ -267,7 +267,7 @@ func (w *keyWaiter) leave() {
 }
 
 // grantWaiters grants the lock, in queue order, to every waiter that is no longer blocked.
-func (l *locks) settle(k *keyLock) {
+func (l *locks) grantWaiters(k *keyLock) {
 	var barred engine.LockModes // Modes that conflict with earlier requests that are still waiting.
 	for i := 0; i < len(k.queue); {
 		w := k.queue[i]
@@ -285,7 +285,7 @@ func (l *locks) settle(k *keyLock) {
 		if l.waits[w.owner] == wait(w) {
 			delete(l.waits, w.owner)
 		}
-		l.give(w)
+		l.grant(w)
 	}
 	l.forgetUnused(k)
 }
@@ -301,11 +301,11 @@ func (l *locks) withdraw(w *keyWaiter) bool {
 	if w.finished {
 		return false
 	}
-	w.leave()
+	w.dequeue()
 	if l.waits[w.owner] == wait(w) {
 		delete(l.waits, w.owner)
 	}
-	l.settle(w.lock)
+	l.grantWaiters(w.lock)
 	return true
 }
 
@@ -320,17 +320,17 @@ func (l *locks) resetKeys() {
 		}
 		delete(l.keys, key)
 	}
-	for _, s := range l.stacks {
+	for _, s := range l.txs {
 		s.locks = nil
-		l.tidy(s, 0)
+		l.renewOrForget(s, 0)
 	}
-	clear(l.stacks)
+	clear(l.txs)
 	clear(l.owned)
 	l.reclaims.endGrace()
 }
 
 // ownerID implements wait.
-func (w *keyWaiter) waiting() uint64 { return w.owner }
+func (w *keyWaiter) ownerID() uint64 { return w.owner }
 
 // blockers implements wait. Like PostgreSQL, it lists the holders first and then the earlier waiters.
 func (w *keyWaiter) blockers() (list []blocker) {
@@ -369,7 +369,7 @@ func (w *keyWaiter) holders() (list []blocker) {
 }
 
 // describe implements wait.
-func (w *keyWaiter) what() string {
+func (w *keyWaiter) describe() string {
 	mode := w.modes
 	switch k := w.lock.key; k.Class {
 	case engine.LockAdvisory:

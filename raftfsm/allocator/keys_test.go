@@ -171,7 +171,7 @@ func (a *Allocator) unlockKeys(owner uint64) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
 	for k := range a.locks.owned[owner] {
-		a.locks.hold(k, owner, keyHold{stacked: k.holders[owner].stacked})
-		a.locks.settle(k)
+		a.locks.setHold(k, owner, keyHold{tx: k.holders[owner].tx})
+		a.locks.grantWaiters(k)
 	}
 }

@@ -29,13 +29,13 @@ func (a *Allocator) Confirmed(asked time.Duration) {
 
 // mayServe reports whether a request that began to wait at the given time may be served from memory. It checks the
 // two conditions described at the top of this file.
-func (a *Allocator) allowed(at time.Duration) bool {
+func (a *Allocator) mayServe(at time.Duration) bool {
 	return int64(at) < a.confirmed.Load() || a.lease()
 }
 
 // unconfirmed reports whether w needs data from memory and must wait until leadership is confirmed.
 func (s *Sequence) unconfirmed(w *waiter) bool {
-	return (w.want == wantNext || (w.want == wantLock && !w.claimed)) && !s.a.allowed(w.at)
+	return (w.want == wantNext || (w.want == wantLock && !w.claimed)) && !s.a.mayServe(w.at)
 }
 
 // awaitsLease reports whether the first waiter that is not blocked by a lock is waiting for the leader lease.
@@ -53,17 +53,17 @@ func (s *Sequence) wasConfirmed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inflight = false
-	s.pump()
+	s.serveQueue()
 }
 
 // submit calls put to add work to the flusher's queue, and wakes the flusher.
-func (a *Allocator) ask(put func(*due)) {
-	a.due.mu.Lock()
-	put(&a.due)
-	a.due.mu.Unlock()
-	a.due.awake()
+func (a *Allocator) submit(put func(*workQueue)) {
+	a.work.mu.Lock()
+	put(&a.work)
+	a.work.mu.Unlock()
+	a.work.signal()
 	if a.term.Load() == 0 {
-		a.due.fail(ErrNotServing) // Stop may have drained the queue already.
+		a.work.fail(ErrNotServing) // Stop may have drained the queue already.
 	}
 }
 
@@ -74,7 +74,7 @@ func (a *Allocator) Confirm(ctx context.Context) error {
 		return nil
 	}
 	done := make(chan error, 1)
-	a.ask(func(d *due) { d.confirms = append(d.confirms, done) })
+	a.submit(func(d *workQueue) { d.confirms = append(d.confirms, done) })
 	select {
 	case err := <-done:
 		return err
@@ -84,10 +84,10 @@ func (a *Allocator) Confirm(ctx context.Context) error {
 }
 
 // fail empties the queue. Pending Confirm calls and tasks fail with err.
-func (d *due) fail(err error) {
-	_, confirms, errands := d.take()
+func (d *workQueue) fail(err error) {
+	_, confirms, tasks := d.take()
 	answer(confirms, err)
-	for _, e := range errands {
+	for _, e := range tasks {
 		e.end(err)
 	}
 }

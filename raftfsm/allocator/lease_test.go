@@ -115,12 +115,12 @@ func TestLateWaiters(t *testing.T) {
 		done <- b.First
 	}
 	go next()
-	for l.a.due.wakeable() || len(l.proposals) > 0 || !l.waiting(s, 1) {
+	for l.a.work.wakeable() || len(l.proposals) > 0 || !l.ownerID(s, 1) {
 		time.Sleep(time.Millisecond)
 	}
 	time.Sleep(20 * time.Millisecond) // the entry has been proposed
 	go next()
-	for !l.waiting(s, 2) {
+	for !l.ownerID(s, 2) {
 		time.Sleep(time.Millisecond)
 	}
 	before := l.entries.Load()
@@ -139,13 +139,13 @@ func TestLateWaiters(t *testing.T) {
 	}
 }
 
-func (l *leased) waiting(s *Sequence, n int) bool {
+func (l *leased) ownerID(s *Sequence, n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queue) == n
 }
 
-func (d *due) wakeable() bool { return len(d.wake) > 0 }
+func (d *workQueue) wakeable() bool { return len(d.wake) > 0 }
 
 // TestNoLeaseToBeHad: when the log refuses, nobody waits for ever and nothing is
 // given out.

@@ -18,11 +18,11 @@ type locks struct {
 	waits    map[uint64]wait // The lock request that each owner is blocked on.
 	keys     map[engine.LockKey]*keyLock
 	owned    map[uint64]map[*keyLock]struct{} // The keys that each owner holds.
-	stacks   map[uint64]*stack                // The transaction locks of each owner.
+	txs      map[uint64]*txLocks              // The transaction locks of each owner.
 	changed  [1024]uint64                     // Log indexes of recent commits, hashed by key; see changedAt.
 	reclaims reclaims
 	// visited counts the blockers that deadlock searches have examined. Only tests read it.
-	looked uint64
+	visited uint64
 }
 
 // Lock prevents all other sessions from using a sequence until Unlock. It returns the exact position, which only
@@ -70,7 +70,7 @@ func (a *Allocator) Unlock(owner uint64) {
 			s.lock.released = true
 		default:
 			s.setLocker(0)
-			s.pump()
+			s.serveQueue()
 		}
 		s.mu.Unlock()
 	}
@@ -142,12 +142,12 @@ func (l *locks) unblock(w *waiter) {
 func pid(owner uint64) uint32 { return uint32(owner) }
 
 // ownerID implements wait.
-func (w *waiter) waiting() uint64 { return w.owner }
+func (w *waiter) ownerID() uint64 { return w.owner }
 
 // blockers implements wait.
 func (w *waiter) blockers() []blocker { return []blocker{{owner: w.seq.locker}} }
 
 // describe implements wait.
-func (w *waiter) what() string {
+func (w *waiter) describe() string {
 	return fmt.Sprintf("%s on relation %d of database %d", w.want.lockMode(), w.seq.id.Sequence, w.seq.id.Database)
 }

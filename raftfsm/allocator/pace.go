@@ -26,7 +26,7 @@ func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
 // Step returns the size of the next refill, chosen to last for span at the rate measured since the previous Step.
 // The size is capped at limit, but is never less than 32. It at most doubles in each step, so that a short burst
 // does not count as load. It at most halves, unless a second has passed since the previous step.
-func (p *Pace) Step(now, span time.Duration, most uint64) uint64 {
+func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 	if p.begun {
 		last := max(now-p.at, 1)
 		target := mulDiv(p.used, uint64(span), uint64(last))
@@ -38,7 +38,7 @@ func (p *Pace) Step(now, span time.Duration, most uint64) uint64 {
 		default:
 			p.batch = max(target, p.batch/2)
 		}
-		p.batch = max(sequence.LogVals, min(p.batch, most))
+		p.batch = max(sequence.LogVals, min(p.batch, limit))
 	}
 	p.begun, p.at, p.used = true, now, 0
 	return p.batch

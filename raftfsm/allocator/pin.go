@@ -88,23 +88,23 @@ func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err
 // A commit that changes rows without holding row locks (h.Top is 0) relies on table versions, which the state
 // machine checks. pinKeys also locks the tables of such a commit, so that it cannot overtake a transaction that
 // relies on row locks.
-func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*stack, error) {
+func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 	l := &a.locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a.term.Load() == 0 {
 		return nil, ErrNotServing
 	}
-	s := l.stackOf(h.Owner)
-	defer l.tidy(s, 0)
+	s := l.txLocksOf(h.Owner)
+	defer l.renewOrForget(s, 0)
 	height, ok := len(s.locks), s.height(h.Top) >= 0
 	for _, x := range h.Keys {
 		mode := engine.KeyMode(x.Exclusive)
-		ok = ok && l.holds(h.Owner, x.Key, mode) && l.seize(s, RowLock{Key: x.Key, Modes: mode})
+		ok = ok && l.holds(h.Owner, x.Key, mode) && l.acquireNow(s, RowLock{Key: x.Key, Modes: mode})
 	}
 	if c != nil && h.Top == 0 {
 		for _, x := range c.Rows {
-			ok = ok && !x.Locked && l.seize(s, RowLock{Key: engine.TableKey(c.Database, x.Table), Modes: engine.KeyMode(x.Touch)})
+			ok = ok && !x.Locked && l.acquireNow(s, RowLock{Key: engine.TableKey(c.Database, x.Table), Modes: engine.KeyMode(x.Touch)})
 		}
 	}
 	if ok {
@@ -113,13 +113,13 @@ func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*stack, error) {
 		}
 		return s, nil
 	}
-	l.cut(s, height)
+	l.truncate(s, height)
 	return nil, ErrLocksLost
 }
 
 // unpin removes one pin from a transaction's locks. If ends is set and the command succeeded (index is not 0), all
 // of the locks are released with the last pin.
-func (l *locks) unpin(s *stack, index uint64, ends bool) {
+func (l *locks) unpin(s *txLocks, index uint64, ends bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, x := range s.locks {
@@ -133,8 +133,8 @@ func (l *locks) unpin(s *stack, index uint64, ends bool) {
 		return
 	}
 	close(s.unpinned)
-	l.cut(s, min(s.keep, len(s.locks))) // s.locks is empty if the leadership has ended.
-	l.tidy(s, 0)
+	l.truncate(s, min(s.keep, len(s.locks))) // s.locks is empty if the leadership has ended.
+	l.renewOrForget(s, 0)
 }
 
 // sequenceLock represents one acquisition of a sequence's lock. The sequence's mutex guards it.
@@ -168,7 +168,7 @@ func (l *sequenceLock) unpin() {
 	defer s.mu.Unlock()
 	if l.pins--; l.pins == 0 && l.released && s.lock == l {
 		s.setLocker(0)
-		s.pump()
+		s.serveQueue()
 	}
 }
 

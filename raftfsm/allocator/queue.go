@@ -68,7 +68,7 @@ func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (
 	}
 	w := &waiter{want: what, owner: owner, size: size, seq: s, at: s.a.now(), ctx: ctx, done: make(chan struct{})}
 	s.queue = append(s.queue, w)
-	s.pump()
+	s.serveQueue()
 	return w, nil
 }
 
@@ -92,7 +92,7 @@ func (s *Sequence) wait(ctx context.Context, w *waiter) error {
 		s.a.locks.release(w.owner, s)
 	}
 	w.finish(canceled(ctx))
-	s.pump() // Later requests may be able to proceed now.
+	s.serveQueue() // Later requests may be able to proceed now.
 	return w.err
 }
 
@@ -110,7 +110,7 @@ func canceled(ctx context.Context) *sqlstate.Error {
 // serveQueue serves queued requests in order until one has to wait. If that request needs more reserved values or
 // the leader lease, serveQueue requests a reservation. While the sequence is locked, only the lock holder is
 // served. s.mu must be held.
-func (s *Sequence) pump() {
+func (s *Sequence) serveQueue() {
 	if s.dropped != nil {
 		s.failAll(s.dropped)
 		return
@@ -175,7 +175,7 @@ func (s *Sequence) serve(w *waiter) bool {
 			s.pace = pace // A range request does not predict the demand for single values.
 		}
 		w.block, w.epoch = block, s.epoch.Load()
-		s.use.by = w.owner
+		s.use.lastOwner = w.owner
 		w.finish(err)
 	case wantSetVal:
 		s.setvals++
@@ -193,7 +193,7 @@ func (s *Sequence) serve(w *waiter) bool {
 		s.noteGrant(w.owner, w.position)
 		w.finish(nil)
 	case wantFree:
-		s.tell()
+		s.noteUnlocked()
 		w.finish(nil)
 	}
 	return true

@@ -34,14 +34,14 @@ func (a *Allocator) rechecked(index, term uint64) {
 // required to stop nodes from using their cached values. If it is not, index is the log index of the previous
 // entry, which the nodes must still have applied. cached is false if the sequence's values are never cached, in
 // which case there is nothing to wait for.
-func (s *Sequence) Unheard() (unheard, kept bool, index uint64) {
+func (s *Sequence) Unheard() (needed, cached bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.def.Params.Cache == 1 && s.def.Order == engine.OrderStrict {
 		return false, false, 0
 	}
 	last := s.a.recheck.Load()
-	if last == nil || s.told == last.count {
+	if last == nil || s.unlockedAt == last.count {
 		return true, true, 0
 	}
 	return false, true, last.index
@@ -49,9 +49,9 @@ func (s *Sequence) Unheard() (unheard, kept bool, index uint64) {
 
 // noteUnlocked records that a node has been informed that the sequence is unlocked, so that the next lock needs a
 // new engine.Recheck entry. s.mu must be held.
-func (s *Sequence) tell() {
+func (s *Sequence) noteUnlocked() {
 	if last := s.a.recheck.Load(); last != nil {
-		s.told = last.count
+		s.unlockedAt = last.count
 	}
 }
 

@@ -21,47 +21,47 @@ const (
 	horizonMax   = 2 * time.Second
 	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit, so that
 	// a crash cannot exhaust a small sequence. The 32 values that PostgreSQL logs ahead are always allowed.
-	lapShare = 1024
+	reserveDivisor = 1024
 	// maxItems is the maximum number of cycles of a short CYCLE sequence that one log entry reserves.
 	maxItems = 64
 )
 
 // workQueue holds the flusher's pending work. list contains the sequences that need a reservation.
-type due struct {
+type workQueue struct {
 	mu   sync.Mutex
 	list []*Sequence
 	// confirms has one channel for each Confirm call that is waiting for a log entry.
 	confirms []chan error
-	errands  []*errand
+	tasks    []*task
 	wake     chan struct{}
 }
 
-func (d *due) add(s *Sequence) {
+func (d *workQueue) add(s *Sequence) {
 	d.mu.Lock()
 	d.list = append(d.list, s)
 	d.mu.Unlock()
-	d.awake()
+	d.signal()
 }
 
-func (d *due) awake() {
+func (d *workQueue) signal() {
 	select {
 	case d.wake <- struct{}{}:
 	default: // A wakeup is already pending.
 	}
 }
 
-func (d *due) take() ([]*Sequence, []chan error, []*errand) {
+func (d *workQueue) take() ([]*Sequence, []chan error, []*task) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	list, confirms, errands := d.list, d.confirms, d.errands
-	d.list, d.confirms, d.errands = nil, nil, nil
-	return list, confirms, errands
+	list, confirms, tasks := d.list, d.confirms, d.tasks
+	d.list, d.confirms, d.tasks = nil, nil, nil
+	return list, confirms, tasks
 }
 
 // request asks the flusher to include the sequence in the next reservation. s.mu must be held.
 func (s *Sequence) request() {
 	s.inflight = true
-	s.a.due.add(s)
+	s.a.work.add(s)
 }
 
 // flush is the main loop of the flusher goroutine. It proposes one log entry at a time, which covers all sequences
@@ -71,15 +71,15 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 	defer close(done)
 	for {
 		select {
-		case <-a.due.wake:
-		case <-a.quiet.look():
-			a.giveBackQuiet()
+		case <-a.work.wake:
+		case <-a.idle.nextPoll():
+			a.releaseIdle()
 			continue
 		case <-ctx.Done():
 			return
 		}
-		list, confirms, errands := a.due.take()
-		for _, e := range errands {
+		list, confirms, tasks := a.work.take()
+		for _, e := range tasks {
 			e.run()
 			e.end(nil)
 		}
@@ -87,13 +87,13 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 		c := &engine.Reserve{}
 		var unconfirmed []*Sequence
 		for _, s := range list {
-			var only bool
+			var leaseOnly bool
 			before := len(c.Items)
-			if c.Items, only = s.plan(c.Items, start); only {
+			if c.Items, leaseOnly = s.plan(c.Items, start); leaseOnly {
 				unconfirmed = append(unconfirmed, s)
 			}
-			if surplus(c.Items[before:], a.logVals) {
-				a.quiet.watch(s)
+			if hasSurplus(c.Items[before:], a.logVals) {
+				a.idle.track(s)
 			}
 		}
 		if len(c.Items) == 0 && len(confirms) == 0 && len(unconfirmed) == 0 {
@@ -101,7 +101,7 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 		}
 		_, err := a.propose(context.Background(), c) // Do not use ctx, because Release must know the outcome even after Stop.
 		answer(confirms, err)
-		a.doubt = err != nil
+		a.inDoubt = err != nil
 		if err != nil {
 			a.failed(list, err)
 			continue
@@ -115,7 +115,7 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 }
 
 // hasSurplus reports whether a reservation is larger than the one that PostgreSQL would log for a single nextval.
-func surplus(items []engine.ReserveItem, logVals uint64) bool {
+func hasSurplus(items []engine.ReserveItem, logVals uint64) bool {
 	total := uint64(0)
 	for _, item := range items {
 		total = addSaturated(total, item.Count)
@@ -148,7 +148,7 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 		s.inflight = false
 		s.low = 0 // Do not retry until a request is waiting.
 		s.failNext(sqlstate.From(err))
-		s.pump()
+		s.serveQueue()
 		s.mu.Unlock()
 	}
 }
@@ -156,7 +156,7 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 // plan appends the reservation that the sequence currently needs to items. The reservation covers the waiting
 // requests, plus the values that PostgreSQL would log ahead or, under load, enough values to last for horizon.
 // leaseOnly reports that the sequence needs no values, but needs a log entry to renew the leader lease.
-func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, only bool) {
+func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, leaseOnly bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.dropped != nil || s.term == 0 || s.term != s.a.term.Load() {
@@ -169,7 +169,7 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 			return items, true
 		}
 		s.inflight = false // The position must not change while the sequence is locked.
-		s.pump()
+		s.serveQueue()
 		return items, false
 	}
 	s.pace.Step(now, min(max(horizon, commitsAhead*s.a.commitTime), horizonMax), s.a.prelog)
@@ -188,7 +188,7 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		}
 		s.inflight = false
 		s.low = 0 // There is nothing more to reserve, so stop refilling in advance.
-		s.pump()
+		s.serveQueue()
 	}
 	return items, false
 }
@@ -223,7 +223,7 @@ func (s *Sequence) ahead(at sequence.State) uint64 {
 	if s.pace.batch <= sequence.LogVals {
 		return n // Under light load, reserve the same amount as PostgreSQL.
 	}
-	lap := max(s.def.Params.StepsLeft(at.LastValue)/lapShare, sequence.LogVals)
+	lap := max(s.def.Params.StepsLeft(at.LastValue)/reserveDivisor, sequence.LogVals)
 	return max(n, min(s.pace.batch, lap))
 }
 

@@ -16,7 +16,7 @@ type Returned struct {
 
 // maxReturned is the maximum number of returned blocks that a sequence keeps while it waits for later blocks to be
 // returned.
-const returnedMost = 64
+const maxReturned = 64
 
 // Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.
 // Nodes may shut down in any order, so a block is kept until all later blocks have been returned too. If that never
@@ -28,10 +28,10 @@ func (s *Sequence) Return(r Returned) {
 		return
 	}
 	// No session received these values. They count as skipped unless rewind makes them available again.
-	s.use.back += int64(r.Block.Count())
+	s.use.returned += int64(r.Block.Count())
 	s.count(-int64(r.Block.Count()))
 	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||
-		s.def.Order != engine.OrderNode || len(s.returned) == returnedMost {
+		s.def.Order != engine.OrderNode || len(s.returned) == maxReturned {
 		return
 	}
 	s.returned = append(s.returned, r.Block)
@@ -42,14 +42,14 @@ func (s *Sequence) Return(r Returned) {
 		if i < 0 {
 			return
 		}
-		s.untake(s.returned[i])
+		s.rewind(s.returned[i])
 		s.returned = slices.Delete(s.returned, i, i+1)
 	}
 }
 
 // rewind moves the exact position back to just before b, and adds b to the reserved values again. b must be the
 // most recently allocated block.
-func (s *Sequence) untake(b sequence.Block) {
+func (s *Sequence) rewind(b sequence.Block) {
 	p := s.def.Params
 	before := b.First - b.Increment
 	wrapped := (before < b.First) != (b.Increment > 0)
@@ -62,5 +62,5 @@ func (s *Sequence) untake(b sequence.Block) {
 		s.ranges = slices.Insert(s.ranges, 0, b)
 	}
 	s.left = addSaturated(s.left, b.Count())
-	s.use.back -= int64(b.Count())
+	s.use.returned -= int64(b.Count())
 }

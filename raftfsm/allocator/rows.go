@@ -72,10 +72,10 @@ type Log interface {
 }
 
 // txLocks holds the locks of one transaction, in order of acquisition. locks.mu guards it.
-type stack struct {
+type txLocks struct {
 	owner  uint64
 	ticket uint64 // Ticket of the latest request.
-	locks  []stacked
+	locks  []txLock
 	waiter *keyWaiter
 	lease  *time.Timer
 	// pins counts the commands in flight that rely on these locks. When the last one finishes, unpinned is closed
@@ -86,7 +86,7 @@ type stack struct {
 }
 
 // txLock is one entry in txLocks. added contains the modes that the transaction did not already hold.
-type stacked struct {
+type txLock struct {
 	lock   *keyLock
 	added  engine.LockModes
 	ticket uint64
@@ -94,7 +94,7 @@ type stacked struct {
 
 // height returns the number of locks up to and including the one whose ticket is top, or -1 if there is no such
 // lock.
-func (s *stack) height(top uint64) int {
+func (s *txLocks) height(top uint64) int {
 	if top == 0 {
 		return 0
 	}
@@ -115,12 +115,12 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 		return r, err
 	}
 	l := &a.locks
-	s, err := a.enter(ctx, owner, q)
+	s, err := a.lockTx(ctx, owner, q)
 	if err != nil {
 		return r, err
 	}
 	w, err := l.request(a, log, s, q, &r)
-	l.tidy(s, q.Lease)
+	l.renewOrForget(s, q.Lease)
 	l.mu.Unlock()
 	if w != nil {
 		if err = l.await(ctx, w); err == nil {
@@ -145,13 +145,13 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 	if s.height(top) < 0 {
 		return RowAnswer{}, ErrNotServing // The retry will find out which locks remain.
 	}
-	l.tidy(s, q.Lease)
+	l.renewOrForget(s, q.Lease)
 	return r, nil
 }
 
 // lockTx acquires locks.mu and returns the owner's txLocks. Unless the request is only a renewal, it first waits
 // until no command in flight has the locks pinned. On error, locks.mu is not held.
-func (a *Allocator) enter(ctx context.Context, owner uint64, q RowRequest) (*stack, error) {
+func (a *Allocator) lockTx(ctx context.Context, owner uint64, q RowRequest) (*txLocks, error) {
 	l := &a.locks
 	for {
 		l.mu.Lock()
@@ -159,7 +159,7 @@ func (a *Allocator) enter(ctx context.Context, owner uint64, q RowRequest) (*sta
 			l.mu.Unlock()
 			return nil, ErrNotServing
 		}
-		s := l.stackOf(owner)
+		s := l.txLocksOf(owner)
 		if s.pins == 0 || q.Do == RowsKeep {
 			return s, nil
 		}
@@ -173,18 +173,18 @@ func (a *Allocator) enter(ctx context.Context, owner uint64, q RowRequest) (*sta
 	}
 }
 
-func (l *locks) stackOf(owner uint64) *stack {
-	s := l.stacks[owner]
+func (l *locks) txLocksOf(owner uint64) *txLocks {
+	s := l.txs[owner]
 	if s == nil {
-		s = &stack{owner: owner}
-		l.stacks[owner] = s
+		s = &txLocks{owner: owner}
+		l.txs[owner] = s
 	}
 	return s
 }
 
 // request performs the part of a RowRequest that does not block. If a lock was granted or queued, it returns the
 // waiter to pass to await.
-func (l *locks) request(a *Allocator, log Log, s *stack, q RowRequest, r *RowAnswer) (*keyWaiter, error) {
+func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowAnswer) (*keyWaiter, error) {
 	height := s.height(q.Top)
 	switch {
 	case q.Do == RowsKeep, q.Do == RowsRegain && height >= 0, q.Do != RowsRegain && height < 0:
@@ -194,10 +194,10 @@ func (l *locks) request(a *Allocator, log Log, s *stack, q RowRequest, r *RowAns
 		return nil, ErrNotServing
 	}
 	s.ticket = q.Ticket
-	l.cut(s, max(height, 0))
+	l.truncate(s, max(height, 0))
 	switch q.Do {
 	case RowsRegain:
-		r.Lost = !l.regain(log, s, q, a.now())
+		r.Lost = !l.reclaim(log, s, q, a.now())
 		return nil, nil
 	case RowsNumber:
 		k := l.keys[q.Locks[0].Key]
@@ -207,8 +207,8 @@ func (l *locks) request(a *Allocator, log Log, s *stack, q RowRequest, r *RowAns
 		}
 		return nil, nil
 	}
-	w := &keyWaiter{owner: s.owner, modes: q.Locks[0].Modes, at: a.now(), stack: s, ticket: q.Ticket}
-	w, err := l.want(w, q.Locks[0].Key, KeyRequest{Try: q.Do == RowsTry})
+	w := &keyWaiter{owner: s.owner, modes: q.Locks[0].Modes, at: a.now(), tx: s, ticket: q.Ticket}
+	w, err := l.acquire(w, q.Locks[0].Key, KeyRequest{Try: q.Do == RowsTry})
 	s.waiter = w
 	return w, err
 }
@@ -220,18 +220,18 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 // reclaim restores the locks that a transaction held under the previous leader. In addition to the conditions in
 // reclaim.go, it requires that no other transaction that locked one of the tables has committed since, or has been
 // assigned row numbers that may overlap with this transaction's.
-func (l *locks) regain(log Log, s *stack, q RowRequest, now time.Duration) bool {
+func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
 	if q.Sure < l.reclaims.predecessor {
 		return false
 	}
 	for _, x := range q.Locks {
-		ok := l.reclaims.allow(x.Key, x.Modes, now) && l.seize(s, x)
+		ok := l.reclaims.allow(x.Key, x.Modes, now) && l.acquireNow(s, x)
 		if k := l.keys[x.Key]; ok && k != nil && x.Key.Class == engine.LockTable {
 			ok = rowsOf(log, x.Key).LastUsed() <= q.Sure && (x.Next == 0 || !k.numbered)
 			k.next = engine.LaterNumber(k.next, x.Next)
 		}
 		if !ok {
-			l.cut(s, 0)
+			l.truncate(s, 0)
 			return false
 		}
 	}
@@ -240,8 +240,8 @@ func (l *locks) regain(log Log, s *stack, q RowRequest, now time.Duration) bool 
 
 // acquireNow acquires a lock ahead of all waiters. It returns false if another session holds the lock in a
 // conflicting mode.
-func (l *locks) seize(s *stack, x RowLock) bool {
-	w, _ := l.want(&keyWaiter{owner: s.owner, modes: x.Modes, stack: s, ticket: x.Ticket}, x.Key, KeyRequest{Again: true})
+func (l *locks) acquireNow(s *txLocks, x RowLock) bool {
+	w, _ := l.acquire(&keyWaiter{owner: s.owner, modes: x.Modes, tx: s, ticket: x.Ticket}, x.Key, KeyRequest{Again: true})
 	return w != nil
 }
 
@@ -252,17 +252,17 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 	if a.term.Load() == 0 {
 		return ErrNotServing
 	}
-	if s := l.stacks[owner]; s != nil && q.Ticket > s.ticket {
+	if s := l.txs[owner]; s != nil && q.Ticket > s.ticket {
 		s.ticket = q.Ticket
-		l.cut(s, max(s.height(q.Top), 0))
-		l.tidy(s, q.Lease)
+		l.truncate(s, max(s.height(q.Top), 0))
+		l.renewOrForget(s, q.Lease)
 	}
 	return nil
 }
 
 // truncate cancels the transaction's pending lock request and releases all but its first height locks. If the locks
 // are pinned, the release is deferred until they are unpinned.
-func (l *locks) cut(s *stack, height int) {
+func (l *locks) truncate(s *txLocks, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)
 		return
@@ -274,22 +274,22 @@ func (l *locks) cut(s *stack, height int) {
 	s.waiter = nil
 	for _, x := range s.locks[height:] {
 		h := x.lock.holders[s.owner]
-		h.stacked &^= x.added
-		l.hold(x.lock, s.owner, h)
+		h.tx &^= x.added
+		l.setHold(x.lock, s.owner, h)
 	}
 	for _, x := range s.locks[height:] {
-		l.settle(x.lock)
+		l.grantWaiters(x.lock)
 	}
 	s.locks = slices.Delete(s.locks, height, len(s.locks))
 }
 
 // renewOrForget removes s from the lock table if it is empty. Otherwise, if lease is not 0, it restarts the timer
 // that releases the transaction's locks.
-func (l *locks) tidy(s *stack, lease time.Duration) {
+func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 	switch {
-	case l.stacks[s.owner] != s:
+	case l.txs[s.owner] != s:
 	case len(s.locks) == 0 && s.pins == 0 && (s.waiter == nil || s.waiter.finished):
-		delete(l.stacks, s.owner)
+		delete(l.txs, s.owner)
 		if s.lease != nil {
 			s.lease.Stop()
 		}
@@ -303,8 +303,8 @@ func (l *locks) tidy(s *stack, lease time.Duration) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if s.lease == timer { // Otherwise the lease was renewed while this function waited for the mutex.
-				l.cut(s, 0)
-				l.tidy(s, 0)
+				l.truncate(s, 0)
+				l.renewOrForget(s, 0)
 			}
 		})
 		s.lease = timer

@@ -39,8 +39,8 @@ func transactions(t *testing.T, play func(x, y, z *transaction)) {
 		time.Sleep(4 * someLease)
 		a.locks.mu.Lock()
 		defer a.locks.mu.Unlock()
-		if l := &a.locks; len(l.keys)+len(l.stacks)+len(l.owned)+len(l.waits) > 0 {
-			t.Errorf("left behind: %v, %v, %v, %v", l.keys, l.stacks, l.owned, l.waits)
+		if l := &a.locks; len(l.keys)+len(l.txs)+len(l.owned)+len(l.waits) > 0 {
+			t.Errorf("left behind: %v, %v, %v, %v", l.keys, l.txs, l.owned, l.waits)
 		}
 	})
 }

@@ -7,14 +7,14 @@ import (
 
 // takeBlock performs consecutive fetches until it has at least n values, and returns them as one block. It stops
 // early if the next fetch is not fully reserved or is not contiguous with the previous one.
-func (s *Sequence) takeRun(n uint64) (run sequence.Block, ok bool, err error) {
+func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) {
 	run, ok, err = s.take(0)
 	if !ok || err != nil || n <= 1 {
 		return run, ok, err
 	}
 	size := uint64(s.def.Params.Cache)
 	fetches := (n - 1) / size // Number of additional fetches needed.
-	for fetches > 0 && s.goesOn(run.Last) {
+	for fetches > 0 && s.continuesAfter(run.Last) {
 		if taken := s.repeat(fetches); taken > 0 {
 			run.Last, fetches = s.state.LastValue, fetches-taken
 			continue
@@ -29,7 +29,7 @@ func (s *Sequence) takeRun(n uint64) (run sequence.Block, ok bool, err error) {
 
 // continuesAfter reports whether the reserved values start directly after last, and a full fetch fits before the
 // sequence's limit.
-func (s *Sequence) goesOn(last int64) bool {
+func (s *Sequence) continuesAfter(last int64) bool {
 	p := s.def.Params
 	return len(s.ranges) > 0 && p.StepsLeft(last) >= uint64(p.Cache) && s.ranges[0].First == last+p.Increment
 }

@@ -22,11 +22,11 @@ type Use struct {
 // use accumulates a sequence's statistics. It is guarded by Sequence.mu, which allocation holds anyway, and is
 // stored next to fields that every allocation writes, so counting is almost free.
 type use struct {
-	drawn  int64
-	back   int64 // See Use.Returned.
-	by     uint64
-	set    []engine.Run
-	listed bool // The sequence is in Allocator.used.
+	allocated int64
+	returned  int64 // See Use.Returned.
+	lastOwner uint64
+	set       []engine.Run
+	listed    bool // The sequence is in Allocator.used.
 }
 
 // used lists the sequences that have unreported statistics, so that Uses does not have to scan idle sequences.
@@ -37,7 +37,7 @@ type used struct {
 
 // count records that n values were allocated. s.mu must be held.
 func (s *Sequence) count(n int64) {
-	s.use.drawn += n
+	s.use.allocated += n
 	if !s.use.listed {
 		s.listUse()
 	}
@@ -90,7 +90,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 // SetLastOwner records which session received the last value, for requests that do not pass an owner.
 func (s *Sequence) DrawnBy(owner uint64) {
 	s.mu.Lock()
-	s.use.by = owner
+	s.use.lastOwner = owner
 	s.mu.Unlock()
 }
 
@@ -105,9 +105,9 @@ func (a *Allocator) Uses() []Use {
 	for _, s := range list {
 		s.mu.Lock()
 		u := s.use
-		s.use = use{by: u.by}
+		s.use = use{lastOwner: u.lastOwner}
 		if s.dropped == nil {
-			uses = append(uses, Use{ID: s.id, Position: s.position(), Drawn: u.drawn, Returned: u.back, By: u.by, Set: u.set})
+			uses = append(uses, Use{ID: s.id, Position: s.position(), Drawn: u.allocated, Returned: u.returned, By: u.lastOwner, Set: u.set})
 		}
 		s.mu.Unlock()
 	}

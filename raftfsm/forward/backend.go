@@ -51,21 +51,21 @@ type Backend struct {
 	end   context.CancelFunc
 	tasks sync.WaitGroup
 
-	route    atomic.Pointer[route]
-	routing  sync.Mutex // Held while route is replaced.
-	requests requests
-	locks    locks
-	keys     keys
-	rows     rowLocks
-	oids     oids
-	grant    grant
-	calls    atomic.Int64 // Number of calls to a leader, for tests.
-	usage    *usage.Table
-	name     string
-	bounds   Keep
-	blocks   blocks
-	reporter reporter
-	arrived  atomic.Bool // See AwaitInitialSync.
+	route      atomic.Pointer[route]
+	routing    sync.Mutex // Held while route is replaced.
+	requests   requests
+	locks      locks
+	keys       keys
+	rows       rowLocks
+	oids       oids
+	cacheLease cacheLease
+	calls      atomic.Int64 // Number of calls to a leader, for tests.
+	usage      *usage.Table
+	name       string
+	retention  Keep
+	audit      auditBuffer
+	reporter   reporter
+	arrived    atomic.Bool // See AwaitInitialSync.
 
 	mu        sync.RWMutex
 	sequences map[engine.SequenceID]*Sequence
@@ -82,7 +82,7 @@ func New(c Config) *Backend {
 		c.MaxWait = DefaultMaxWait
 	}
 	b := &Backend{
-		node: c.Node, dial: c.Dial, gateway: c.Gateway, maxWait: c.MaxWait, callTimeout: callTimeout, usage: c.Usage, name: c.Name, bounds: c.Keep,
+		node: c.Node, dial: c.Dial, gateway: c.Gateway, maxWait: c.MaxWait, callTimeout: callTimeout, usage: c.Usage, name: c.Name, retention: c.Keep,
 		sequences: map[engine.SequenceID]*Sequence{}, sweepAt: sweepMin,
 	}
 	b.ctx, b.end = context.WithCancel(context.Background())
@@ -90,12 +90,12 @@ func New(c Config) *Backend {
 	b.locks.owners, b.locks.taken = map[uint64]*holder{}, map[uint64]map[engine.SequenceID]takenLock{}
 	b.keys.held, b.keys.wake = map[uint32]map[ownedKey]*keyGrant{}, make(chan struct{}, 1)
 	b.waiters.New = func() any { return &waiter{done: make(chan struct{}, 1)} }
-	b.rows.stacks = map[uint64]*stack{}
-	b.grant.wake = make(chan struct{}, 1)
-	b.look()
+	b.rows.txs = map[uint64]*txLocks{}
+	b.cacheLease.wake = make(chan struct{}, 1)
+	b.updateRoute()
 	b.tasks.Go(b.follow)
-	b.tasks.Go(b.keepGrant)
-	b.tasks.Go(b.keep)
+	b.tasks.Go(b.maintainCacheLease)
+	b.tasks.Go(b.maintainKeys)
 	if b.usage != nil {
 		b.startReports()
 	}
@@ -105,7 +105,7 @@ func New(c Config) *Backend {
 // Close returns the node caches to the leader, releases all locks, and stops the background goroutines. All
 // sessions must already be closed.
 func (b *Backend) Close() {
-	b.returnStocks()
+	b.returnCaches()
 	b.reportLast()
 	b.end()
 	b.tasks.Wait()

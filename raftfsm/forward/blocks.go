@@ -24,10 +24,10 @@ import (
 // label have no overhead.
 
 // auditBuffer holds allocation records that have not yet been moved to the outbox.
-type blocks struct {
-	mu    sync.Mutex
-	taken map[engine.SequenceID][]engine.Run // Records of this node's sessions; see Took.
-	told  int64                              // Time of the last drainAudit call, in Unix milliseconds.
+type auditBuffer struct {
+	mu        sync.Mutex
+	records   map[engine.SequenceID][]engine.Run // Records of this node's sessions; see Took.
+	drainedAt int64                              // Time of the last drainAudit call, in Unix milliseconds.
 
 	writing sync.Mutex // Held during writeAudit.
 	swept   time.Time
@@ -36,13 +36,13 @@ type blocks struct {
 const (
 	// maxAuditRecords is the maximum number of records that are buffered for a sequence between two reports.
 	// Further allocations are combined into one record that has only the range of values.
-	mostTaken = 2000
+	maxAuditRecords = 2000
 	// mergeThreshold is the number of records above which process IDs are dropped, so that records can be merged.
-	manyTaken = 100
+	mergeThreshold = 100
 	// auditWriteTimeout limits the time for committing records to the Raft log.
-	keepBlocksFor = 5 * time.Second
+	auditWriteTimeout = 5 * time.Second
 	// auditSweepInterval is how often all sequences are checked for expired pages of records.
-	sweepBlocksEvery = 10 * time.Minute
+	auditSweepInterval = 10 * time.Minute
 )
 
 // Retention limits the allocation records that are kept for each sequence.
@@ -53,33 +53,33 @@ type Keep struct {
 
 // Took records that a session received a block of values from an audited sequence.
 func (s *Sequence) Took(session uint32, b sequence.Block) {
-	s.b.note(s.id, engine.Run{Block: b, Taker: engine.Taker{PID: session}})
+	s.b.addRecord(s.id, engine.Run{Block: b, Taker: engine.Taker{PID: session}})
 }
 
-func (b *Backend) note(id engine.SequenceID, r engine.Run) {
-	k := &b.blocks
+func (b *Backend) addRecord(id engine.SequenceID, r engine.Run) {
+	k := &b.audit
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	// Start after the last report. Queries treat a record that starts within another record of the same session as
 	// a duplicate.
-	now := max(time.Now().UnixMilli(), k.told+1)
+	now := max(time.Now().UnixMilli(), k.drainedAt+1)
 	r.From, r.Until = now, now
-	if k.taken == nil {
-		k.taken = map[engine.SequenceID][]engine.Run{}
+	if k.records == nil {
+		k.records = map[engine.SequenceID][]engine.Run{}
 	}
-	list := k.taken[id]
-	if len(list) == mostTaken {
+	list := k.records[id]
+	if len(list) == maxAuditRecords {
 		list = b.identify(list)
 	}
 	// Records of discarded values have a higher limit, because without them those values would be reported as used.
-	if len(list) >= mostTaken && (r.Fate == engine.Given || len(list) >= 2*mostTaken) {
+	if len(list) >= maxAuditRecords && (r.Fate == engine.Given || len(list) >= 2*maxAuditRecords) {
 		last := &list[len(list)-1]
 		if last.Fate != engine.Unkept {
 			list = append(list, engine.Run{Block: r.Block, Fate: engine.Unkept, From: now})
 			last = &list[len(list)-1]
 		}
 		last.Block.Last, last.Until = r.Block.Last, now
-		k.taken[id] = list
+		k.records[id] = list
 		return
 	}
 	end := max(len(list)-1, 0) // Only the last record can be merged with r.
@@ -87,15 +87,15 @@ func (b *Backend) note(id engine.SequenceID, r engine.Run) {
 		r.From = max(now, list[end].Until+1)
 		r.Until = r.From
 	}
-	k.taken[id] = append(list[:end], engine.JoinRuns(append(list[end:], r))...)
+	k.records[id] = append(list[:end], engine.JoinRuns(append(list[end:], r))...)
 }
 
 // drainAudit removes and returns the buffered allocation records, with the details of their sessions filled in.
-func (b *Backend) takeBlocks() (all []usage.Taken) {
-	b.blocks.mu.Lock()
-	taken := b.blocks.taken
-	b.blocks.taken, b.blocks.told = nil, time.Now().UnixMilli()
-	b.blocks.mu.Unlock()
+func (b *Backend) drainAudit() (all []usage.Taken) {
+	b.audit.mu.Lock()
+	taken := b.audit.records
+	b.audit.records, b.audit.drainedAt = nil, time.Now().UnixMilli()
+	b.audit.mu.Unlock()
 	for id, runs := range taken {
 		all = append(all, usage.Taken{ID: id, Runs: b.identify(runs)})
 	}
@@ -107,7 +107,7 @@ func (b *Backend) takeBlocks() (all []usage.Taken) {
 // merged.
 func (b *Backend) identify(runs []engine.Run) []engine.Run {
 	who := map[uint32]engine.Holder{}
-	many := len(runs) > manyTaken
+	many := len(runs) > mergeThreshold
 	for i := range runs {
 		t := &runs[i].Taker
 		if t.Node != "" || t.PID == 0 {
@@ -137,13 +137,13 @@ func (b *Backend) identify(runs []engine.Run) []engine.Run {
 //
 // After any error, including an unknown outcome, the outbox keeps its records and the other node must resend its
 // own.
-func (b *Backend) keepBlocks(reported ...usage.Taken) error {
-	b.blocks.writing.Lock()
-	defer b.blocks.writing.Unlock()
-	b.usage.Queue(b.takeBlocks()...)
+func (b *Backend) writeAudit(reported ...usage.Taken) error {
+	b.audit.writing.Lock()
+	defer b.audit.writing.Unlock()
+	b.usage.Queue(b.drainAudit()...)
 	for {
 		queued, end, more := b.usage.Queued()
-		if err := b.commitRuns(append(queued, reported...)); err != nil {
+		if err := b.commitRecords(append(queued, reported...)); err != nil {
 			return err
 		}
 		if b.usage.Dequeue(end); !more {
@@ -155,12 +155,12 @@ func (b *Backend) keepBlocks(reported ...usage.Taken) error {
 
 // commitRecords commits allocation records, using one log entry for each database. It does not use b.ctx, because a
 // leader that is shutting down still accepts reports after Close. b.audit.writing must be held.
-func (b *Backend) commitRuns(list []usage.Taken) error {
+func (b *Backend) commitRecords(list []usage.Taken) error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
 	runs := map[engine.SequenceID][]engine.Run{}
-	if k := &b.blocks; time.Since(k.swept) > sweepBlocksEvery {
+	if k := &b.audit; time.Since(k.swept) > auditSweepInterval {
 		k.swept = time.Now()
 		for _, u := range b.usage.List(0) {
 			runs[u.ID] = nil
@@ -175,7 +175,7 @@ func (b *Backend) commitRuns(list []usage.Taken) error {
 			changes[id.Database] = append(changes[id.Database], b.pages(db, id.Sequence, runs)...)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), keepBlocksFor)
+	ctx, cancel := context.WithTimeout(context.Background(), auditWriteTimeout)
 	defer cancel()
 	for database, writes := range changes {
 		if len(writes) == 0 {
@@ -214,9 +214,9 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Run) 
 		size += len(p.Label)
 		writes = append(writes, &engine.Put{Object: p, Expect: versions[p.Provider]})
 	}
-	oldest := time.Now().Add(-b.bounds.For).UnixMilli()
+	oldest := time.Now().Add(-b.retention.For).UnixMilli()
 	for _, p := range old {
-		if p == last || size <= b.bounds.Size && (b.bounds.For == 0 || engine.RunPageHead(p).Until > oldest) {
+		if p == last || size <= b.retention.Size && (b.retention.For == 0 || engine.RunPageHead(p).Until > oldest) {
 			break
 		}
 		size -= len(p.Label)

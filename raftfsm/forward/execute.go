@@ -56,25 +56,25 @@ func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (
 // locks and calls try again.
 func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error) (err error) {
 	s := b.rows.of(owner)
-	for range regainsMax {
-		before := s.regains()
+	for range maxReclaims {
+		before := s.reclaimCount()
 		if err = try(); sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
 			break
 		}
 		if s != nil {
-			if err := b.keepRows(ctx, s); err != nil {
+			if err := b.renewRows(ctx, s); err != nil {
 				return err
 			}
 		}
 		// A leader running an older release does not report why it rejected a commit, so also retry if locks were
 		// reclaimed.
-		if !errors.Is(err, allocator.ErrLocksLost) && s.regains() == before {
+		if !errors.Is(err, allocator.ErrLocksLost) && s.reclaimCount() == before {
 			break
 		}
-		if err := b.regainKeys(ctx, owner); err != nil {
+		if err := b.reclaimKeys(ctx, owner); err != nil {
 			return err
 		}
-		if err := b.regainSequences(owner); err != nil {
+		if err := b.reclaimSequences(owner); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 		},
 	})
 	if err == errOldLeader {
-		return b.keepStack(ctx, owner)
+		return b.renewTxLocks(ctx, owner)
 	}
 	return err
 }
@@ -151,15 +151,15 @@ func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ e
 		changes: true, request: p.encode, unblock: p.awaitUnlock,
 		before: func(r *route) error { return p.prepare(ctx, r) },
 		local: func(ctx context.Context) (err error) {
-			p.result, err = lead(ctx, b.node, b.requests.id(p.counter), p.held, p.command)
+			p.result, err = executeOnLeader(ctx, b.node, b.requests.id(p.counter), p.held, p.command)
 			return err
 		},
 		answer: func(r *reply) { p.result = r.body.result() },
 	}
 	s := b.rows.of(owner)
-	regains := s.regains()
+	reclaims := s.reclaimCount()
 	if err = b.run(ctx, &p.operation); err == nil && p.result.Err == nil && p.unlocks && s != nil {
-		s.committed(regains)
+		s.committed(reclaims)
 	}
 	return p.result, err
 }
@@ -178,7 +178,7 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 	// A leader running an older release checks only row locks, and only for commits that change rows.
 	if p.held.Empty() || r.old.Load() {
 		if p.kind, p.unlocks = kindFor(p.command), hasRows; err == nil && p.held.Top != 0 && !hasRows {
-			err = p.b.keepStack(ctx, p.owner)
+			err = p.b.renewTxLocks(ctx, p.owner)
 		}
 	}
 	if err == allocator.ErrLocksLost && p.sent { // Only the state machine knows whether an earlier attempt succeeded.
@@ -230,7 +230,7 @@ func kindFor(c engine.Command) byte {
 
 // executeOnLeader executes a session's command on this node, which is the leader. An error means that the command
 // was not executed, unless the error reports an unknown outcome.
-func lead(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, err error) {
+func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.Held, c engine.Command) (r engine.Result, err error) {
 	set, ok := c.(*engine.SetVal)
 	if !ok {
 		return n.Execute(ctx, id, h, c)
@@ -269,7 +269,7 @@ func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 		h.Top = c.Ticket
 		defer func() { s.node.Announce(s.node.Applied()) }()
 	}
-	r, err := lead(ctx, s.node, e.Request, h, e.Command)
+	r, err := executeOnLeader(ctx, s.node, e.Request, h, e.Command)
 	if err != nil {
 		return nil, err
 	}

@@ -12,10 +12,10 @@ import (
 // encoded: a thousand consecutive values take a single run. Each run starts with one of these tags, followed by the
 // number of fetches that it covers.
 const (
-	runValues  byte = 0 // Success; followed by values per fetch, first value, increment and epoch.
-	runBlocked byte = 1 // The sequence is locked; retry each fetch with kindNextAlone.
-	runRefused byte = 2 // Failure; followed by the error.
-	runAgain   byte = 3 // Retry on the next leader.
+	runValues   byte = 0 // Success; followed by values per fetch, first value, increment and epoch.
+	runBlocked  byte = 1 // The sequence is locked; retry each fetch with kindNextAlone.
+	runRejected byte = 2 // Failure; followed by the error.
+	runAgain    byte = 3 // Retry on the next leader.
 )
 
 func appendFetches(b []byte, list []allocator.Fetch) []byte {
@@ -42,7 +42,7 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 			case failedSafe, failedLost:
 				b = binary.AppendUvarint(append(b, runAgain), uint64(n))
 			default:
-				b = binary.AppendUvarint(append(b, runRefused), uint64(n))
+				b = binary.AppendUvarint(append(b, runRejected), uint64(n))
 				b = appendError(b, sqlstate.From(f.Err))
 			}
 		}
@@ -74,7 +74,7 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 			continue
 		case runBlocked:
 			err = allocator.ErrBlocked
-		case runRefused:
+		case runRejected:
 			err = r.error()
 		case runAgain:
 			err = allocator.ErrNotServing

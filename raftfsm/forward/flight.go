@@ -27,11 +27,11 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	w := s.b.waiters.Get().(*waiter)
 	w.owner, w.want, w.since = owner, want, time.Now()
 	s.mu.Lock()
-	s.filling = append(s.filling, w)
-	s.gather.joined(len(s.filling))
-	if !s.flying {
-		s.flying = true
-		go s.fly()
+	s.pending = append(s.pending, w)
+	s.gather.joined(len(s.pending))
+	if !s.sending {
+		s.sending = true
+		go s.sendBatches()
 	}
 	s.mu.Unlock()
 	select {
@@ -57,8 +57,8 @@ func (s *Sequence) leave(w *waiter) (served bool) {
 		return true
 	default:
 	}
-	if i := slices.Index(s.filling, w); i >= 0 {
-		s.filling = slices.Delete(s.filling, i, i+1)
+	if i := slices.Index(s.pending, w); i >= 0 {
+		s.pending = slices.Delete(s.pending, i, i+1)
 	}
 	w.gone.Store(true)
 	return false
@@ -66,47 +66,47 @@ func (s *Sequence) leave(w *waiter) (served bool) {
 
 // sendBatches sends one batch at a time until no session is waiting. Sessions that arrive while a batch is in
 // flight join the next one.
-func (s *Sequence) fly() {
-	f := &s.flight
+func (s *Sequence) sendBatches() {
+	f := &s.batch
 	for {
 		s.mu.Lock()
 		s.awaitOthers()
-		if len(s.filling) == 0 {
-			s.flying = false
+		if len(s.pending) == 0 {
+			s.sending = false
 			s.mu.Unlock()
 			return
 		}
-		f.waiters = s.board(f.waiters[:0])
+		f.waiters = s.fillBatch(f.waiters[:0])
 		s.mu.Unlock()
 		began := time.Now()
 		s.request(f)
 		now := time.Now()
 		s.mu.Lock()
-		s.gather.landed(now, now.Sub(began), f.served+len(s.filling))
+		s.gather.finished(now, now.Sub(began), f.served+len(s.pending))
 		s.mu.Unlock()
 	}
 }
 
 // fillBatch moves waiting sessions from s.pending to list, up to a total of maxBatch fetches. s.mu must be held.
-func (s *Sequence) board(list []*waiter) []*waiter {
+func (s *Sequence) fillBatch(list []*waiter) []*waiter {
 	room := maxBatch
 	for _, w := range list {
 		room -= w.want
 	}
 	n := 0
-	for n < len(s.filling) && s.filling[n].want <= room {
-		room -= s.filling[n].want
+	for n < len(s.pending) && s.pending[n].want <= room {
+		room -= s.pending[n].want
 		n++
 	}
-	list = append(list, s.filling[:n]...)
-	rest := copy(s.filling, s.filling[n:])
-	clear(s.filling[rest:])
-	s.filling = s.filling[:rest]
+	list = append(list, s.pending[:n]...)
+	rest := copy(s.pending, s.pending[n:])
+	clear(s.pending[rest:])
+	s.pending = s.pending[:rest]
 	return list
 }
 
 // batch is one request for values on behalf of several sessions. Its slices are reused for the next request.
-type flight struct {
+type batch struct {
 	waiters []*waiter
 	owners  []uint64
 	fetches []allocator.Fetch
@@ -115,20 +115,20 @@ type flight struct {
 
 // request gets a result for every waiter in the batch, retrying as necessary. Sessions that arrive while no leader
 // is available join the batch, so that the same timeout applies to all of them.
-func (s *Sequence) request(f *flight) {
-	var t trouble
+func (s *Sequence) request(f *batch) {
+	var t retryState
 	f.served = 0
 	for {
 		r := s.b.route.Load()
 		s.attempt(r, f)
-		failed := s.land(f)
+		failed := s.deliver(f)
 		if failed == nil {
 			return
 		}
 		t.failed(failed)
 		t.pause(r, s.b.ctx.Done())
 		s.mu.Lock()
-		f.waiters = s.board(f.waiters)
+		f.waiters = s.fillBatch(f.waiters)
 		s.mu.Unlock()
 		s.expire(f, failed)
 		if len(f.waiters) == 0 {
@@ -138,7 +138,7 @@ func (s *Sequence) request(f *flight) {
 }
 
 // attempt makes one attempt to fetch values for all waiters in the batch.
-func (s *Sequence) attempt(r *route, f *flight) {
+func (s *Sequence) attempt(r *route, f *batch) {
 	f.owners = f.owners[:0]
 	for _, w := range f.waiters {
 		for range w.want {
@@ -151,7 +151,7 @@ func (s *Sequence) attempt(r *route, f *flight) {
 	case r.self:
 		s.local.NextBatch(s.b.ctx, f.owners, f.fetches)
 	case r.client == nil:
-		err = errNobody
+		err = errLeaderUnknown
 	default:
 		err = s.ask(r, f)
 	}
@@ -162,7 +162,7 @@ func (s *Sequence) attempt(r *route, f *flight) {
 	}
 }
 
-func (s *Sequence) ask(r *route, f *flight) error {
+func (s *Sequence) ask(r *route, f *batch) error {
 	ctx, cancel := s.b.callContext(r, false, 0)
 	defer cancel()
 	p, err := s.b.ask(ctx, r, kindNext, &request{id: s.id, owners: f.owners})
@@ -172,14 +172,14 @@ func (s *Sequence) ask(r *route, f *flight) error {
 	if err := p.body.fetches(f.fetches); err != nil {
 		return r.unreadable(err)
 	}
-	s.keepUp(p.applied, f.fetches)
+	s.awaitApplied(p.applied, f.fetches)
 	return nil
 }
 
 // awaitApplied waits until this node has applied the log entries that a reply depends on. Otherwise a session would
 // discard new values because it does not know their epoch yet, or would get an error about a dropped sequence that
 // is still in its catalog.
-func (s *Sequence) keepUp(applied uint64, fetches []allocator.Fetch) {
+func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 	var index uint64
 	for i := range fetches {
 		switch x := &fetches[i]; {
@@ -194,10 +194,10 @@ func (s *Sequence) keepUp(applied uint64, fetches []allocator.Fetch) {
 
 // deliver passes the results of an attempt to the waiters. Waiters whose fetch must be retried stay in the batch,
 // and deliver returns the error that caused this.
-func (s *Sequence) land(f *flight) (failed error) {
+func (s *Sequence) deliver(f *batch) (failed error) {
 	left, fetches := f.waiters[:0], f.fetches
 	for _, w := range f.waiters {
-		x := joined(fetches[:w.want])
+		x := mergeFetches(fetches[:w.want])
 		fetches = fetches[w.want:]
 		switch kindOf(x.Err) {
 		case failedSafe, failedLost:
@@ -215,7 +215,7 @@ func (s *Sequence) land(f *flight) (failed error) {
 
 // mergeFetches merges the leading contiguous fetches into one. It stops at a new epoch, a wraparound, or an error,
 // which the next request will encounter again. The values of any remaining fetches are skipped.
-func joined(fetches []allocator.Fetch) allocator.Fetch {
+func mergeFetches(fetches []allocator.Fetch) allocator.Fetch {
 	all := fetches[0]
 	for i := 1; i < len(fetches) && all.Err == nil; i++ {
 		if next := &fetches[i]; next.Err != nil || next.Epoch != all.Epoch || !sequence.Follows(all.Block, next.Block) {
@@ -238,7 +238,7 @@ func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 
 // expire fails the waiters that have waited longer than maxWait for a leader, or all of them if the Backend is
 // closed.
-func (s *Sequence) expire(f *flight, failed error) {
+func (s *Sequence) expire(f *batch, failed error) {
 	now, closed := time.Now(), s.b.ctx.Err() != nil
 	left := f.waiters[:0]
 	for _, w := range f.waiters {

@@ -258,7 +258,7 @@ func TestLostGateway(t *testing.T) {
 		}
 		begun := time.Now()
 		value(t, s.at(t, c.nodes[2]), 1)
-		if d := time.Since(begun); d != lockGrace {
+		if d := time.Since(begun); d != attachTimeout {
 			t.Error("freed after", d)
 		}
 	})

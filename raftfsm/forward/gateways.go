@@ -10,7 +10,7 @@ import (
 
 // attachTimeout is how long a gateway may hold a sequence lock without an open kindAttach call, which may still be
 // in transit when the lock is granted. After this time the leader releases the gateway's locks.
-const lockGrace = 5 * time.Second
+const attachTimeout = 5 * time.Second
 
 // gateways is the leader's record of the nodes that forward requests to it, and of the locks that their sessions
 // hold.
@@ -67,7 +67,7 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 // A request that the session has canceled may still be running, and releases its lock when it notices. Without this
 // ordering, it could release a lock that the session has acquired since. Server.lock and Server.lockKey rely on
 // this.
-func (g *gateways) asks(ctx context.Context, owner uint64) (done func(), err error) {
+func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), err error) {
 	for {
 		g.mu.Lock()
 		if ctx.Err() != nil {
@@ -97,7 +97,7 @@ func (g *gateways) asks(ctx context.Context, owner uint64) (done func(), err err
 // releaseUnreported cleans up after a failed lock request, which may have acquired the lock without the session
 // knowing. If the session holds other sequence locks, this lock is released together with them. Otherwise it is
 // released now, because the session's unlock request may have been processed already.
-func (g *gateways) mayHold(id, owner uint64) {
+func (g *gateways) releaseUnreported(id, owner uint64) {
 	g.mu.Lock()
 	others := id == g.own // Local sessions release their own locks.
 	if !others {
@@ -119,12 +119,12 @@ func (g *gateways) holds(id, owner uint64) {
 	w := g.get(id)
 	w.owners[owner] = w.attaches
 	if w.attached == 0 && w.grace == nil {
-		w.grace = time.AfterFunc(lockGrace, func() { g.graceOver(w) })
+		w.grace = time.AfterFunc(attachTimeout, func() { g.attachTimedOut(w) })
 	}
 }
 
 // attachTimedOut releases the sequence locks of a gateway that did not attach within attachTimeout.
-func (g *gateways) graceOver(w *gateway) {
+func (g *gateways) attachTimedOut(w *gateway) {
 	g.mu.Lock()
 	w.grace = nil
 	var owners []uint64

@@ -9,13 +9,13 @@ import "time"
 // The delay does not affect the order of values, because every call in a batch still begins before the batch is
 // sent.
 type gather struct {
-	around  int           // Number of sessions that the last batch served, plus those waiting when it finished.
+	active  int           // Number of sessions that the last batch served, plus those waiting when it finished.
 	at      time.Time     // Time at which the last batch finished.
-	trip    time.Duration // Moving average of a batch's round-trip time.
-	enough  int           // Number of waiters that ends the current delay; 0 if no batch is delayed.
+	rtt     time.Duration // Moving average of a batch's round-trip time.
+	target  int           // Number of waiters that ends the current delay; 0 if no batch is delayed.
 	full    chan struct{} // Signaled when target is reached.
 	missed  int           // Number of consecutive delays in which too few sessions arrived.
-	holding int           // Number of batches to send without a delay, as a backoff after misses.
+	backoff int           // Number of batches to send without a delay, as a backoff after misses.
 	timer   *time.Timer
 }
 
@@ -30,29 +30,29 @@ const (
 
 // joined is called when a session starts waiting. It ends the delay if enough sessions are now waiting.
 func (g *gather) joined(waiting int) {
-	if g.enough > 0 && waiting >= g.enough {
-		g.enough = 0
+	if g.target > 0 && waiting >= g.target {
+		g.target = 0
 		g.full <- struct{}{}
 	}
 }
 
 // finished records the round-trip time of a completed batch and the number of active sessions.
-func (g *gather) landed(now time.Time, took time.Duration, around int) {
-	g.around, g.at = around, now
-	g.trip += (took - g.trip) / 8
+func (g *gather) finished(now time.Time, took time.Duration, active int) {
+	g.active, g.at = active, now
+	g.rtt += (took - g.rtt) / 8
 }
 
 // expected returns how many sessions the next batch should wait for. This is three quarters of the recently active
 // sessions, since some will have moved on to other work.
 func (g *gather) expected(now time.Time) int {
-	if g.holding > 0 {
-		g.holding--
+	if g.backoff > 0 {
+		g.backoff--
 		return 0
 	}
 	if now.Sub(g.at) > 2*gatherMax {
 		return 0
 	}
-	return g.around * 3 / 4
+	return g.active * 3 / 4
 }
 
 // awaitOthers delays a batch if more sessions are likely to join it soon. s.mu must be held, and is released during
@@ -60,16 +60,16 @@ func (g *gather) expected(now time.Time) int {
 func (s *Sequence) awaitOthers() {
 	g := &s.gather
 	enough := g.expected(time.Now())
-	if len(s.filling) >= enough || s.b.route.Load().self {
+	if len(s.pending) >= enough || s.b.route.Load().self {
 		return
 	}
-	wait := min(max(gatherTrips*g.trip, gatherMin), gatherMax)
+	wait := min(max(gatherTrips*g.rtt, gatherMin), gatherMax)
 	if g.timer == nil {
 		g.timer, g.full = time.NewTimer(wait), make(chan struct{}, 1)
 	} else {
 		g.timer.Reset(wait)
 	}
-	g.enough = enough
+	g.target = enough
 	s.mu.Unlock()
 	select {
 	case <-g.full:
@@ -78,7 +78,7 @@ func (s *Sequence) awaitOthers() {
 	case <-s.b.ctx.Done():
 	}
 	s.mu.Lock()
-	if g.enough == 0 {
+	if g.target == 0 {
 		g.missed = 0
 		select {
 		case <-g.full: // Drain the signal if it raced with the timer.
@@ -86,10 +86,10 @@ func (s *Sequence) awaitOthers() {
 		}
 		return
 	}
-	g.enough = 0
-	if len(s.filling) >= enough/2 {
+	g.target = 0
+	if len(s.pending) >= enough/2 {
 		return // Enough sessions arrived to make the delay worthwhile.
 	}
 	g.missed = min(g.missed+1, missedMax)
-	g.holding = 1 << g.missed
+	g.backoff = 1 << g.missed
 }

@@ -17,7 +17,7 @@ import (
 // applied it (see lease.CacheLeases).
 
 // cacheLease is the state of this node's cache lease. Only maintainCacheLease renews it.
-type grant struct {
+type cacheLease struct {
 	until atomic.Int64 // Clock reading at which the lease expires; 0 if there never was one.
 	used  atomic.Bool  // A session has needed the lease since maintainCacheLease last checked.
 	// cutOff is set when TryCurrent times out, and cleared by the next successful renewal.
@@ -36,7 +36,7 @@ type renewal struct {
 }
 
 // join returns the next renewal, and schedules one if none is pending.
-func (g *grant) join() *renewal {
+func (g *cacheLease) join() *renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.next == nil {
@@ -50,7 +50,7 @@ func (g *grant) join() *renewal {
 }
 
 // take removes and returns the pending renewal, or nil if no session is waiting.
-func (g *grant) take() *renewal {
+func (g *cacheLease) take() *renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.next
@@ -72,14 +72,14 @@ func (b *Backend) Current() bool {
 	if r.self && b.node.Holds() {
 		return true
 	}
-	if !b.grant.used.Load() {
-		b.grant.used.Store(true)
+	if !b.cacheLease.used.Load() {
+		b.cacheLease.used.Store(true)
 	}
-	return b.hasGrant() || r.grantless.Load()
+	return b.hasCacheLease() || r.noCacheLeases.Load()
 }
 
-func (b *Backend) hasGrant() bool {
-	until := b.grant.until.Load()
+func (b *Backend) hasCacheLease() bool {
+	until := b.cacheLease.until.Load()
 	return until != 0 && int64(b.node.Now()) < until
 }
 
@@ -90,7 +90,7 @@ func (b *Backend) AwaitCurrent(ctx context.Context) error {
 	if b.Current() {
 		return nil
 	}
-	return b.awaitGrant(ctx, b.maxWait)
+	return b.awaitCacheLease(ctx, b.maxWait)
 }
 
 // cutOffAfter is how long a node must fail to reach the leader before it considers itself partitioned. It is longer
@@ -105,26 +105,26 @@ func (b *Backend) TryCurrent(ctx context.Context) bool {
 	}
 	// Always wait for at least one step, because Silence is also long on a node that was merely paused.
 	const step = time.Second
-	for waited := step; !b.grant.cutOff.Load(); waited += step {
-		if b.awaitGrant(ctx, step) == nil {
+	for waited := step; !b.cacheLease.cutOff.Load(); waited += step {
+		if b.awaitCacheLease(ctx, step) == nil {
 			return true
 		}
 		if ctx.Err() != nil {
 			break
 		}
 		if waited >= cutOffAfter || b.node.Silence() >= cutOffAfter {
-			b.grant.cutOff.Store(true)
+			b.cacheLease.cutOff.Store(true)
 		}
 	}
 	return false
 }
 
 // awaitCacheLease waits for the cache lease to be renewed, for at most limit.
-func (b *Backend) awaitGrant(ctx context.Context, limit time.Duration) error {
+func (b *Backend) awaitCacheLease(ctx context.Context, limit time.Duration) error {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	for {
-		r := b.grant.join()
+		r := b.cacheLease.join()
 		select {
 		case <-r.done:
 			if sqlstate.CodeOf(r.err) != sqlstate.CannotConnectNow {
@@ -141,48 +141,48 @@ func (b *Backend) awaitGrant(ctx context.Context, limit time.Duration) error {
 }
 
 // cacheLeaseInterval is the interval at which a cache lease in use is renewed. It is much shorter than the lease.
-const grantEvery = lease.RenewEvery / 2
+const cacheLeaseInterval = lease.RenewEvery / 2
 
 // maintainCacheLease renews the cache lease when a session is waiting for it, and periodically while it is in use.
 // It also renews a valid lease right after each invalidating change, because the renewal informs the waiting leader
 // that this node has applied the change.
-func (b *Backend) keepGrant() {
-	tick := time.NewTicker(grantEvery)
+func (b *Backend) maintainCacheLease() {
+	tick := time.NewTicker(cacheLeaseInterval)
 	defer tick.Stop()
 	var lastUsed time.Duration
-	told, _ := b.node.Voided()
+	reported, _ := b.node.Voided()
 	for b.ctx.Err() == nil {
-		index, voided := b.node.Voided()
-		if index == told {
+		index, invalidated := b.node.Voided()
+		if index == reported {
 			select {
 			case <-tick.C:
-			case <-b.grant.wake:
-			case <-voided:
+			case <-b.cacheLease.wake:
+			case <-invalidated:
 				continue
 			case <-b.ctx.Done():
 				return
 			}
 		}
 		now := b.node.Now()
-		if b.grant.used.Swap(false) {
+		if b.cacheLease.used.Swap(false) {
 			lastUsed = now
 		}
 		warm := lastUsed != 0 && now-lastUsed < lease.WarmFor && !b.Leads()
-		r := b.grant.take()
-		if r != nil || warm || b.grant.cutOff.Load() || index != told && b.hasGrant() {
-			err := b.renewGrant(index)
+		r := b.cacheLease.take()
+		if r != nil || warm || b.cacheLease.cutOff.Load() || index != reported && b.hasCacheLease() {
+			err := b.renewCacheLease(index)
 			if r.finish(err); err == nil {
-				b.grant.cutOff.Store(false)
+				b.cacheLease.cutOff.Store(false)
 			}
 			b.releaseWaiters()
 		}
-		told = index
+		reported = index
 	}
 }
 
 // releaseWaiters wakes the sessions that began to wait during a renewal, provided that the lease is now valid.
 func (b *Backend) releaseWaiters() {
-	g := &b.grant
+	g := &b.cacheLease
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.next != nil && b.Current() {
@@ -193,13 +193,13 @@ func (b *Backend) releaseWaiters() {
 
 // renewCacheLease waits until this node has applied the given index, and then requests a cache lease from the
 // leader. The leader itself needs no cache lease, and confirms its leadership instead.
-func (b *Backend) renewGrant(applied uint64) error {
+func (b *Backend) renewCacheLease(applied uint64) error {
 	b.await(b.ctx, applied, lagMax) // A change is signaled just before the applied index advances.
 	var asked, until time.Duration
 	var index uint64
 	var from *route
 	err := b.run(b.ctx, &operation{
-		kind: kindGrant,
+		kind: kindCacheLease,
 		before: func(r *route) error {
 			from, asked = r, b.node.Now() // The lease is measured from the start of each attempt.
 			return nil
@@ -212,11 +212,11 @@ func (b *Backend) renewGrant(applied uint64) error {
 		},
 	})
 	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-		from.grantless.Store(true)
+		from.noCacheLeases.Store(true)
 		return nil
 	}
 	if err = b.caughtUp(b.ctx, index, err); err == nil {
-		b.grant.until.Store(max(int64(until), b.grant.until.Load()))
+		b.cacheLease.until.Store(max(int64(until), b.cacheLease.until.Load()))
 	}
 	return err
 }

@@ -21,8 +21,8 @@ import (
 //
 // Like the leader lease, these rules assume that clocks run at about the same rate.
 const (
-	keepEvery    = 2 * time.Second
-	lockLifetime = 6 * time.Second
+	lockRenewInterval = 2 * time.Second
+	lockLifetime      = 6 * time.Second
 	// staleTries is the number of consecutive outdated grants after which a try-lock request fails.
 	staleTries = 3
 )
@@ -36,10 +36,10 @@ type ownedKey struct {
 
 // keyGrant is the leader's latest time-limited grant of an advisory lock.
 type keyGrant struct {
-	until time.Duration // Reading of the node's clock at which the grant expires.
-	from  *route        // Leader that made the grant.
-	lost  bool
-	tell  func() // Notifies the session that the lock was lost.
+	until  time.Duration // Reading of the node's clock at which the grant expires.
+	from   *route        // Leader that made the grant.
+	lost   bool
+	onLost func() // Notifies the session that the lock was lost.
 }
 
 // live reports whether the grant can still be used. A leader never expires the locks of its own sessions, so their
@@ -63,7 +63,7 @@ type keys struct {
 func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (got bool, err error) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	for attempts := 1; ; attempts++ {
-		g := &keyGrant{tell: lost}
+		g := &keyGrant{onLost: lost}
 		var index uint64
 		err = b.run(ctx, &operation{
 			kind: kindLockKey, waits: true,
@@ -89,7 +89,7 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 		}
 		if err != nil {
 			if g.from != nil {
-				b.giveBack(k) // The leader may have granted the lock despite the error.
+				b.releaseKey(k) // The leader may have granted the lock despite the error.
 			}
 			return false, err
 		}
@@ -104,7 +104,7 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	k := &b.keys
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if g.until-b.node.Now() < lockLifetime-keepEvery || g.from != b.route.Load() {
+	if g.until-b.node.Now() < lockLifetime-lockRenewInterval || g.from != b.route.Load() {
 		return false
 	}
 	if k.held[key.owner] == nil {
@@ -113,11 +113,11 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	k.held[key.owner][key] = g
 	if !k.soon {
 		k.soon = true
-		time.AfterFunc(keepEvery, func() {
+		time.AfterFunc(lockRenewInterval, func() {
 			k.mu.Lock()
 			k.soon = false
 			k.mu.Unlock()
-			k.look()
+			k.signal()
 		})
 	}
 	return true
@@ -157,17 +157,17 @@ func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	}
 	b.keys.mu.Unlock()
 	if expired {
-		g.tell()
+		g.onLost()
 	}
 	if round != nil {
 		<-round // Wait, or the renewal in progress could reacquire the lock after its release.
 	}
-	b.giveBack(k)
+	b.releaseKey(k)
 }
 
 // releaseKey asks the leader to release a lock. Errors are ignored, because the leader releases the lock anyway
 // when its lease expires.
-func (b *Backend) giveBack(k ownedKey) {
+func (b *Backend) releaseKey(k ownedKey) {
 	ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 	defer cancel()
 	_ = b.run(ctx, &operation{
@@ -181,7 +181,7 @@ func (b *Backend) giveBack(k ownedKey) {
 	})
 }
 
-func (k *keys) look() {
+func (k *keys) signal() {
 	select {
 	case k.wake <- struct{}{}:
 	default:
@@ -212,24 +212,24 @@ func (k *keys) lose(list []ownedKey) {
 		}
 		k.mu.Unlock()
 		if first {
-			g.tell()
+			g.onLost()
 		}
 	}
 }
 
 // maintainKeys renews this node's advisory locks until the Backend is closed. It notifies each new leader once the
 // node has reclaimed all of them.
-func (b *Backend) keep() {
-	var told *route
+func (b *Backend) maintainKeys() {
+	var reported *route
 	for {
 		r := b.route.Load()
-		held, err := b.keepAll(r)
-		if err == nil && r != told {
-			if err = b.tellReclaimed(b.ctx, r); err == nil {
-				told = r
+		held, err := b.renewAllKeys(r)
+		if err == nil && r != reported {
+			if err = b.reportReclaimed(b.ctx, r); err == nil {
+				reported = r
 			}
 		}
-		wait := keepEvery
+		wait := lockRenewInterval
 		switch {
 		case err != nil && (held || r.self || r.client != nil):
 			wait = retryEvery
@@ -250,9 +250,9 @@ func (b *Backend) keep() {
 
 // renewAllKeys renews all advisory locks. held reports whether there are any. After an error, the locks whose
 // grants have expired are marked as lost.
-func (b *Backend) keepAll(r *route) (held bool, err error) {
+func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	k, now := &b.keys, b.node.Now()
-	limit := keepEvery
+	limit := lockRenewInterval
 	k.mu.Lock()
 	round := make(chan struct{})
 	k.round = round
@@ -264,7 +264,7 @@ func (b *Backend) keepAll(r *route) (held bool, err error) {
 	})
 	k.mu.Unlock()
 	for some := range slices.Chunk(list, maxKeys) {
-		if err = b.keepSome(r, some, limit); err != nil {
+		if err = b.renewKeys(r, some, limit); err != nil {
 			break
 		}
 	}
@@ -280,7 +280,7 @@ func (b *Backend) keepAll(r *route) (held bool, err error) {
 
 // renewKeys renews a list of locks with one request. A renewal is valid only if the reply arrives before the
 // previous grant expires. Otherwise another session may have held the lock in between.
-func (b *Backend) keepSome(r *route, list []ownedKey, limit time.Duration) error {
+func (b *Backend) renewKeys(r *route, list []ownedKey, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
 	asked := b.node.Now()
@@ -306,14 +306,14 @@ func (b *Backend) keepSome(r *route, list []ownedKey, limit time.Duration) error
 }
 
 // reclaimKeys reclaims a session's advisory locks from a new leader, without waiting for the next periodic renewal.
-func (b *Backend) regainKeys(ctx context.Context, owner uint64) error {
+func (b *Backend) reclaimKeys(ctx context.Context, owner uint64) error {
 	held, _, err := b.heldKeys(uint32(owner))
 	for some := range slices.Chunk(held, maxKeys) {
 		list := make([]ownedKey, len(some))
 		for i, k := range some {
 			list[i] = ownedKey{uint32(owner), k.Key, k.Exclusive}
 		}
-		if ctx.Err() != nil || b.keepSome(b.route.Load(), list, keepEvery) != nil {
+		if ctx.Err() != nil || b.renewKeys(b.route.Load(), list, lockRenewInterval) != nil {
 			break // The leader will detect the missing locks when it checks the session's list.
 		}
 	}
@@ -333,9 +333,9 @@ func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept 
 		}
 		return kept, nil
 	case r.client == nil:
-		return nil, errNobody
+		return nil, errLeaderUnknown
 	}
-	p, err := b.ask(ctx, r, kindKeepKeys, &request{keys: list})
+	p, err := b.ask(ctx, r, kindRenewKeys, &request{keys: list})
 	if err != nil {
 		return nil, err
 	}
@@ -346,14 +346,14 @@ func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept 
 }
 
 // reportReclaimed notifies a leader that this node has reclaimed all of its advisory locks.
-func (b *Backend) tellReclaimed(ctx context.Context, r *route) error {
+func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 	switch {
 	case r.self:
 		return b.node.KeysReclaimed(b.name)
 	case r.client == nil:
-		return errNobody
+		return errLeaderUnknown
 	}
-	ctx, cancel := context.WithTimeout(ctx, keepEvery)
+	ctx, cancel := context.WithTimeout(ctx, lockRenewInterval)
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
 	if _, err := b.ask(ctx, r, kindReclaimed, &request{node: b.name}); err != nil && !r.old.Load() {
@@ -366,5 +366,5 @@ func (b *Backend) tellReclaimed(ctx context.Context, r *route) error {
 // it after Close and the leadership transfer, so that its successor does not wait for it.
 func (b *Backend) Depart(ctx context.Context, addr string) {
 	// If this fails, the grace period simply runs its full length.
-	_ = b.tellReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
+	_ = b.reportReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
 }

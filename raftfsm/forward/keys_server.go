@@ -15,7 +15,7 @@ import (
 func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	owner := s.gateways.owner(q.gateway, k.owner)
-	done, err := s.gateways.asks(ctx, owner)
+	done, err := s.gateways.serialize(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 }
 
 // renewKeys handles kindRenewKeys.
-func (s *Server) keepKeys(ctx context.Context, q *request) ([]byte, error) {
+func (s *Server) renewKeys(ctx context.Context, q *request) ([]byte, error) {
 	var answer []byte
 	for _, k := range q.keys {
 		ok, err := s.grantKey(ctx, q.gateway, k, allocator.KeyRequest{Exclusive: k.exclusive, Again: true})

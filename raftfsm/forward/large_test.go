@@ -51,7 +51,7 @@ func TestCompressibleCommitGetsTime(t *testing.T) {
 		b := c.nodes[1].backend
 		s := c.nodes[1].create(t, "s", nil) // Afterwards the route to the leader is known.
 		r := b.route.Load()
-		slow := &route{addr: r.addr, over: r.over, ctx: r.ctx, end: r.end}
+		slow := &route{addr: r.addr, superseded: r.superseded, ctx: r.ctx, end: r.end}
 		slow.client = clientFunc(func(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 			select {
 			case <-time.After(2 * callTimeout):

@@ -68,7 +68,7 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 
 // reclaimSequences reacquires a session's sequence locks after they were lost. It fails if one of the sequences has
 // been used in the meantime, or cannot be locked within callTimeout.
-func (b *Backend) regainSequences(owner uint64) error {
+func (b *Backend) reclaimSequences(owner uint64) error {
 	for _, s := range b.locks.sequences(owner) {
 		ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 		p, err := b.lock(ctx, owner, s.ID, true)
@@ -189,7 +189,7 @@ const retryEvery = 50 * time.Millisecond
 func (b *Backend) attach(r *route) {
 	for !r.replaced() && r.ctx.Err() == nil {
 		_, _ = b.ask(r.ctx, r, kindAttach, &request{}) // The call always ends with an error.
-		rest(r.ctx)
+		sleepBeforeRetry(r.ctx)
 	}
 }
 
@@ -197,14 +197,14 @@ func (b *Backend) attach(r *route) {
 // the current route releases the locks by itself (see attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	for _, r := range h.routes {
-		for to := b.heir(r); to != nil; to = b.heir(r) {
+		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {
 			ctx, cancel := b.callContext(to, false, 0)
 			_, err := b.ask(ctx, to, kindUnlock, &request{owner: uint32(owner)})
 			cancel()
 			if err == nil || errors.Is(err, allocator.ErrNotServing) {
 				break // A leader releases all locks when it stops serving.
 			}
-			rest(to.ctx)
+			sleepBeforeRetry(to.ctx)
 		}
 	}
 	b.locks.mu.Lock()
@@ -214,7 +214,7 @@ func (b *Backend) release(owner uint64, h *holder) {
 }
 
 // currentRouteTo returns a usable route to the same leader as r, or nil if there is none.
-func (b *Backend) heir(r *route) *route {
+func (b *Backend) currentRouteTo(r *route) *route {
 	if !r.replaced() {
 		return r
 	}
@@ -224,7 +224,7 @@ func (b *Backend) heir(r *route) *route {
 	return nil
 }
 
-func rest(ctx context.Context) {
+func sleepBeforeRetry(ctx context.Context) {
 	t := time.NewTimer(retryEvery)
 	defer t.Stop()
 	select {

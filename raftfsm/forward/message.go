@@ -25,10 +25,10 @@ const (
 	kindAttach      byte = 10 // Stays open for as long as the gateway needs its sequence locks.
 	kindCheckpoint  byte = 11 // See node.Checkpoint.
 	kindApplied     byte = 12 // Read the leader's applied log index.
-	kindGrant       byte = 13 // Request a cache lease; returns a log index and a duration in ms.
+	kindCacheLease  byte = 13 // Request a cache lease; returns a log index and a duration in ms.
 	kindAhead       byte = 14 // Refill a node cache; returns zero or one fetch.
 	kindLockKey     byte = 15 // See allocator.LockKey.
-	kindKeepKeys    byte = 16 // Renew or reclaim advisory locks.
+	kindRenewKeys   byte = 16 // Renew or reclaim advisory locks.
 	kindUnlockKey   byte = 17 // Release a lock that was taken with kindLockKey.
 	kindBranch      byte = 18 // A codec.Entry with a CreateDatabase.
 	kindDropDB      byte = 19 // A codec.Entry with a DropDatabase.
@@ -90,7 +90,7 @@ func (q *request) encode(kind byte) []byte {
 		b = binary.AppendUvarint(b, uint64(q.count))
 	case kindRange:
 		b = binary.AppendUvarint(b, q.size)
-	case kindLockKey, kindKeepKeys, kindUnlockKey:
+	case kindLockKey, kindRenewKeys, kindUnlockKey:
 		b = appendBool(appendKeys(b, q.keys), q.try)
 	case kindReturn:
 		b = appendReturned(b, q.returned)
@@ -126,7 +126,7 @@ func (q *request) decode(kind byte, b []byte) error {
 		q.count = r.uint32()
 	case kindRange:
 		q.size = r.uint()
-	case kindLockKey, kindKeepKeys, kindUnlockKey:
+	case kindLockKey, kindRenewKeys, kindUnlockKey:
 		q.keys, q.try = r.keys(), r.bool()
 	case kindReturn:
 		q.returned = r.returned()
@@ -149,7 +149,7 @@ const (
 	statusDone       status = 0 // Success; followed by a body that depends on the kind.
 	statusNotServing status = 1 // Not the leader, no effect; followed by the leader's address, if known.
 	statusBlocked    status = 2 // The sequence is locked; no effect.
-	statusRefused    status = 3 // Failure; followed by the error. Any command was not proposed.
+	statusRejected   status = 3 // Failure; followed by the error. Any command was not proposed.
 	statusUnknown    status = 4 // The command was proposed, and its outcome is unknown.
 )
 
@@ -171,7 +171,7 @@ func (p *reply) appendTo(b []byte) []byte {
 	switch p.status {
 	case statusNotServing:
 		b = appendBytes(b, p.leader)
-	case statusRefused:
+	case statusRejected:
 		b = appendError(b, p.err)
 	}
 	return b
@@ -190,7 +190,7 @@ func (p *reply) decode(b []byte) error {
 		return nil
 	case statusNotServing:
 		p.leader = r.string()
-	case statusRefused:
+	case statusRejected:
 		p.err = r.error()
 	case statusBlocked, statusUnknown:
 	default:

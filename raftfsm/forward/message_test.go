@@ -35,7 +35,7 @@ func someRequests() map[byte]request {
 	rows.rows = allocator.RowRequest{Do: allocator.RowsRegain, Ticket: 9, Top: 8, Count: 7, Sure: 6,
 		Locks: []allocator.RowLock{{Key: key.keys[0].key, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
-		kindLockKey: key, kindKeepKeys: key, kindUnlockKey: key, kindLockRows: rows}
+		kindLockKey: key, kindRenewKeys: key, kindUnlockKey: key, kindLockRows: rows}
 	execute, reclaimed := entry, q
 	execute.held = allocator.Held{Top: 9, Keys: []allocator.HeldKey{{Key: key.keys[0].key, Exclusive: true}},
 		Sequences: []allocator.HeldSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
@@ -63,7 +63,7 @@ func someReplies() []reply {
 		{status: statusDone, applied: 7},
 		{status: statusNotServing, applied: 1, leader: "10.0.0.1:7000"},
 		{status: statusBlocked},
-		{status: statusRefused, applied: math.MaxUint64, err: fullError()},
+		{status: statusRejected, applied: math.MaxUint64, err: fullError()},
 		{status: statusUnknown},
 	}
 }

@@ -20,24 +20,24 @@ import (
 // each of them with either its values or "not serving", and abandoning the calls would lose those values. A crashed
 // leader does not answer, but the wait costs nothing, because the election takes longer.
 type route struct {
-	self      bool
-	addr      string          // Cluster address of the leader; "" if it is unknown or is this node.
-	client    Client          // Nil if addr is "".
-	over      chan struct{}   // Closed when a new route replaces this one.
-	ctx       context.Context // Context for calls; canceled drainTimeout after the route is superseded.
-	end       context.CancelFunc
-	attach    sync.Once
-	old       atomic.Bool // The leader runs a release without kindExecute and kindReclaimed.
-	grantless atomic.Bool // The leader runs a release without cache leases.
+	self          bool
+	addr          string          // Cluster address of the leader; "" if it is unknown or is this node.
+	client        Client          // Nil if addr is "".
+	superseded    chan struct{}   // Closed when a new route replaces this one.
+	ctx           context.Context // Context for calls; canceled drainTimeout after the route is superseded.
+	end           context.CancelFunc
+	attach        sync.Once
+	old           atomic.Bool // The leader runs a release without kindExecute and kindReclaimed.
+	noCacheLeases atomic.Bool // The leader runs a release without cache leases.
 }
 
 // drainTimeout is how long this node continues to wait for replies from a former leader. It is shorter than an
 // election takes.
-const afterGrace = 500 * time.Millisecond
+const drainTimeout = 500 * time.Millisecond
 
 func (r *route) replaced() bool {
 	select {
-	case <-r.over:
+	case <-r.superseded:
 		return true
 	default:
 		return false
@@ -53,7 +53,7 @@ func (r *route) unreadable(err error) error {
 func (b *Backend) follow() {
 	for {
 		changed := b.node.LeaderChanged()
-		b.look()
+		b.updateRoute()
 		select {
 		case <-changed:
 		case <-b.ctx.Done():
@@ -65,7 +65,7 @@ func (b *Backend) follow() {
 
 // updateRoute points the route at the leader that the Raft node knows. If this node is the leader but is not
 // serving yet, the route has no leader.
-func (b *Backend) look() {
+func (b *Backend) updateRoute() {
 	_, addr, self := b.node.Leader()
 	if self {
 		addr, self = "", b.node.Serving()
@@ -81,17 +81,17 @@ func (b *Backend) setRoute(old *route, addr string, self bool) {
 	if (old != nil && now != old) || (now != nil && now.self == self && now.addr == addr) {
 		return
 	}
-	r := &route{self: self, addr: addr, over: make(chan struct{})}
+	r := &route{self: self, addr: addr, superseded: make(chan struct{})}
 	r.ctx, r.end = context.WithCancel(b.ctx)
 	if !self && addr != "" {
 		r.client = b.dial(addr)
 	}
 	b.route.Store(r)
-	b.keys.look()
-	b.rows.look()
+	b.keys.signal()
+	b.rows.renewAll()
 	if now != nil {
-		close(now.over)
-		time.AfterFunc(afterGrace, now.end)
+		close(now.superseded)
+		time.AfterFunc(drainTimeout, now.end)
 	}
 }
 
@@ -99,7 +99,7 @@ func (b *Backend) setRoute(old *route, addr string, self bool) {
 type failure byte
 
 const (
-	failedForGood failure = iota // Success, or an error that must not be retried.
+	failedFinal   failure = iota // Success, or an error that must not be retried.
 	failedSafe                   // The request had no effect; retry it.
 	failedLost                   // The request may have had an effect; retry it.
 	failedBlocked                // The request had no effect, because the sequence is locked.
@@ -108,19 +108,19 @@ const (
 func kindOf(err error) failure {
 	switch {
 	case err == nil:
-		return failedForGood
+		return failedFinal
 	case sqlstate.OutcomeOf(err) == sqlstate.Unknown, errors.Is(err, peer.ErrLost):
 		return failedLost
-	case errors.Is(err, allocator.ErrNotServing), errors.Is(err, peer.ErrNotSent), errors.Is(err, errNobody):
+	case errors.Is(err, allocator.ErrNotServing), errors.Is(err, peer.ErrNotSent), errors.Is(err, errLeaderUnknown):
 		return failedSafe
 	case errors.Is(err, allocator.ErrBlocked):
 		return failedBlocked
 	}
-	return failedForGood
+	return failedFinal
 }
 
 // errLeaderUnknown reports that this node knows of no leader to send a request to.
-var errNobody = errors.New("no leader is known")
+var errLeaderUnknown = errors.New("no leader is known")
 
 // ask sends a request to the route's leader and decodes the reply header. Any status other than statusDone is
 // returned as an error.
@@ -155,7 +155,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 		return nil, allocator.ErrBlocked
 	case statusUnknown:
 		return nil, sqlstate.UnknownOutcome(nil)
-	case statusRefused:
+	case statusRejected:
 		if p.err.Code == sqlstate.UndefinedTable {
 			b.await(b.ctx, p.applied, lagMax) // Wait until this node has applied the DROP too.
 		}
@@ -167,23 +167,23 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 // Backoff between attempts. A route change cuts the delay short, but only for the first maxEarlyRetries attempts,
 // because nodes that disagree about the leader could otherwise redirect a request in a tight loop.
 const (
-	backoffMin = 2 * time.Millisecond
-	backoffMax = 25 * time.Millisecond
-	hastyMax   = 4
+	backoffMin      = 2 * time.Millisecond
+	backoffMax      = 25 * time.Millisecond
+	maxEarlyRetries = 4
 	// lagMax limits how long a reply is delayed for this node to catch up with the leader, in cases where catching
 	// up is not required for correctness.
 	lagMax = time.Second
 )
 
 // retryState tracks the consecutive failed attempts of a request.
-type trouble struct {
+type retryState struct {
 	attempts int
 	since    time.Time
 	lost     bool // An attempt may have had an effect.
 }
 
 // failed records a failed attempt.
-func (t *trouble) failed(err error) {
+func (t *retryState) failed(err error) {
 	if t.attempts++; t.attempts == 1 {
 		t.since = time.Now()
 	}
@@ -191,11 +191,11 @@ func (t *trouble) failed(err error) {
 }
 
 // pause sleeps before the next attempt, with exponential backoff. It returns early if done is closed.
-func (t *trouble) pause(r *route, done <-chan struct{}) {
+func (t *retryState) pause(r *route, done <-chan struct{}) {
 	wait := time.NewTimer(min(backoffMin<<min(t.attempts-1, 10), backoffMax))
 	defer wait.Stop()
-	changed := r.over
-	if t.attempts > hastyMax {
+	changed := r.superseded
+	if t.attempts > maxEarlyRetries {
 		changed = nil
 	}
 	select {
@@ -223,7 +223,7 @@ type operation struct {
 // run executes an operation locally or on the leader, and retries it for up to maxWait while no leader is
 // available.
 func (b *Backend) run(ctx context.Context, o *operation) error {
-	var t trouble
+	var t retryState
 	for {
 		if ctx.Err() != nil {
 			return o.outcome(&t, allocator.Canceled(ctx))
@@ -238,7 +238,7 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 			t.attempts = 0 // The time was spent waiting on a live leader, so restart the timeout.
 		}
 		switch kindOf(err) {
-		case failedForGood:
+		case failedFinal:
 			return o.outcome(&t, err)
 		case failedBlocked:
 			if o.unblock == nil {
@@ -262,7 +262,7 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 // outcome returns the final error of an operation. If an earlier attempt at a change may have had an effect, the
 // failure of the last attempt proves nothing, so the outcome is unknown. The same applies if the leader's reply
 // could not be decoded.
-func (o *operation) outcome(t *trouble, err error) error {
+func (o *operation) outcome(t *retryState, err error) error {
 	if err != nil && o.changes && (t.lost || errors.Is(err, errMalformed)) {
 		return sqlstate.UnknownOutcome(err)
 	}
@@ -271,7 +271,7 @@ func (o *operation) outcome(t *trouble, err error) error {
 
 func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	if !r.self && r.client == nil {
-		return errNobody
+		return errLeaderUnknown
 	}
 	if o.before != nil {
 		if err := o.before(r); err != nil {
@@ -304,7 +304,7 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 			cancel()
 		}
 		got = <-done
-		if !o.changes && kindOf(got.err) != failedForGood {
+		if !o.changes && kindOf(got.err) != failedFinal {
 			return allocator.Canceled(ctx)
 		}
 	}
@@ -334,11 +334,11 @@ func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, 
 // await waits until this node has applied the log up to index, so that a session can read its own writes. It
 // reports whether the index was reached before ctx was canceled or limit expired. A false result does not undo the
 // change.
-func (b *Backend) await(ctx context.Context, index uint64, most time.Duration) bool {
+func (b *Backend) await(ctx context.Context, index uint64, limit time.Duration) bool {
 	if b.node.Applied() >= index {
 		return true
 	}
-	wait, cancel := context.WithTimeout(b.ctx, most)
+	wait, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- b.node.WaitApplied(wait, index) }()

@@ -19,81 +19,81 @@ import (
 type rowLocks struct {
 	tickets atomic.Uint64
 	mu      sync.Mutex
-	stacks  map[uint64]*stack // Keyed by owner.
+	txs     map[uint64]*txLocks // Keyed by owner.
 }
 
 // txLocks holds the locks of one transaction, in order of acquisition.
-type stack struct {
+type txLocks struct {
 	owner uint64
 	timer *time.Timer // Calls renewRows periodically.
 	// renewing is a semaphore that is held while the locks are renewed or reclaimed. Releasing locks also takes it,
 	// so that a renewal in flight cannot reacquire them afterward.
-	keeping chan struct{}
+	renewing chan struct{}
 
-	mu       sync.Mutex
-	locks    []allocator.RowLock
-	next     map[engine.LockKey]uint32 // See allocator.RowLock.Next.
-	sure     uint64                    // See allocator.RowAnswer.ValidThrough.
-	seen     uint64                    // Log index that this node must apply before it uses the next lock.
-	until    time.Duration             // Clock reading at which the lease on the locks expires.
-	doubt    bool                      // The leader may have granted a lock whose reply was lost.
-	lost     bool
-	regained int // Number of times the locks were reclaimed.
+	mu           sync.Mutex
+	locks        []allocator.RowLock
+	next         map[engine.LockKey]uint32 // See allocator.RowLock.Next.
+	validThrough uint64                    // See allocator.RowAnswer.ValidThrough.
+	mustApply    uint64                    // Log index that this node must apply before it uses the next lock.
+	until        time.Duration             // Clock reading at which the lease on the locks expires.
+	inDoubt      bool                      // The leader may have granted a lock whose reply was lost.
+	lost         bool
+	reclaims     int // Number of times the locks were reclaimed.
 }
 
 // lockRenewal holds the renewing semaphore until done is called. It uses a channel instead of a mutex because
 // simulated time does not advance while a goroutine waits for a mutex.
-func (s *stack) alone() (done func()) {
-	s.keeping <- struct{}{}
-	return func() { <-s.keeping }
+func (s *txLocks) lockRenewal() (done func()) {
+	s.renewing <- struct{}{}
+	return func() { <-s.renewing }
 }
 
 // top returns the ticket of the newest lock, or 0 if there is none. s.mu must be held.
-func (s *stack) top() uint64 {
+func (s *txLocks) top() uint64 {
 	if len(s.locks) == 0 {
 		return 0
 	}
 	return s.locks[len(s.locks)-1].Ticket
 }
 
-func (r *rowLocks) of(owner uint64) *stack {
+func (r *rowLocks) of(owner uint64) *txLocks {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.stacks[owner]
+	return r.txs[owner]
 }
 
-func (r *rowLocks) forget(s *stack) {
+func (r *rowLocks) forget(s *txLocks) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.stacks, s.owner)
+	delete(r.txs, s.owner)
 	s.timer.Stop()
 }
 
 // renewAll makes all transactions renew their locks immediately, because the leader may have changed.
-func (r *rowLocks) look() {
+func (r *rowLocks) renewAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, owner := range slices.Sorted(maps.Keys(r.stacks)) {
-		r.stacks[owner].timer.Reset(0)
+	for _, owner := range slices.Sorted(maps.Keys(r.txs)) {
+		r.txs[owner].timer.Reset(0)
 	}
 }
 
 // txLocksOf returns an owner's txLocks, creating it if necessary.
-func (b *Backend) stackOf(owner uint64) *stack {
+func (b *Backend) txLocksOf(owner uint64) *txLocks {
 	b.rows.mu.Lock()
 	defer b.rows.mu.Unlock()
-	s := b.rows.stacks[owner]
+	s := b.rows.txs[owner]
 	if s == nil {
-		s = &stack{owner: owner, keeping: make(chan struct{}, 1)}
-		s.timer = time.AfterFunc(keepEvery, func() {
+		s = &txLocks{owner: owner, renewing: make(chan struct{}, 1)}
+		s.timer = time.AfterFunc(lockRenewInterval, func() {
 			if b.rows.of(owner) == s && b.ctx.Err() == nil {
-				s.timer.Reset(keepEvery)
-				ctx, cancel := context.WithTimeout(b.ctx, keepEvery)
+				s.timer.Reset(lockRenewInterval)
+				ctx, cancel := context.WithTimeout(b.ctx, lockRenewInterval)
 				defer cancel()
-				_ = b.keepRows(ctx, s) // A loss is reported at the session's next lock request or commit.
+				_ = b.renewRows(ctx, s) // A loss is reported at the session's next lock request or commit.
 			}
 		})
-		b.rows.stacks[owner] = s
+		b.rows.txs[owner] = s
 	}
 	return s
 }
@@ -105,32 +105,32 @@ func (b *Backend) LocksRows() bool { return b.node.Format() >= codec.RowLocksFor
 // applied everything that earlier holders committed. If try is set, LockRows does not wait, and got is false if the
 // lock is unavailable.
 func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (got bool, err error) {
-	s := b.stackOf(owner)
+	s := b.txLocksOf(owner)
 	q := allocator.RowRequest{Do: allocator.RowsLock, Locks: []allocator.RowLock{{Key: key, Modes: modes}}}
 	if try {
 		q.Do = allocator.RowsTry
 	}
 	until := b.node.Now() + lockLifetime
-	r, err := b.askHolding(ctx, s, &q)
+	r, err := b.askWithLocks(ctx, s, &q)
 	if r.Got {
 		s.mu.Lock()
-		seen := max(s.seen, r.Seen)
+		seen := max(s.mustApply, r.Seen)
 		s.mu.Unlock()
 		err = b.caughtUp(ctx, seen, err)
 	}
 	s.mu.Lock()
 	kept, added := len(s.locks), err == nil && r.Got && modes != engine.AwaitingWriter
-	if s.doubt = err != nil; err == nil {
-		s.sure, s.until = r.Sure, max(s.until, until)
+	if s.inDoubt = err != nil; err == nil {
+		s.validThrough, s.until = r.Sure, max(s.until, until)
 	}
 	if added {
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
 	}
 	s.mu.Unlock()
-	if added && b.node.Now() >= until-keepEvery { // After a long wait or a pause, the lock may have expired on the leader.
-		if err = b.keepRows(ctx, s); err != nil {
+	if added && b.node.Now() >= until-lockRenewInterval { // After a long wait or a pause, the lock may have expired on the leader.
+		if err = b.renewRows(ctx, s); err != nil {
 			s.mu.Lock()
-			s.locks, s.doubt = s.locks[:kept], true
+			s.locks, s.inDoubt = s.locks[:kept], true
 			s.mu.Unlock()
 		}
 	}
@@ -140,8 +140,8 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 // RowNumbers assigns n consecutive numbers for new rows of a table, and returns the first. No other transaction
 // gets the same numbers. Owner's transaction must hold a lock on the table.
 func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error) {
-	s := b.stackOf(owner)
-	r, err := b.askHolding(ctx, s, &allocator.RowRequest{Do: allocator.RowsNumber, Locks: []allocator.RowLock{{Key: table}}, Count: n})
+	s := b.txLocksOf(owner)
+	r, err := b.askWithLocks(ctx, s, &allocator.RowRequest{Do: allocator.RowsNumber, Locks: []allocator.RowLock{{Key: table}}, Count: n})
 	if err != nil {
 		return 0, err
 	}
@@ -164,13 +164,13 @@ func (b *Backend) UnlockRows(owner uint64, kept int) {
 	if kept == 0 {
 		b.rows.forget(s)
 	}
-	defer s.alone()()
+	defer s.lockRenewal()()
 	s.mu.Lock()
-	tell := s.doubt || kept < len(s.locks)
-	s.locks, s.doubt = s.locks[:kept], false
+	notify := s.inDoubt || kept < len(s.locks)
+	s.locks, s.inDoubt = s.locks[:kept], false
 	q := allocator.RowRequest{Do: allocator.RowsRelease, Top: s.top()}
 	s.mu.Unlock()
-	if tell {
+	if notify {
 		ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 		defer cancel()
 		_, _ = b.askRows(ctx, owner, &q)
@@ -179,15 +179,15 @@ func (b *Backend) UnlockRows(owner uint64, kept int) {
 
 // askWithLocks sends a request that requires the transaction to still hold its locks. If the leader does not know
 // the locks, askWithLocks reclaims them and retries.
-func (b *Backend) askHolding(ctx context.Context, s *stack, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
+func (b *Backend) askWithLocks(ctx context.Context, s *txLocks, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
 	s.mu.Lock()
 	q.Top = s.top()
 	s.mu.Unlock()
-	for range regainsMax {
+	for range maxReclaims {
 		if r, err = b.askRows(ctx, s.owner, q); err != nil || !r.Lost {
 			return r, err
 		}
-		if err = b.keepRows(ctx, s); err != nil {
+		if err = b.renewRows(ctx, s); err != nil {
 			return r, err
 		}
 	}
@@ -195,14 +195,14 @@ func (b *Backend) askHolding(ctx context.Context, s *stack, q *allocator.RowRequ
 }
 
 // maxReclaims limits how many times one request or commit reclaims its locks and retries.
-const regainsMax = 3
+const maxReclaims = 3
 
 // renewRows renews the locks of a transaction, and reclaims them if the leader does not know them. Reclaiming must
 // succeed before the locks' lease expires, because the previous leader may have released them after that.
-func (b *Backend) keepRows(ctx context.Context, s *stack) error {
-	defer s.alone()()
+func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
+	defer s.lockRenewal()()
 	s.mu.Lock()
-	q, locks, lost := allocator.RowRequest{Do: allocator.RowsKeep, Top: s.top(), Sure: s.sure}, s.locks, s.lost
+	q, locks, lost := allocator.RowRequest{Do: allocator.RowsKeep, Top: s.top(), Sure: s.validThrough}, s.locks, s.lost
 	s.mu.Unlock()
 	if lost {
 		return allocator.ErrLocksLost
@@ -227,11 +227,11 @@ func (b *Backend) keepRows(ctx context.Context, s *stack) error {
 		return allocator.ErrLocksLost
 	}
 	if q.Do == allocator.RowsRegain {
-		s.seen = r.Sure
-		s.regained++
+		s.mustApply = r.Sure
+		s.reclaims++
 	}
 	if s.top() == q.Top {
-		s.sure = r.Sure
+		s.validThrough = r.Sure
 	}
 	if q.Top != 0 {
 		s.until = max(s.until, asked+lockLifetime)
@@ -260,30 +260,30 @@ func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowReq
 }
 
 // renewTxLocks calls renewRows if the session has any transaction locks.
-func (b *Backend) keepStack(ctx context.Context, owner uint64) error {
+func (b *Backend) renewTxLocks(ctx context.Context, owner uint64) error {
 	if s := b.rows.of(owner); s != nil {
-		return b.keepRows(ctx, s)
+		return b.renewRows(ctx, s)
 	}
 	return nil
 }
 
 // reclaimCount returns how many times the locks were reclaimed from a new leader. s may be nil.
-func (s *stack) regains() int {
+func (s *txLocks) reclaimCount() int {
 	if s == nil {
 		return 0
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.regained
+	return s.reclaims
 }
 
 // committed records that the leader released the locks as part of a commit. If they were reclaimed concurrently
 // with the commit, they stay in the list so that UnlockRows releases them.
-func (s *stack) committed(regained int) {
-	defer s.alone()()
+func (s *txLocks) committed(reclaims int) {
+	defer s.lockRenewal()()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.regained == regained {
+	if s.reclaims == reclaims {
 		s.locks = nil
 	}
 }

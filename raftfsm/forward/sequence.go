@@ -18,16 +18,16 @@ type Sequence struct {
 	b     *Backend
 	id    engine.SequenceID
 	local *allocator.Sequence
-	stock stock
+	cache nodeCache
 	// unlockedAt is the value of node.Rechecked from just before the leader last confirmed that the sequence is
 	// unlocked.
-	heard atomic.Uint64
+	unlockedAt atomic.Uint64
 
 	mu      sync.Mutex
-	filling []*waiter // Sessions that are waiting for the next batch.
-	flying  bool      // The sendBatches goroutine is running.
+	pending []*waiter // Sessions that are waiting for the next batch.
+	sending bool      // The sendBatches goroutine is running.
 	gather  gather
-	flight  flight // Used only by sendBatches.
+	batch   batch // Used only by sendBatches.
 }
 
 // Sequence returns the handle of a sequence, or nil if this node does not know the sequence.
@@ -50,7 +50,7 @@ func (b *Backend) Sequence(id engine.SequenceID) *Sequence {
 	if len(b.sequences) >= b.sweepAt {
 		b.sweep()
 	}
-	s = &Sequence{b: b, id: id, local: local, stock: stock{pace: allocator.NewPace()}}
+	s = &Sequence{b: b, id: id, local: local, cache: nodeCache{pace: allocator.NewPace()}}
 	b.sequences[id] = s
 	return s
 }
@@ -77,7 +77,7 @@ func (s *Sequence) Free(owner uint64) bool {
 	if s.b.route.Load().self {
 		return s.local.Free(owner)
 	}
-	return s.heard.Load() == s.b.node.Rechecked() || s.b.locks.had(owner, s.id)
+	return s.unlockedAt.Load() == s.b.node.Rechecked() || s.b.locks.had(owner, s.id)
 }
 
 // AwaitFree waits until no other session holds the sequence's lock. The sequence may be locked again by the time it
@@ -85,9 +85,9 @@ func (s *Sequence) Free(owner uint64) bool {
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {
-		return s.explain(err)
+		return s.clientError(err)
 	}
-	s.heard.Store(rechecked)
+	s.unlockedAt.Store(rechecked)
 	return nil
 }
 
@@ -98,18 +98,18 @@ func (s *Sequence) Next(ctx context.Context, owner uint64) (sequence.Block, uint
 }
 
 // maxForwardedValues is the maximum number of values that one NextBlock call requests from a remote leader.
-const runMax = 1024
+const maxForwardedValues = 1024
 
 // NextBlock allocates values for a session that already has n nextval calls pending. It performs at least one
 // fetch, and continues until it has n values, or the next values are not immediately available or not contiguous.
 // On a follower, it takes a single request to the leader.
 func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	perNode := s.local.PerNode()
-	if perNode > 0 && (s.stock.any.Load() || !s.b.route.Load().self) {
+	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {
 			return block, epoch, err
 		}
-		s.passed() // The next value comes from the leader, so any cached values would be out of order.
+		s.invalidateCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
 	if s.b.route.Load().self {
 		block, epoch, err := s.local.NextRun(ctx, owner, n)
@@ -119,7 +119,7 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 	}
 	want := 1
 	if s.local.Ones() {
-		want = int(min(n, runMax))
+		want = int(min(n, maxForwardedValues))
 	}
 	if want > 1 && s.local.Cycles() { // Individual fetches could cross the wraparound, and the values after it would be skipped.
 		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
@@ -133,17 +133,17 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 		f = s.nextAlone(ctx, owner)
 	}
 	if f.Err != nil {
-		return sequence.Block{}, 0, s.explain(f.Err)
+		return sequence.Block{}, 0, s.clientError(f.Err)
 	}
 	if s.local.PerNode() > 0 { // Check again: the order setting may have changed, or a refill may have started.
-		s.passed()
+		s.invalidateCache()
 	}
 	return f.Block, f.Epoch, nil
 }
 
 // clientError replaces the leader's error for a dropped sequence with the local one, which includes the sequence's
 // name.
-func (s *Sequence) explain(err error) error {
+func (s *Sequence) clientError(err error) error {
 	if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
 		if dropped := s.local.Dropped(); dropped != nil {
 			return dropped
@@ -158,7 +158,7 @@ func (s *Sequence) NextRange(ctx context.Context, owner, n uint64) (sequence.Blo
 	f := s.fetch(ctx, kindRange, &request{id: s.id, owner: uint32(owner), size: n},
 		func(ctx context.Context) (sequence.Block, uint64, error) { return s.local.NextRange(ctx, owner, n) })
 	if f.Err != nil {
-		return sequence.Block{}, 0, s.explain(f.Err)
+		return sequence.Block{}, 0, s.clientError(f.Err)
 	}
 	return f.Block, f.Epoch, nil
 }
@@ -185,7 +185,7 @@ func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 				p.body.fail()
 			}
 			f = one[0]
-			s.keepUp(p.applied, one)
+			s.awaitApplied(p.applied, one)
 		},
 	})
 	return f
@@ -197,7 +197,7 @@ func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.Stat
 	r, err := s.b.execute(ctx, owner, &engine.SetVal{ID: s.id, State: state})
 	switch {
 	case err != nil:
-		return 0, s.explain(err)
+		return 0, s.clientError(err)
 	case len(r.Effects) == 0:
 		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed without an effect")
 	}
@@ -214,7 +214,7 @@ func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) 
 		},
 		answer: func(r *reply) { p = r.body.position() },
 	})
-	return p, s.explain(err)
+	return p, s.clientError(err)
 }
 
 // replacedTimeout limits the request for the position that a setval overwrote. It is short because the client is

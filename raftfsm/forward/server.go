@@ -20,13 +20,13 @@ type Server struct {
 	node     Node
 	gateways gateways
 	own      *Backend  // This node's Backend; nil until SetBackend is called.
-	quick    sync.Pool // Pool of *fastPathBuffers.
+	buffers  sync.Pool // Pool of *fastPathBuffers.
 }
 
 // NewServer returns the Server for a node.
 func NewServer(n Node) *Server {
 	s := &Server{node: n}
-	s.quick.New = func() any { return &quick{} }
+	s.buffers.New = func() any { return &fastPathBuffers{} }
 	s.gateways.init(n)
 	return s
 }
@@ -52,7 +52,7 @@ func (s *Server) Register(t *peer.Transport) {
 }
 
 // fastPathBuffers holds the reusable memory for one HandleQuick call.
-type quick struct {
+type fastPathBuffers struct {
 	request request
 	fetches []allocator.Fetch
 }
@@ -63,8 +63,8 @@ func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
 		return nil, false
 	}
-	m := s.quick.Get().(*quick)
-	defer s.quick.Put(m)
+	m := s.buffers.Get().(*fastPathBuffers)
+	defer s.buffers.Put(m)
 	q := &m.request
 	if q.decode(kind, body) != nil || s.node.Applied() < q.applied {
 		return nil, false
@@ -83,7 +83,7 @@ func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 
 // readyTimeout is how long a request waits for a newly elected leader to start serving, and also for the leader to
 // catch up with the gateway's applied index.
-const aheadMax = 2 * time.Second
+const readyTimeout = 2 * time.Second
 
 // Handle handles one request. ctx must be canceled when the caller cancels the request or its connection closes.
 func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
@@ -97,14 +97,14 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	}
 	err := s.serving(ctx)
 	if err == nil {
-		err = s.reach(ctx, q.applied)
+		err = s.awaitApplied(ctx, q.applied)
 	}
 	var answer []byte
 	if err == nil {
 		answer, err = handle(s, ctx, &q)
 	}
 	if err != nil {
-		return s.refuse(err), nil
+		return s.errorReply(err), nil
 	}
 	p := reply{applied: s.node.Applied()}
 	return append(p.encode(), answer...), nil
@@ -116,7 +116,7 @@ func (s *Server) serving(ctx context.Context) error {
 	if s.node.Serving() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, aheadMax)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for {
 		changed := s.node.LeaderChanged()
@@ -136,11 +136,11 @@ func (s *Server) serving(ctx context.Context) error {
 
 // awaitApplied waits until this node has applied the log up to the gateway's index. A follower can be briefly ahead
 // of the leader's state machine.
-func (s *Server) reach(ctx context.Context, index uint64) error {
+func (s *Server) awaitApplied(ctx context.Context, index uint64) error {
 	if s.node.Applied() >= index {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, aheadMax)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if s.node.WaitApplied(ctx, index) != nil {
 		return allocator.ErrNotServing
@@ -149,7 +149,7 @@ func (s *Server) reach(ctx context.Context, index uint64) error {
 }
 
 // errorReply returns the encoded reply for a failed request.
-func (s *Server) refuse(err error) []byte {
+func (s *Server) errorReply(err error) []byte {
 	p := reply{applied: s.node.Applied()}
 	switch kindOf(err) {
 	case failedSafe:
@@ -162,7 +162,7 @@ func (s *Server) refuse(err error) []byte {
 	case failedBlocked:
 		p.status = statusBlocked
 	default:
-		p.status, p.err = statusRefused, sqlstate.From(err)
+		p.status, p.err = statusRejected, sqlstate.From(err)
 	}
 	return p.encode()
 }
@@ -185,10 +185,10 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindCheckpoint:  (*Server).checkpoint,
 	kindApplied:     (*Server).applied,
 	kindLockKey:     (*Server).lockKey,
-	kindKeepKeys:    (*Server).keepKeys,
+	kindRenewKeys:   (*Server).renewKeys,
 	kindUnlockKey:   (*Server).unlockKey,
 	kindLockRows:    (*Server).lockRows,
-	kindGrant:       (*Server).grant,
+	kindCacheLease:  (*Server).cacheLease,
 	kindAhead:       (*Server).ahead,
 	kindReturn:      (*Server).returned,
 	kindRange:       (*Server).nextRange,
@@ -284,7 +284,7 @@ func (s *Server) allocateOIDs(ctx context.Context, q *request) ([]byte, error) {
 
 func (s *Server) lock(ctx context.Context, q *request) ([]byte, error) {
 	owner := s.gateways.owner(q.gateway, q.owner)
-	done, err := s.gateways.asks(ctx, owner)
+	done, err := s.gateways.serialize(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
@@ -294,7 +294,7 @@ func (s *Server) lock(ctx context.Context, q *request) ([]byte, error) {
 		err = allocator.Canceled(ctx)
 	}
 	if err != nil {
-		s.gateways.mayHold(q.gateway, owner)
+		s.gateways.releaseUnreported(q.gateway, owner)
 		return nil, err
 	}
 	s.gateways.holds(q.gateway, owner)
@@ -332,7 +332,7 @@ func (s *Server) applied(ctx context.Context, _ *request) ([]byte, error) {
 
 // cacheLease handles kindCacheLease. It replies with the log index that the gateway must apply and the duration of
 // the lease.
-func (s *Server) grant(ctx context.Context, q *request) ([]byte, error) {
+func (s *Server) cacheLease(ctx context.Context, q *request) ([]byte, error) {
 	index, d, err := s.node.Grant(ctx, q.gateway, q.applied)
 	if err != nil {
 		return nil, err

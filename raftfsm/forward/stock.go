@@ -22,7 +22,7 @@ import (
 // directly. That invalidates the cache and any refill in flight, because their values may be earlier.
 //
 // The leader needs no node cache, but first uses up any values that it cached as a follower.
-type stock struct {
+type nodeCache struct {
 	any    atomic.Bool // left is not 0; readable without mu.
 	mu     sync.Mutex
 	epoch  uint64
@@ -34,35 +34,35 @@ type stock struct {
 	wanted    uint64        // Number of values that waiting sessions need.
 	refill    chan struct{} // Closed when the refill in flight finishes; nil if there is none.
 	serial    uint64        // Incremented to invalidate the refill in flight.
-	by        uint64        // The session that used the cache last.
+	lastOwner uint64        // The session that used the cache last.
 	notBefore time.Duration // Earliest time of the next refill; set after a refill returns no values.
-	trip      time.Duration // Moving average of a refill's round-trip time.
+	rtt       time.Duration // Moving average of a refill's round-trip time.
 }
 
 const (
 	// refillSpan is how long a refill should last under load. If the leader is far away, a refill is instead sized
 	// to last tripsAhead round trips. The next one is requested when half is used, so that half must outlast a
 	// round trip, with a margin for latency spikes.
-	stockSpan  = 250 * time.Millisecond
+	refillSpan = 250 * time.Millisecond
 	tripsAhead = 8
 	// maxRefill is the maximum number of values in one refill. The leader applies its own limit as well.
-	stockMax = 1 << 20
+	maxRefill = 1 << 20
 	// refillPause is the delay before another refill is attempted after one that returned no values.
 	refillPause = 100 * time.Millisecond
 	// refillTries is how many refills a session waits for before it asks the leader directly. Other sessions may
 	// use up a refill first.
-	stockTries = 4
+	refillTries = 4
 )
 
 // nextPerNode takes up to cache values from the node cache, waiting for a refill if necessary. If ok is false, the
 // caller must fetch values from the leader directly.
 func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequence.Block, epoch uint64, ok bool, err error) {
-	for range stockTries {
-		if s.stock.any.Load() {
+	for range refillTries {
+		if s.cache.any.Load() {
 			if epoch, err = s.confirmed(ctx, owner); err != nil {
 				return b, 0, false, err
 			}
-			if b, ok = s.takeStock(owner, epoch, cache); ok {
+			if b, ok = s.takeCached(owner, epoch, cache); ok {
 				return b, epoch, true, nil
 			}
 		}
@@ -96,14 +96,14 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 }
 
 // takeCached takes up to n values of the given epoch from the node cache, and starts a refill if few are left.
-func (s *Sequence) takeStock(owner, epoch, n uint64) (sequence.Block, bool) {
-	k := &s.stock
+func (s *Sequence) takeCached(owner, epoch, n uint64) (sequence.Block, bool) {
+	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.left == 0 || k.epoch != epoch {
 		return sequence.Block{}, false
 	}
-	k.by = owner
+	k.lastOwner = owner
 	n = min(n, k.blocks[0].Count())
 	head, rest, more := k.blocks[0].Cut(n)
 	if more {
@@ -123,10 +123,10 @@ func (s *Sequence) takeStock(owner, epoch, n uint64) (sequence.Block, bool) {
 // awaitRefill starts a refill unless one is in flight, and returns a channel that is closed when the refill
 // finishes. It returns nil if no refill can be started.
 func (s *Sequence) awaitRefill(owner, n uint64) <-chan struct{} {
-	k := &s.stock
+	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.wanted, k.by = k.wanted+n, owner
+	k.wanted, k.lastOwner = k.wanted+n, owner
 	s.startRefill()
 	if k.refill == nil {
 		k.wanted = 0
@@ -137,12 +137,12 @@ func (s *Sequence) awaitRefill(owner, n uint64) <-chan struct{} {
 // startRefill requests values from the leader in the background. It does nothing if there is no remote leader, a
 // refill is in flight, or refills are paused. s.cache.mu must be held.
 func (s *Sequence) startRefill() {
-	k, r, now := &s.stock, s.b.route.Load(), s.b.node.Now()
+	k, r, now := &s.cache, s.b.route.Load(), s.b.node.Now()
 	if r.client == nil || k.refill != nil || now < k.notBefore {
 		return
 	}
-	by := k.by
-	want := min(max(k.pace.Step(now, max(stockSpan, tripsAhead*k.trip), stockMax), k.wanted), stockMax)
+	by := k.lastOwner
+	want := min(max(k.pace.Step(now, max(refillSpan, tripsAhead*k.rtt), maxRefill), k.wanted), maxRefill)
 	done, serial := make(chan struct{}), k.serial
 	k.refill, k.low, k.wanted = done, want/2, 0
 	go func() {
@@ -152,13 +152,13 @@ func (s *Sequence) startRefill() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.refill = nil
-		k.trip += (then - now - k.trip) / 8
+		k.rtt += (then - now - k.rtt) / 8
 		switch {
 		case !ok:
 			k.notBefore = then + refillPause
 		case serial == k.serial && s.b.route.Load() == r:
 			s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
-			s.b.reporter.stocked(s)
+			s.b.reporter.addCached(s)
 		default: // This node may have returned later values in the meantime.
 			s.Unused(0, f.Block, engine.SkippedByNode, true)
 		}
@@ -167,24 +167,24 @@ func (s *Sequence) startRefill() {
 
 // add appends a block to the cache. If the block and the cached values belong to different epochs, the older values
 // are discarded, and add returns their number. k.mu must be held.
-func (k *stock) add(b sequence.Block, epoch uint64) (void uint64) {
+func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	switch {
 	case epoch < k.epoch:
 		return b.Count()
 	case epoch > k.epoch:
-		void = k.left
+		discarded = k.left
 		k.epoch, k.blocks, k.left = epoch, nil, 0
 	}
 	k.blocks = append(k.blocks, b)
 	k.left += b.Count()
 	k.any.Store(true)
-	return void
+	return discarded
 }
 
 // invalidateCache discards the node cache and any refill in flight. It is called when a session gets a later value
 // directly from the leader.
-func (s *Sequence) passed() {
-	k := &s.stock
+func (s *Sequence) invalidateCache() {
+	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.serial++

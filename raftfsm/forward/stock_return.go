@@ -15,24 +15,24 @@ import (
 
 const (
 	// returnTimeout limits the time that a shutdown spends returning the node caches.
-	returnLimit = time.Second
+	returnTimeout = time.Second
 	// maxReturnedBlocks is the maximum number of blocks in one kindReturn request.
-	returnMost = 1 << 12
+	maxReturnedBlocks = 1 << 12
 )
 
 // returnCaches returns the values in all node caches to the leader.
-func (b *Backend) returnStocks() {
-	list := b.takeStocks()
+func (b *Backend) returnCaches() {
+	list := b.drainCaches()
 	if len(list) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, returnLimit)
+	ctx, cancel := context.WithTimeout(b.ctx, returnTimeout)
 	defer cancel()
 	for len(list) > 0 && ctx.Err() == nil {
-		n := min(len(list), returnMost)
+		n := min(len(list), maxReturnedBlocks)
 		err := b.run(ctx, &operation{
 			kind: kindReturn, request: func() *request { return &request{returned: list[:n]} },
-			local:  func(context.Context) error { takeBack(b.node, list[:n]); return b.serving() },
+			local:  func(context.Context) error { returnValues(b.node, list[:n]); return b.serving() },
 			answer: func(*reply) {},
 		})
 		if err != nil {
@@ -43,11 +43,11 @@ func (b *Backend) returnStocks() {
 }
 
 // drainCaches empties all node caches and returns their blocks, newest first for each sequence.
-func (b *Backend) takeStocks() (list []allocator.Returned) {
+func (b *Backend) drainCaches() (list []allocator.Returned) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for id, s := range b.sequences {
-		k := &s.stock
+		k := &s.cache
 		k.mu.Lock()
 		for i := len(k.blocks) - 1; i >= 0; i-- {
 			list = append(list, allocator.Returned{ID: id, Epoch: k.epoch, Block: k.blocks[i]})
@@ -61,7 +61,7 @@ func (b *Backend) takeStocks() (list []allocator.Returned) {
 }
 
 // returnValues passes returned blocks to the allocator on the leader.
-func takeBack(n Node, list []allocator.Returned) {
+func returnValues(n Node, list []allocator.Returned) {
 	for _, r := range list {
 		if s := n.Sequence(r.ID); s != nil {
 			s.Return(r)
@@ -71,7 +71,7 @@ func takeBack(n Node, list []allocator.Returned) {
 
 // returned handles kindReturn.
 func (s *Server) returned(_ context.Context, q *request) ([]byte, error) {
-	takeBack(s.node, q.returned)
+	returnValues(s.node, q.returned)
 	return nil, nil
 }
 
@@ -89,7 +89,7 @@ func appendReturned(b []byte, list []allocator.Returned) []byte {
 }
 
 func (r *reader) returned() (list []allocator.Returned) {
-	for range r.count(returnMost) {
+	for range r.count(maxReturnedBlocks) {
 		x := allocator.Returned{ID: engine.SequenceID{Database: engine.OID(r.uint32()), Sequence: engine.OID(r.uint32())}, Epoch: r.uint()}
 		x.Block = sequence.Block{First: r.int(), Last: r.int(), Increment: r.int()}
 		if x.Block.Increment == 0 || (x.Block.First != x.Block.Last && (x.Block.Last > x.Block.First) != (x.Block.Increment > 0)) {

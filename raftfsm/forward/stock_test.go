@@ -71,10 +71,10 @@ func TestStockAndEpochs(t *testing.T) {
 		s := first.at(t, c.nodes[1])
 		value(t, s, 1)
 		synctest.Wait()
-		if s.stock.left == 0 {
+		if s.cache.left == 0 {
 			t.Fatal("no stock")
 		}
-		old := s.stock.epoch
+		old := s.cache.epoch
 		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -85,11 +85,11 @@ func TestStockAndEpochs(t *testing.T) {
 			t.Errorf("%d after setval to 1000", v)
 		}
 		synctest.Wait()
-		s.stock.add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
+		s.cache.add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
 		if v := value(t, s, 1); v <= 1000 {
 			t.Errorf("%d of an older epoch", v)
 		}
-		s.stock.add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
+		s.cache.add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
 		if v := value(t, s, 1); v >= 5000 {
 			t.Errorf("%d of a change that is not known", v)
 		}
@@ -121,9 +121,9 @@ func TestOrderChangesMeanwhile(t *testing.T) {
 		synctest.Wait()
 		first.order(t, engine.OrderNode)
 		synctest.Wait()
-		s.stock.mu.Lock()
-		s.stock.add(sequence.Block{First: -9, Last: -1, Increment: 1}, s.Epoch())
-		s.stock.mu.Unlock()
+		s.cache.mu.Lock()
+		s.cache.add(sequence.Block{First: -9, Last: -1, Increment: 1}, s.Epoch())
+		s.cache.mu.Unlock()
 		before := <-asked
 		if after := value(t, s, 1); after <= before {
 			t.Errorf("%d after %d", after, before)
@@ -141,7 +141,7 @@ func TestNewLeaderUsesItsStock(t *testing.T) {
 		s := first.at(t, c.nodes[1])
 		value(t, s, 1)
 		synctest.Wait()
-		had := s.stock.left
+		had := s.cache.left
 		if had != sequence.LogVals-5 {
 			t.Fatalf("stock of %d", had)
 		}
@@ -156,8 +156,8 @@ func TestNewLeaderUsesItsStock(t *testing.T) {
 			}
 			last = b.Last
 		}
-		if s.stock.left != 0 || s.b.calls.Load() != calls {
-			t.Errorf("%d left, %d calls", s.stock.left, s.b.calls.Load()-calls)
+		if s.cache.left != 0 || s.b.calls.Load() != calls {
+			t.Errorf("%d left, %d calls", s.cache.left, s.b.calls.Load()-calls)
 		}
 	})
 }

@@ -28,9 +28,9 @@ type reporter struct {
 	stop    context.CancelFunc // Stops shareUses.
 	stopped chan struct{}      // Closed when shareUses has returned.
 
-	mu    sync.Mutex
-	skips usage.Report       // Skipped values that are not in a report yet.
-	stock map[*Sequence]bool // Sequences whose node cache may be non-empty.
+	mu     sync.Mutex
+	skips  usage.Report       // Skipped values that are not in a report yet.
+	cached map[*Sequence]bool // Sequences whose node cache may be non-empty.
 
 	// The remaining fields are used only by shareUses, and by reportLast after shareUses has returned.
 	last         usage.Report // The current report, which is resent until it is acknowledged.
@@ -47,7 +47,7 @@ const (
 	// reportRetry is the delay before a report is resent during a leader change.
 	reportRetry = 50 * time.Millisecond
 	// maxSkips is the maximum number of entries for skipped values in one report.
-	mostSkips = 10_000
+	maxSkips = 10_000
 )
 
 // Identify sets the function that looks up the role, application and address of a session on this node.
@@ -71,7 +71,7 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 		if session == 0 {
 			taker.Node = s.b.name
 		}
-		s.b.note(s.id, engine.Run{Block: b, Fate: engine.Skipped(why), Taker: taker})
+		s.b.addRecord(s.id, engine.Run{Block: b, Fate: engine.Skipped(why), Taker: taker})
 	}
 }
 
@@ -87,7 +87,7 @@ func (r *reporter) addSkips(skips ...usage.Skip) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range skips {
-		if len(r.skips.Skips) < mostSkips {
+		if len(r.skips.Skips) < maxSkips {
 			r.skips.Add(s)
 		}
 	}
@@ -102,30 +102,30 @@ func (r *reporter) takeSkips() []usage.Skip {
 }
 
 // addCached records that a sequence's node cache has been refilled.
-func (r *reporter) stocked(s *Sequence) {
+func (r *reporter) addCached(s *Sequence) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stock == nil {
-		r.stock = map[*Sequence]bool{}
+	if r.cached == nil {
+		r.cached = map[*Sequence]bool{}
 	}
-	r.stock[s] = true
+	r.cached[s] = true
 }
 
 // held returns the number of values in each non-empty node cache.
 func (r *reporter) held() (list []usage.Skip) {
 	r.mu.Lock()
-	stock := slices.Collect(maps.Keys(r.stock))
+	cached := slices.Collect(maps.Keys(r.cached))
 	r.mu.Unlock()
-	for _, s := range stock {
-		s.stock.mu.Lock()
-		if n := s.stock.left; n > 0 {
+	for _, s := range cached {
+		s.cache.mu.Lock()
+		if n := s.cache.left; n > 0 {
 			list = append(list, usage.Skip{ID: s.id, Count: n})
-		} else if s.stock.refill == nil {
+		} else if s.cache.refill == nil {
 			r.mu.Lock()
-			delete(r.stock, s)
+			delete(r.cached, s)
 			r.mu.Unlock()
 		}
-		s.stock.mu.Unlock()
+		s.cache.mu.Unlock()
 	}
 	return list
 }
@@ -161,7 +161,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 		wait := time.NewTimer(pause)
 		select {
 		case <-wait.C:
-		case <-r.over:
+		case <-r.superseded:
 		case <-ctx.Done():
 		}
 		wait.Stop()
@@ -175,9 +175,9 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	case r.self:
 		b.withdrawReport()
 		b.countUses()
-		return b.keepBlocks()
+		return b.writeAudit()
 	case r.client == nil:
-		return errNobody
+		return errLeaderUnknown
 	}
 	return b.report(ctx, r, last)
 }
@@ -215,8 +215,8 @@ func (b *Backend) reportLast() {
 	m := &b.reporter
 	m.stop()
 	<-m.stopped
-	b.usage.Queue(b.takeBlocks()...)
-	ctx, cancel := context.WithTimeout(b.ctx, returnLimit)
+	b.usage.Queue(b.drainAudit()...)
+	ctx, cancel := context.WithTimeout(b.ctx, returnTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		repeated := m.sent // An unacknowledged report is resent unchanged, so another one must follow it.
@@ -234,7 +234,7 @@ func (b *Backend) reportLast() {
 }
 
 // reportReply is the leader's reply to a report.
-type answer struct {
+type reportReply struct {
 	usage.Copy
 	Who []uint32 // Sessions whose details the next report should include.
 }
@@ -242,7 +242,7 @@ type answer struct {
 // report sends a report to the leader. If the previous report was not acknowledged, it sends that one again.
 func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	m := &b.reporter
-	b.usage.Queue(b.takeBlocks()...)
+	b.usage.Queue(b.drainAudit()...)
 	more := false
 	if !m.sent {
 		m.last.Skips, m.sent = m.takeSkips(), true
@@ -261,7 +261,7 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	if err != nil {
 		return err
 	}
-	var a answer
+	var a reportReply
 	if err := json.Unmarshal([]byte(p.body.string()), &a); err != nil {
 		return err
 	}
@@ -293,7 +293,7 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 		b.usage.Name(gateway|uint64(session), h)
 	}
 	if len(r.Taken) > 0 && !b.usage.Knows(q.gateway, r.Number) {
-		if err := b.keepBlocks(r.Taken...); err != nil {
+		if err := b.writeAudit(r.Taken...); err != nil {
 			return nil, err
 		}
 	}
@@ -308,7 +308,7 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	if s.node.Serving() {
 		b.countUses()
 	}
-	a := answer{Copy: b.usage.Since(r.Life, r.Serial)}
+	a := reportReply{Copy: b.usage.Since(r.Life, r.Serial)}
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == gateway>>32 }) {
 		a.Who = append(a.Who, uint32(owner))
 	}
@@ -354,7 +354,7 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
 		b.usage.Gather(ctx) // A second round gets the session details that the first one requested.
 	}
-	if err := b.keepBlocks(); err != nil {
+	if err := b.writeAudit(); err != nil {
 		return nil, err
 	}
 	uses := b.usage.List(database)

@@ -95,9 +95,9 @@ func (r *reader) string() string { return string(r.bytes()) }
 
 // count reads the length of a list. It fails if the length exceeds limit or the number of remaining bytes, since
 // each element takes at least one byte.
-func (r *reader) count(most uint64) int {
+func (r *reader) count(limit uint64) int {
 	n := r.uint()
-	if n > most || n > uint64(len(r.b)) {
+	if n > limit || n > uint64(len(r.b)) {
 		r.fail()
 		return 0
 	}

@@ -38,22 +38,22 @@ import (
 type Grants struct {
 	now func() time.Duration
 
-	mu      sync.Mutex
-	barred  bool
-	unknown time.Duration       // Time until which cache leases from earlier leaders may be in use.
-	nodes   map[uint64]*grantee // Keyed by gateway ID, which identifies one process of a node.
-	changed chan struct{}       // Closed when a node reports a higher applied index.
+	mu       sync.Mutex
+	disabled bool
+	unknown  time.Duration           // Time until which cache leases from earlier leaders may be in use.
+	nodes    map[uint64]*leaseholder // Keyed by gateway ID, which identifies one process of a node.
+	changed  chan struct{}           // Closed when a node reports a higher applied index.
 }
 
 // leaseholder is a node that may hold a cache lease.
-type grantee struct {
+type leaseholder struct {
 	until   time.Duration // Expiry time of the node's latest cache lease.
 	applied uint64        // Highest applied log index that the node has reported.
 }
 
 // NewCacheLeases returns an empty table.
 func NewGrants(now func() time.Duration) *Grants {
-	return &Grants{now: now, nodes: map[uint64]*grantee{}, changed: make(chan struct{})}
+	return &Grants{now: now, nodes: map[uint64]*leaseholder{}, changed: make(chan struct{})}
 }
 
 // Open is called when this node becomes the leader. Cache leases issued by earlier leaders may be in use until the
@@ -65,17 +65,17 @@ func (g *Grants) Open(unknown time.Duration) {
 }
 
 // SetDisabled stops or resumes issuing cache leases.
-func (g *Grants) Bar(barred bool) {
+func (g *Grants) Bar(disabled bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.barred = barred
+	g.disabled = disabled
 }
 
 // Disabled reports whether issuing cache leases is disabled.
 func (g *Grants) Barred() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.barred
+	return g.disabled
 }
 
 // Register records that a node is about to get a cache lease of duration d, and the log index that the node has
@@ -86,7 +86,7 @@ func (g *Grants) Barred() bool {
 func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.barred {
+	if g.disabled {
 		return false
 	}
 	now := g.now()
@@ -97,7 +97,7 @@ func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 				delete(g.nodes, id) // The process has exited or stopped renewing.
 			}
 		}
-		x = &grantee{}
+		x = &leaseholder{}
 		g.nodes[node] = x
 	}
 	x.until = max(x.until, now+d)
@@ -112,7 +112,7 @@ func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 // Wait blocks until no node can still use state that the log entry at index invalidated. The entry must already
 // have been applied on this node. Wait returns false if stop is closed first.
 func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
-	pending, unknown := g.behind(index)
+	pending, unknown := g.lagging(index)
 	for {
 		g.mu.Lock()
 		now, changed := g.now(), g.changed
@@ -142,7 +142,7 @@ func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
 
 // lagging returns the nodes that may not have applied index, with the expiry times of their cache leases. Leases
 // issued later can be ignored, because they become valid only once the node has applied index.
-func (g *Grants) behind(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
+func (g *Grants) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending = map[uint64]time.Duration{}

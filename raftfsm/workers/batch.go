@@ -29,7 +29,7 @@ type change struct {
 func (p *Pools) change(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	c := &change{database: database, request: q, done: make(chan error, 1)}
 	p.mu.Lock()
-	p.put(c)
+	p.enqueue(c)
 	p.mu.Unlock()
 	var err error
 	select {
@@ -58,7 +58,7 @@ func (p *Pools) withdraw(c *change) bool {
 }
 
 // enqueue appends a change to the queue, and starts the work goroutine if necessary. p.mu must be held.
-func (p *Pools) put(c *change) {
+func (p *Pools) enqueue(c *change) {
 	p.queue = append(p.queue, c)
 	if !p.busy {
 		p.busy = true
@@ -83,7 +83,7 @@ func (p *Pools) work() {
 		} else if len(b.changes) > 0 {
 			err = p.config.Confirm(context.Background()) // Only the leader can know that there is nothing to change.
 		}
-		p.settle(b, err)
+		p.finish(b, err)
 	}
 }
 
@@ -105,7 +105,7 @@ type number struct {
 	engine.WorkerID
 	version uint64
 	touched bool // This batch has leased or released the ID.
-	over    bool // The lease has expired.
+	expired bool // The lease has expired.
 }
 
 // next builds a batch from all queued changes that are for the same database as the first one. p.mu must be held.
@@ -131,28 +131,28 @@ func (p *Pools) next() *batch {
 			b.changes = append(b.changes, c)
 		}
 	}
-	p.queue, p.given, p.settled = rest, b.ended, make(chan struct{})
+	p.queue, p.removing, p.batchDone = rest, b.ended, make(chan struct{})
 	return b
 }
 
 // read loads the database's worker IDs into the batch, and marks the expired ones. p.mu must be held.
 func (p *Pools) read(b *batch, db *engine.Database) {
-	p.meet(db)
+	p.track(db)
 	for id, version := range db.WorkerIDs {
 		n := &number{WorkerID: *id, version: version}
 		switch {
 		case id.Number == engine.LastToken:
 			b.last = *n
 			continue
-		case p.free(b.database, id):
+		case p.reusable(b.database, id):
 			b.ended[lease{b.database, id.Token}] = true
-			n.over = true
+			n.expired = true
 		}
 		if b.pools[id.Pool] == nil {
 			b.pools[id.Pool] = map[int64]*number{}
 		}
 		b.pools[id.Pool][id.Number] = n
-		if !n.over {
+		if !n.expired {
 			b.count++
 		}
 	}
@@ -180,11 +180,11 @@ func (b *batch) add(c *change, date int64) error {
 		b.pools[id.Pool] = pool
 	}
 	id.Number = b.lowest[id.Pool]
-	for n := pool[id.Number]; n != nil && (n.touched || !n.over); n = pool[id.Number] {
+	for n := pool[id.Number]; n != nil && (n.touched || !n.expired); n = pool[id.Number] {
 		id.Number++
 	}
 	old := pool[id.Number]
-	if old == nil || old.over {
+	if old == nil || old.expired {
 		if b.count++; b.count > Most {
 			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", Most).
 				WithHint("Release worker IDs that are no longer needed with seqd.release.")
@@ -215,7 +215,7 @@ func (b *batch) drop(n *number) {
 func (b *batch) list() []engine.Write {
 	for _, pool := range b.pools {
 		for _, n := range pool {
-			if n.over && !n.touched {
+			if n.expired && !n.touched {
 				b.drop(n)
 			}
 		}
@@ -231,7 +231,7 @@ func (b *batch) list() []engine.Write {
 
 // finish records the outcome of a batch and answers its requests. A batch whose outcome is unknown may still commit
 // at any later time, so the leases that it removes must never be renewed again.
-func (p *Pools) settle(b *batch, err error) {
+func (p *Pools) finish(b *batch, err error) {
 	p.mu.Lock()
 	if outcome := sqlstate.OutcomeOf(err); outcome != sqlstate.NotCommitted {
 		for l := range b.ended {
@@ -247,8 +247,8 @@ func (p *Pools) settle(b *batch, err error) {
 			}
 		}
 	}
-	p.given = nil
-	close(p.settled)
+	p.removing = nil
+	close(p.batchDone)
 	p.mu.Unlock()
 	for _, c := range b.changes {
 		c.done <- err

@@ -48,14 +48,14 @@ type Config struct {
 type Pools struct {
 	config Config
 
-	mu      sync.Mutex
-	begun   time.Duration           // Time at which this node began to serve as leader.
-	used    map[engine.OID]bool     // Databases that may have leases.
-	renewed map[lease]time.Duration // Time of each lease's last renewal under this leader.
-	queue   []*change               // Lease and release requests that wait for a commit.
-	busy    bool                    // The work goroutine is running.
-	given   map[lease]bool          // Leases that the batch in flight removes.
-	settled chan struct{}           // Closed when the batch in flight has finished.
+	mu        sync.Mutex
+	begun     time.Duration           // Time at which this node began to serve as leader.
+	used      map[engine.OID]bool     // Databases that may have leases.
+	renewed   map[lease]time.Duration // Time of each lease's last renewal under this leader.
+	queue     []*change               // Lease and release requests that wait for a commit.
+	busy      bool                    // The work goroutine is running.
+	removing  map[lease]bool          // Leases that the batch in flight removes.
+	batchDone chan struct{}           // Closed when the batch in flight has finished.
 }
 
 // lease identifies a worker ID lease. Tokens are unique within a database.
@@ -98,8 +98,8 @@ func (p *Pools) Sweep() {
 			continue
 		}
 		for id := range db.WorkerIDs {
-			if id.Number != engine.LastToken && p.free(database, id) {
-				p.put(&change{database: database, done: make(chan error, 1)})
+			if id.Number != engine.LastToken && p.reusable(database, id) {
+				p.enqueue(&change{database: database, done: make(chan error, 1)})
 				break
 			}
 		}
@@ -128,13 +128,13 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 	name := lease{database, id.Token}
 	for {
 		p.mu.Lock()
-		if !p.given[name] {
+		if !p.removing[name] {
 			break
 		}
-		settled := p.settled
+		batchDone := p.batchDone
 		p.mu.Unlock()
 		select {
-		case <-settled:
+		case <-batchDone:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -164,9 +164,9 @@ func (p *Pools) list(database engine.OID) []engine.LeasedID {
 	}
 	var all []engine.LeasedID
 	p.mu.Lock()
-	p.meet(db)
+	p.track(db)
 	for id := range db.WorkerIDs {
-		if left := p.left(database, id).Milliseconds(); id.Number != engine.LastToken && left > 0 {
+		if left := p.remaining(database, id).Milliseconds(); id.Number != engine.LastToken && left > 0 {
 			all = append(all, engine.LeasedID{WorkerID: *id, Remaining: left})
 		}
 	}
@@ -179,7 +179,7 @@ func (p *Pools) list(database engine.OID) []engine.LeasedID {
 
 // track must be called before a database's leases are examined. If the database was created under this leader, its
 // leases were copied from the template, and track starts them now. p.mu must be held.
-func (p *Pools) meet(db *engine.Database) {
+func (p *Pools) track(db *engine.Database) {
 	if p.used[db.OID] {
 		return
 	}
@@ -190,7 +190,7 @@ func (p *Pools) meet(db *engine.Database) {
 }
 
 // remaining returns the time until a lease expires, which is negative if it has already expired. p.mu must be held.
-func (p *Pools) left(database engine.OID, id *engine.WorkerID) time.Duration {
+func (p *Pools) remaining(database engine.OID, id *engine.WorkerID) time.Duration {
 	since, ok := p.renewed[lease{database, id.Token}]
 	if !ok {
 		since = p.begun
@@ -200,6 +200,6 @@ func (p *Pools) left(database engine.OID, id *engine.WorkerID) time.Duration {
 
 // reusable reports whether a worker ID may be reassigned, which requires that its lease expired more than 10% of
 // the duration ago.
-func (p *Pools) free(database engine.OID, id *engine.WorkerID) bool {
-	return p.left(database, id) < -time.Duration(id.Millis)*time.Millisecond/10
+func (p *Pools) reusable(database engine.OID, id *engine.WorkerID) bool {
+	return p.remaining(database, id) < -time.Duration(id.Millis)*time.Millisecond/10
 }
