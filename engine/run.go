@@ -11,7 +11,7 @@ import (
 // Run is a run of values of a sequence that one session took, or that nobody will get. Those of sequences
 // with the label audit=blocks are kept, in pages that are security labels of the sequence: so every node
 // has them, they outlive everything, and they go with the sequence. Only the leader writes them
-// (raftfsm/forward/blocks.go).
+// (raftfsm/forward/audit.go).
 type Run struct {
 	Block       sequence.Block
 	Fate        Fate
