@@ -226,7 +226,8 @@ func (l *locks) setHold(k *keyLock, owner uint64, h keyHold) {
 	own := l.owned[owner]
 	if h == (keyHold{}) {
 		delete(k.holders, owner)
-		if delete(own, k); len(own) == 0 {
+		delete(own, k)
+		if len(own) == 0 {
 			delete(l.owned, owner)
 		}
 		return
@@ -253,7 +254,8 @@ func (l *locks) grant(w *keyWaiter) {
 	if !w.again && w.modes != engine.AwaitingWriter {
 		l.reclaims.note(w.lock.key, w.modes, w.at)
 	}
-	if w.finished = true; w.done != nil {
+	w.finished = true
+	if w.done != nil {
 		close(w.done)
 	}
 }
@@ -275,7 +277,8 @@ func (l *locks) grantWaiters(k *keyLock) {
 			if k.key.Class != engine.LockTable && k.inOrder() {
 				break // With only shared and exclusive modes, all later waiters are blocked too.
 			}
-			if i++; k.inOrder() {
+			i++
+			if k.inOrder() {
 				barred |= w.modes.Conflicts()
 			}
 			continue

@@ -84,7 +84,8 @@ func (s *Sequence) setLocker(owner uint64) {
 
 // setLocked sets the holder of the sequence's lock; 0 means unlocked. s.mu and locks.mu must be held.
 func (s *Sequence) setLocked(owner uint64) {
-	if s.locker = owner; owner == 0 {
+	s.locker = owner
+	if owner == 0 {
 		s.lock = nil
 	}
 	s.lockedBy.Store(owner)

@@ -108,7 +108,8 @@ func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 		}
 	}
 	if ok {
-		if s.pins++; s.pins == 1 {
+		s.pins++
+		if s.pins == 1 {
 			s.unpinned, s.keep = make(chan struct{}), height
 		}
 		return s, nil
@@ -129,7 +130,8 @@ func (l *locks) unpin(s *txLocks, index uint64, ends bool) {
 	if ends && index != 0 {
 		s.keep = 0
 	}
-	if s.pins--; s.pins > 0 {
+	s.pins--
+	if s.pins > 0 {
 		return
 	}
 	close(s.unpinned)
@@ -166,7 +168,8 @@ func (l *sequenceLock) unpin() {
 	s := l.seq
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l.pins--; l.pins == 0 && l.released && s.lock == l {
+	l.pins--
+	if l.pins == 0 && l.released && s.lock == l {
 		s.setLocker(0)
 		s.serveQueue()
 	}

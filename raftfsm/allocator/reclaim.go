@@ -105,7 +105,8 @@ func (a *Allocator) KeysReclaimed(node string) error {
 	if a.term.Load() == 0 {
 		return ErrNotServing
 	}
-	if delete(l.reclaims.awaited, node); len(l.reclaims.awaited) == 0 {
+	delete(l.reclaims.awaited, node)
+	if len(l.reclaims.awaited) == 0 {
 		l.reclaims.endGrace()
 	}
 	return nil

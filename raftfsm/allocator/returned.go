@@ -53,7 +53,8 @@ func (s *Sequence) rewind(b sequence.Block) {
 	p := s.def.Params
 	before := b.First - b.Increment
 	wrapped := (before < b.First) != (b.Increment > 0)
-	if s.state = (sequence.State{LastValue: before, IsCalled: true}); b.First == p.Start || wrapped || !p.InBounds(before) {
+	s.state = sequence.State{LastValue: before, IsCalled: true}
+	if b.First == p.Start || wrapped || !p.InBounds(before) {
 		s.state = sequence.State{LastValue: b.First}
 	}
 	if len(s.ranges) > 0 && sequence.Follows(b, s.ranges[0]) {

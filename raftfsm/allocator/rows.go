@@ -135,7 +135,8 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 	defer l.mu.Unlock()
 	top := q.Top
 	if r.Got {
-		if r.Seen = *l.changedAt(q.Locks[0].Key); q.Locks[0].Key.Class == engine.LockTable {
+		r.Seen = *l.changedAt(q.Locks[0].Key)
+		if q.Locks[0].Key.Class == engine.LockTable {
 			r.Seen = max(r.Seen, r.Sure)
 		}
 		if q.Locks[0].Modes != engine.AwaitingWriter {

@@ -116,7 +116,8 @@ func (b *Backend) identify(runs []engine.Run) []engine.Run {
 		if _, known := who[t.PID]; !known {
 			who[t.PID] = b.holder(t.PID)
 		}
-		if t.Holder, t.Node = who[t.PID], b.name; many {
+		t.Holder, t.Node = who[t.PID], b.name
+		if many {
 			t.PID = 0
 		}
 	}
@@ -146,7 +147,8 @@ func (b *Backend) writeAudit(reported ...usage.Taken) error {
 		if err := b.commitRecords(append(queued, reported...)); err != nil {
 			return err
 		}
-		if b.usage.Dequeue(end); !more {
+		b.usage.Dequeue(end)
+		if !more {
 			return nil
 		}
 		reported = nil

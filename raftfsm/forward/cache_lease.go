@@ -171,7 +171,8 @@ func (b *Backend) maintainCacheLease() {
 		r := b.cacheLease.take()
 		if r != nil || warm || b.cacheLease.cutOff.Load() || index != reported && b.hasCacheLease() {
 			err := b.renewCacheLease(index)
-			if r.finish(err); err == nil {
+			r.finish(err)
+			if err == nil {
 				b.cacheLease.cutOff.Store(false)
 			}
 			b.releaseWaiters()

@@ -177,7 +177,8 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 	p.kind, p.unlocks = kindExecute, isCommit
 	// A leader running an older release checks only row locks, and only for commits that change rows.
 	if p.held.Empty() || r.old.Load() {
-		if p.kind, p.unlocks = kindFor(p.command), hasRows; err == nil && p.held.Top != 0 && !hasRows {
+		p.kind, p.unlocks = kindFor(p.command), hasRows
+		if err == nil && p.held.Top != 0 && !hasRows {
 			err = p.b.renewTxLocks(ctx, p.owner)
 		}
 	}

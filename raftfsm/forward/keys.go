@@ -152,7 +152,8 @@ func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	b.keys.mu.Lock()
 	g, round := b.keys.held[k.owner][k], b.keys.round
 	expired := g != nil && !g.lost && !g.live(b.node.Now(), b.route.Load())
-	if delete(b.keys.held[k.owner], k); len(b.keys.held[k.owner]) == 0 {
+	delete(b.keys.held[k.owner], k)
+	if len(b.keys.held[k.owner]) == 0 {
 		delete(b.keys.held, k.owner)
 	}
 	b.keys.mu.Unlock()

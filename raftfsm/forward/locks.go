@@ -54,7 +54,8 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 		},
 		answer: func(r *reply) { p, index = r.body.position(), r.applied },
 		before: func(r *route) error {
-			if from = r; !r.self {
+			from = r
+			if !r.self {
 				b.hold(owner, r)
 			}
 			return nil

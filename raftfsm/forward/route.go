@@ -184,7 +184,8 @@ type retryState struct {
 
 // failed records a failed attempt.
 func (t *retryState) failed(err error) {
-	if t.attempts++; t.attempts == 1 {
+	t.attempts++
+	if t.attempts == 1 {
 		t.since = time.Now()
 	}
 	t.lost = t.lost || kindOf(err) == failedLost

@@ -120,7 +120,8 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 	}
 	s.mu.Lock()
 	kept, added := len(s.locks), err == nil && r.Got && modes != engine.AwaitingWriter
-	if s.inDoubt = err != nil; err == nil {
+	s.inDoubt = err != nil
+	if err == nil {
 		s.validThrough, s.until = r.Sure, max(s.until, until)
 	}
 	if added {

@@ -185,7 +185,8 @@ func (b *batch) add(c *change, date int64) error {
 	}
 	old := pool[id.Number]
 	if old == nil || old.expired {
-		if b.count++; b.count > Most {
+		b.count++
+		if b.count > Most {
 			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", Most).
 				WithHint("Release worker IDs that are no longer needed with seqd.release.")
 		}
