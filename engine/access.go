@@ -6,59 +6,58 @@ import (
 	"seqd/engine/acl"
 )
 
-// Access answers questions about roles and their memberships, as seen from one database. It
-// implements acl.Roles. It has no state of its own, so make one wherever it is needed.
+// Access answers questions about roles and role memberships from the point of view of one database. It implements
+// acl.Roles. It has no state of its own and is cheap to construct.
 type Access struct {
 	Catalog *Catalog
-	// Database is there for pg_database_owner, whose only member is the owner of this
-	// database. If it is nil the role has no members.
+	// Database determines the only member of pg_database_owner, which is the database's owner. If Database is nil,
+	// that role has no members.
 	Database *Database
 }
 
-// Superuser tells whether a role is a superuser.
+// Superuser reports whether role is a superuser.
 func (a Access) Superuser(role OID) bool {
 	r, ok := a.Catalog.RoleByOID(role)
 	return ok && r.Superuser
 }
 
-// Inherits tells whether member has the privileges of role (has_privs_of_role). That is so
-// if it is role itself, a superuser, or a member through roles that all have INHERIT.
+// Inherits reports whether member has the privileges of role, like PostgreSQL's has_privs_of_role. It does if it is
+// the same role, is a superuser, or is a member of role through a chain of roles that all have INHERIT.
 func (a Access) Inherits(member, role OID) bool {
 	return member == role || a.Superuser(member) || slices.Contains(a.Inherited(member), role)
 }
 
-// Inherited returns the roles whose privileges member has, itself first.
+// Inherited returns the roles whose privileges member has, starting with member itself.
 func (a Access) Inherited(member OID) []OID { return a.closure(member, true, nil) }
 
-// IsMember tells whether member may SET ROLE to role (is_member_of_role). That is so if it is
-// role itself, a superuser, or a member directly or through others, with INHERIT or without.
+// IsMember reports whether member can SET ROLE to role, like PostgreSQL's is_member_of_role. It can if it is the
+// same role, is a superuser, or is a direct or indirect member of role, regardless of INHERIT.
 func (a Access) IsMember(member, role OID) bool {
 	return a.Superuser(member) || a.IsMemberNotSuper(member, role)
 }
 
-// IsMemberNotSuper is IsMember without the exception for superusers: they are members only
-// of roles that were granted to them (is_member_of_role_nosuper). It is used to refuse
-// circles of memberships.
+// IsMemberNotSuper is like IsMember but does not treat superusers as members of every role (PostgreSQL's
+// is_member_of_role_nosuper). It is used to reject circular memberships.
 func (a Access) IsMemberNotSuper(member, role OID) bool {
 	return member == role || slices.Contains(a.closure(member, false, nil), role)
 }
 
-// IsAdmin tells whether member may grant role to others (is_admin_of_role).
+// IsAdmin reports whether member can grant role to other roles, like PostgreSQL's is_admin_of_role.
 func (a Access) IsAdmin(member, role OID) bool {
 	if a.Superuser(member) {
 		return true
 	}
 	if member == role {
-		return false // nobody has the admin option on itself
+		return false // a role never has ADMIN OPTION on itself
 	}
 	admin := false
 	a.closure(member, false, func(m *Membership) { admin = admin || (m.Role == role && m.Admin) })
 	return admin
 }
 
-// closure returns member and all roles that it is a member of, in breadth-first order. If
-// inherit is set, it does not look behind roles without INHERIT. It calls each, unless that
-// is nil, with every grant that it finds.
+// closure returns member and all roles that it directly or indirectly belongs to, in breadth-first order. If
+// inherit is set, it does not follow the memberships of NOINHERIT roles. If each is not nil, it is called for every
+// membership found.
 func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID {
 	list := []OID{member}
 	add := func(role OID) {
@@ -85,8 +84,8 @@ func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID 
 	return list
 }
 
-// Has returns those of the wanted privileges that a role has on an object. Owner and list are
-// the object's. Superusers have all privileges.
+// Has returns the subset of want that role holds on an object with the given owner and ACL. Superusers hold all
+// privileges.
 func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.Privileges) acl.Privileges {
 	if a.Superuser(role) {
 		return want
@@ -98,8 +97,8 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 	return have | want&a.Everywhere(role, kind)
 }
 
-// Everywhere returns the privileges that a role has on all objects of a kind without a grant,
-// as a member of pg_read_all_data or pg_write_all_data (pg_class_aclmask, pg_namespace_aclmask).
+// Everywhere returns the privileges that role holds on all objects of a kind because it is a member of
+// pg_read_all_data or pg_write_all_data. See pg_class_aclmask and pg_namespace_aclmask in PostgreSQL.
 func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 	reads, writes := acl.Privileges(acl.Select), acl.Insert|acl.Update|acl.Delete
 	switch kind {
@@ -122,5 +121,5 @@ func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 	return have
 }
 
-// Owns tells whether a role may do what only an owner may.
+// Owns reports whether role counts as the owner of an object that belongs to owner.
 func (a Access) Owns(role, owner OID) bool { return a.Inherits(role, owner) }

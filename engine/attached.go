@@ -2,14 +2,14 @@ package engine
 
 import "slices"
 
-// whole names an object that has others attached to it, such as comments and memberships.
-// They are dropped along with it, and PostgreSQL does not mention them.
+// parent identifies an object that has other objects attached to it, such as comments and memberships. Attached
+// objects are dropped silently together with their parent, as in PostgreSQL.
 type whole struct {
 	class Class
 	oid   OID
 }
 
-// wholes returns the objects that the object of a key is attached to, at most two.
+// parentsOf returns the objects that the object with key k is attached to. There are at most two.
 func wholes(k Key) [2]whole {
 	switch k.Class {
 	case ClassComment, ClassSharedComment, ClassSecurityLabel, ClassSharedSecurityLabel:
@@ -24,15 +24,14 @@ func wholes(k Key) [2]whole {
 	return [2]whole{}
 }
 
-// goesWith tells whether the object of key k is attached to that of key gone.
+// attachedTo reports whether the object with key k is attached to the object with key gone.
 func goesWith(k, gone Key) bool {
 	w := wholes(k)
 	return slices.Contains(w[:], whole{gone.Class, gone.OID})
 }
 
-// forget takes back the transaction's own writes of objects that are attached to an object
-// that it drops now. Attached objects that were committed before need no write: applying the
-// drop removes them.
+// discardAttached discards the transaction's pending writes of objects attached to k, which is being dropped.
+// Attached objects that are already committed need no write, because applying the drop removes them.
 func (t *Tx) forget(k Key) {
 	for _, i := range t.attached[whole{k.Class, k.OID}] {
 		if i < len(t.writes) && t.writes[i] != nil && goesWith(t.writes[i].key(), k) {

@@ -1,22 +1,23 @@
 package engine
 
-// Catalog holds all definitions of a cluster at one moment. A published Catalog is
-// immutable, so readers share it without locks. Cached plans rely on it, too: they stay
-// valid as long as the pointer is the same.
+// Catalog holds the definitions of all objects in a cluster at one point in time.
+//
+// Invariant: a published Catalog is never modified. Readers therefore share it without locks, and a cached plan
+// stays valid as long as the Catalog pointer is unchanged.
 type Catalog struct {
 	nextOID       OID
 	roles         table[OID, *Role]
 	roleNames     table[string, OID]
-	memberships   table[uint64, *Membership] // by role and member
-	memberOf      pairs                      // member, role
-	settings      table[uint64, *Setting]    // by database and role
+	memberships   table[uint64, *Membership] // keyed by (role, member)
+	memberOf      pairs                      // (member, role) pairs
+	settings      table[uint64, *Setting]    // keyed by (database, role)
 	databases     table[OID, *Database]
 	databaseNames table[string, OID]
-	notes         notes           // comments and labels of roles and databases
-	mentions      table[OID, int] // counts roles in DatabaseInfos, as Database.mentions does in other objects
+	notes         notes           // comments and security labels on roles and databases
+	mentions      table[OID, int] // number of references to each role as a database's owner or in a database's ACL
 }
 
-// fork returns a copy that may be written without the original changing.
+// fork returns a copy that can be modified without affecting c.
 func (c *Catalog) fork() *Catalog {
 	return &Catalog{
 		nextOID:       c.nextOID,
@@ -32,10 +33,10 @@ func (c *Catalog) fork() *Catalog {
 	}
 }
 
-// NextOID returns the least OID above those of all objects that were ever committed.
+// NextOID returns the lowest OID that is greater than the OID of every object ever committed.
 func (c *Catalog) NextOID() OID { return c.nextOID }
 
-// Database returns the database called name.
+// Database returns the database with the given name.
 func (c *Catalog) Database(name string) (*Database, bool) {
 	oid, ok := c.databaseNames.get(name)
 	if !ok {
@@ -44,7 +45,7 @@ func (c *Catalog) Database(name string) (*Database, bool) {
 	return c.databases.get(oid)
 }
 
-// DatabaseByOID returns a database.
+// DatabaseByOID returns the database with the given OID.
 func (c *Catalog) DatabaseByOID(oid OID) (*Database, bool) { return c.databases.get(oid) }
 
 // Databases yields all databases in OID order.
@@ -52,7 +53,7 @@ func (c *Catalog) Databases(yield func(*Database) bool) {
 	c.databases.all(func(_ OID, d *Database) bool { return yield(d) })
 }
 
-// Role returns the role called name.
+// Role returns the role with the given name.
 func (c *Catalog) Role(name string) (*Role, bool) {
 	oid, ok := c.roleNames.get(name)
 	if !ok {
@@ -61,7 +62,7 @@ func (c *Catalog) Role(name string) (*Role, bool) {
 	return c.roles.get(oid)
 }
 
-// RoleByOID returns a role.
+// RoleByOID returns the role with the given OID.
 func (c *Catalog) RoleByOID(oid OID) (*Role, bool) { return c.roles.get(oid) }
 
 // Roles yields all roles in OID order.
@@ -69,22 +70,22 @@ func (c *Catalog) Roles(yield func(*Role) bool) {
 	c.roles.all(func(_ OID, r *Role) bool { return yield(r) })
 }
 
-// Membership returns the grant of a role to a member.
+// Membership returns the record that makes member a direct member of role.
 func (c *Catalog) Membership(role, member OID) (*Membership, bool) {
 	return c.memberships.get(pair(role, member))
 }
 
-// Memberships yields all grants of roles, by role and member.
+// Memberships yields all role memberships, ordered by role and then by member.
 func (c *Catalog) Memberships(yield func(*Membership) bool) {
 	c.memberships.all(func(_ uint64, m *Membership) bool { return yield(m) })
 }
 
-// MembersOf yields the grants of a role by member.
+// MembersOf yields the memberships that grant role to other roles, ordered by member OID.
 func (c *Catalog) MembersOf(role OID, yield func(*Membership) bool) {
 	c.memberships.from(pair(role, 0), func(_ uint64, m *Membership) bool { return m.Role == role && yield(m) })
 }
 
-// RolesOf yields the grants to a member by role.
+// RolesOf yields the memberships granted to member, ordered by role OID.
 func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
 	c.memberOf.of(member, func(role OID) bool {
 		m, _ := c.memberships.get(pair(role, member))
@@ -92,12 +93,13 @@ func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
 	})
 }
 
-// Setting returns the settings of a role in a database; 0 is all of them.
+// Setting returns the parameter settings for a role in a database. An OID of 0 selects the entry that applies to
+// all databases or to all roles.
 func (c *Catalog) Setting(database, role OID) (*Setting, bool) {
 	return c.settings.get(pair(database, role))
 }
 
-// Settings yields all settings by database and role.
+// Settings yields all settings, ordered by database and then by role.
 func (c *Catalog) Settings(yield func(*Setting) bool) {
 	c.settings.all(func(_ uint64, s *Setting) bool { return yield(s) })
 }
@@ -111,8 +113,8 @@ func (c *Catalog) Comments(yield func(*Comment) bool) { c.notes.comments(yield) 
 // SecurityLabels yields the security labels of all shared objects.
 func (c *Catalog) SecurityLabels(yield func(*SecurityLabel) bool) { c.notes.labels(yield) }
 
-// Mentions yields, for each database, how often a role is named in it as an owner or in
-// an ACL. Owners and ACLs of the databases themselves are counted under InvalidOID.
+// Mentions yields each database whose objects refer to role as an owner or in an ACL, with the number of
+// references. References in the owner and ACL of the databases themselves are reported under InvalidOID.
 func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	if n, ok := c.mentions.get(role); ok && !yield(InvalidOID, n) {
 		return
@@ -123,7 +125,7 @@ func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	})
 }
 
-// sawOID keeps nextOID above every OID that was ever committed.
+// sawOID raises nextOID above oid, so that a committed OID is never reused. It ignores temporary OIDs.
 func (c *Catalog) sawOID(oid OID) {
 	if oid >= c.nextOID && oid < FirstTemporaryOID {
 		c.nextOID = oid + 1

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Comment is a row of pg_description, or of pg_shdescription if its subject is shared. It is
-// dropped with its subject.
+// Comment is a row of pg_description, or of pg_shdescription for a shared object. It is dropped together with the
+// object that it describes.
 type Comment struct {
-	Class   Class // of the subject: ClassRelation, ClassSchema, …, or any other catalog of PostgreSQL
-	OID     OID   // of the subject
-	Column  int32 // number of a column; 0: the comment is about the whole object; see RowsMissing
+	Class   Class // class of the described object; can be the OID of any PostgreSQL catalog
+	OID     OID   // OID of the described object
+	Column  int32 // column number, or 0 for the whole object; see also RowsMissing
 	Text    string
 	Version uint64
 }
@@ -25,22 +25,23 @@ type SecurityLabel struct {
 	Version  uint64
 }
 
-// columnRowsMissing is the Column of a comment that no user has made, see RowsMissing.
+// columnRowsMissing is the Column value that distinguishes a RowsMissing marker from a user's comment.
 const columnRowsMissing = -1
 
-// RowsMissing returns the mark of a table that lacks rows, since there was no room for them. It is a
-// comment, so that nodes of every release keep it, and it goes with its table.
+// RowsMissing returns the marker for a table that is incomplete because some of its rows did not fit in the
+// available space. The marker is stored as a comment, so that nodes of every release preserve it and it is dropped
+// with the table.
 func RowsMissing(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnRowsMissing, Text: "rows are missing"}
 }
 
-// LacksRows tells whether a table has that mark.
+// LacksRows reports whether a table has the RowsMissing marker.
 func (d *Database) LacksRows(table OID) bool {
 	_, marked := d.notes.comment(ClassRelation, table, columnRowsMissing)
 	return marked
 }
 
-// CommentKey returns the key of the comment on an object, or on a column of it.
+// CommentKey returns the key of the comment on an object or on one of its columns.
 func CommentKey(class Class, oid OID, column int32) Key {
 	k := Key{Class: ClassComment, OID: oid, Second: OID(class), Sub: column}
 	if class.Shared() {
@@ -78,20 +79,22 @@ func (l *SecurityLabel) at(version uint64) Object {
 	return &next
 }
 
-// notes holds comments and security labels by the OID of their subject. Each OID has a list,
-// sorted by compareNotes. Forks share the lists, so a list is never written but replaced.
+// notes maps an object's OID to its notes, that is, its comments and security labels. Each list is sorted by
+// compareNotes.
+//
+// Invariant: forks share the lists, so a list is always replaced and never modified in place.
 type notes struct{ dense[[]Object] }
 
 func (n *notes) fork() notes { return notes{n.dense.fork()} }
 
-// compareNotes compares a note with a key. Notes about one OID are sorted by class, column
-// and provider. Comments have no provider and so come before labels.
+// compareNotes compares a note with a key. The notes for one OID are ordered by class, column and provider.
+// Comments have no provider, so they sort before security labels.
 func compareNotes(o Object, k Key) int {
 	x := o.Key()
 	return cmp.Or(cmp.Compare(x.Second, k.Second), cmp.Compare(uint32(x.Sub), uint32(k.Sub)), cmp.Compare(x.Provider, k.Provider))
 }
 
-// find returns the note that has a key, nil if there is none.
+// find returns the note with key k, or nil if there is none.
 func (n *notes) find(k Key) Object {
 	list, _ := n.get(k.OID)
 	if i, found := slices.BinarySearchFunc(list, k, compareNotes); found {
@@ -117,7 +120,7 @@ func (n *notes) remove(k Key) {
 	n.keep(k.OID, func(o Object) bool { return compareNotes(o, k) != 0 })
 }
 
-// keep removes those notes about an OID for which the func keep returns false.
+// filter removes the notes on oid for which keep returns false.
 func (n *notes) keep(oid OID, keep func(Object) bool) {
 	var kept []Object
 	list, _ := n.get(oid)
@@ -135,7 +138,7 @@ func (n *notes) keep(oid OID, keep func(Object) bool) {
 	}
 }
 
-// forget removes all notes about an object or, with column > 0, about that column of it.
+// removeAbout removes all notes on an object. If column > 0, it removes only the notes on that column.
 func (n *notes) forget(class Class, oid OID, column int32) {
 	n.keep(oid, func(o Object) bool { return !isAbout(o, class, column) })
 }
@@ -153,8 +156,8 @@ func (n *notes) comment(class Class, oid OID, column int32) (string, bool) {
 	return c.Text, true
 }
 
-// each yields all notes sorted by class, OID, column and provider. The table is sorted by
-// OID, so each walks it once for every class. There are only a few of them.
+// each yields all notes, ordered by class, OID, column and provider. The map is ordered by OID, so it is scanned
+// once per class. The number of classes is small.
 func (n *notes) each(yield func(Object) bool) {
 	more := true
 	for _, class := range n.classes() {
@@ -169,7 +172,7 @@ func (n *notes) each(yield func(Object) bool) {
 	}
 }
 
-// classes returns the classes of all subjects, sorted.
+// classes returns the sorted classes of all objects that have notes.
 func (n *notes) classes() (list []OID) {
 	n.all(func(_ OID, notes []Object) bool {
 		for _, o := range notes {
@@ -197,7 +200,7 @@ func (n *notes) labels(yield func(*SecurityLabel) bool) {
 	})
 }
 
-// CommentsAbout yields the comments that users have made about one object and its columns.
+// CommentsAbout yields the user-defined comments on an object and its columns.
 func (d *Database) CommentsAbout(class Class, oid OID, yield func(*Comment) bool) {
 	list, _ := d.notes.get(oid)
 	for _, o := range list {

@@ -14,7 +14,7 @@ type DatabaseInfo struct {
 	Owner            OID
 	ACL              acl.ACL
 	AllowConnections bool
-	ConnectionLimit  int32 // -1: none
+	ConnectionLimit  int32 // -1 means no limit
 	IsTemplate       bool
 	Version          uint64
 }
@@ -28,11 +28,12 @@ type Schema struct {
 	Version uint64
 }
 
-// Database is a database with all objects in it. A published Database is immutable.
+// Database holds a database and all its objects. A published Database is immutable.
 type Database struct {
 	DatabaseInfo
 
-	// The objects. A database and its branches share nodes of these tables, see Part.
+	// The database's objects, keyed by OID. A database and the branches created from it share the nodes of these
+	// trees (see Part).
 	schemas     dense[*Schema]
 	defaultACLs dense[*DefaultACL]
 	tables      dense[*Table]
@@ -41,21 +42,22 @@ type Database struct {
 	sequences   dense[*Sequence]
 	types       dense[*Type]
 
-	// Everything below is an index, which Restore makes from the objects.
+	// The remaining fields are lookup indexes. They are not stored in snapshots, and Restore rebuilds them from the
+	// objects.
 	schemaNames   table[string, OID]
 	relationNames names
-	typeNames     table[string, OID] // by relationName
-	defaultKeys   table[string, OID] // default privileges by role, schema and kind
+	typeNames     table[string, OID] // keyed by relationName(schema, name)
+	defaultKeys   table[string, OID] // OIDs of default ACLs, keyed by role, schema and kind
 
-	// These pairs of OIDs tell who depends on whom without a scan of all objects.
-	owned      pairs // table, sequence that a column of it owns
-	defaults   pairs // sequence, table with a default or check that uses it
-	indexed    pairs // table, index of it
-	references pairs // table, table with a foreign key to it
-	viewed     pairs // object, view that depends on it
+	// These sets of OID pairs make it possible to find dependent objects without a full scan.
+	owned      pairs // (table, sequence owned by one of its columns)
+	defaults   pairs // (sequence, table that uses it in a default or check constraint)
+	indexed    pairs // (table, index on the table)
+	references pairs // (table, table with a foreign key that references it)
+	viewed     pairs // (object, view that depends on it)
 
-	// mentions counts, for each role, how often objects name it as owner or in an ACL. DROP
-	// ROLE needs these counts, so roles that can't be dropped are left out.
+	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. The counts are
+	// used by DROP ROLE, so built-in roles, which cannot be dropped, are not counted.
 	mentions table[OID, int]
 }
 
@@ -67,12 +69,12 @@ func (p *pairs) add(a, b OID)    { p.put(pair(a, b), struct{}{}) }
 func (p *pairs) remove(a, b OID) { p.delete(pair(a, b)) }
 func (p *pairs) fork() pairs     { return pairs{p.table.fork()} }
 
-// of yields the OIDs that are paired with a, in order.
+// of yields, in ascending order, every b for which the set contains the pair (a, b).
 func (p *pairs) of(a OID, yield func(OID) bool) {
 	p.from(pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }
 
-// any tells whether anything is paired with a.
+// any reports whether the set contains a pair whose first element is a.
 func (p *pairs) any(a OID) (found bool) {
 	p.of(a, func(OID) bool { found = true; return false })
 	return found
@@ -101,7 +103,7 @@ func (d *Database) fork() *Database {
 	}
 }
 
-// Schema returns the schema called name.
+// Schema returns the schema with the given name.
 func (d *Database) Schema(name string) (*Schema, bool) {
 	oid, ok := d.schemaNames.get(name)
 	if !ok {
@@ -110,7 +112,7 @@ func (d *Database) Schema(name string) (*Schema, bool) {
 	return d.schemas.get(oid)
 }
 
-// SchemaByOID returns a schema.
+// SchemaByOID returns the schema with the given OID.
 func (d *Database) SchemaByOID(oid OID) (*Schema, bool) { return d.schemas.get(oid) }
 
 // Schemas yields all schemas in OID order.
@@ -118,12 +120,12 @@ func (d *Database) Schemas(yield func(*Schema) bool) {
 	d.schemas.all(func(_ OID, s *Schema) bool { return yield(s) })
 }
 
-// Relation returns the sequence, table or index called name in a schema.
+// Relation returns the sequence, table, view or index with the given schema and name.
 func (d *Database) Relation(schema OID, name string) (Relation, bool) {
 	return d.relationNames.get(d.RelationByOID, schema, name)
 }
 
-// RelationByOID returns a sequence, table or index.
+// RelationByOID returns the sequence, table, view or index with the given OID.
 func (d *Database) RelationByOID(oid OID) (Relation, bool) {
 	if s, ok := d.sequences.get(oid); ok {
 		return s, true
@@ -137,19 +139,19 @@ func (d *Database) RelationByOID(oid OID) (Relation, bool) {
 	return nil, false
 }
 
-// RelationsIn yields the relations of a schema in the order of their names (as bytes).
+// RelationsIn yields the relations in a schema, sorted bytewise by name.
 func (d *Database) RelationsIn(schema OID, yield func(Relation) bool) {
 	d.relationNames.in(d.RelationByOID, schema, yield)
 }
 
-// Sequence returns the sequence called name in a schema.
+// Sequence returns the sequence with the given schema and name.
 func (d *Database) Sequence(schema OID, name string) (*Sequence, bool) {
 	r, _ := d.Relation(schema, name)
 	s, ok := r.(*Sequence)
 	return s, ok
 }
 
-// SequenceByOID returns a sequence.
+// SequenceByOID returns the sequence with the given OID.
 func (d *Database) SequenceByOID(oid OID) (*Sequence, bool) { return d.sequences.get(oid) }
 
 // Sequences yields all sequences in OID order.
@@ -157,18 +159,18 @@ func (d *Database) Sequences(yield func(*Sequence) bool) {
 	d.sequences.all(func(_ OID, s *Sequence) bool { return yield(s) })
 }
 
-// SequenceCount is the number of sequences.
+// SequenceCount returns the number of sequences in the database.
 func (d *Database) SequenceCount() int { return d.sequences.len() }
 
-// TableByOID returns a table.
+// TableByOID returns the table or view with the given OID.
 func (d *Database) TableByOID(oid OID) (*Table, bool) { return d.tables.get(oid) }
 
-// Tables yields all tables in OID order.
+// Tables yields all tables and views in OID order.
 func (d *Database) Tables(yield func(*Table) bool) {
 	d.tables.all(func(_ OID, t *Table) bool { return yield(t) })
 }
 
-// IndexByOID returns an index.
+// IndexByOID returns the index with the given OID.
 func (d *Database) IndexByOID(oid OID) (*Index, bool) { return d.indexes.get(oid) }
 
 // Indexes yields all indexes in OID order.
@@ -176,7 +178,7 @@ func (d *Database) Indexes(yield func(*Index) bool) {
 	d.indexes.all(func(_ OID, i *Index) bool { return yield(i) })
 }
 
-// OwnedSequences yields the sequences that columns of a table own, in OID order.
+// OwnedSequences yields the sequences owned by the columns of a table, in OID order.
 func (d *Database) OwnedSequences(table OID, yield func(*Sequence) bool) {
 	d.owned.of(table, func(oid OID) bool {
 		s, _ := d.sequences.get(oid)
@@ -192,7 +194,7 @@ func (d *Database) IndexesOf(table OID, yield func(*Index) bool) {
 	})
 }
 
-// DefaultUsers yields the tables that use a sequence in the default of a column, or in a check.
+// DefaultUsers yields the tables that use a sequence in a column default or a check constraint.
 func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 	d.defaults.of(sequence, func(oid OID) bool {
 		t, _ := d.tables.get(oid)
@@ -200,7 +202,8 @@ func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 	})
 }
 
-// Referencing yields the tables that have a foreign key to a table, itself included.
+// Referencing yields the tables that have a foreign key referencing table. This includes table itself if it is
+// self-referencing.
 func (d *Database) Referencing(table OID, yield func(*Table) bool) {
 	d.references.of(table, func(oid OID) bool {
 		t, _ := d.tables.get(oid)
@@ -221,7 +224,7 @@ func (d *Database) defaultACL(k Key) (*DefaultACL, bool) {
 	return d.defaultACLs.get(oid)
 }
 
-// DefaultACLs yields all default privileges by role, schema and kind.
+// DefaultACLs yields all default privileges, ordered by role, schema and kind.
 func (d *Database) DefaultACLs(yield func(*DefaultACL) bool) {
 	d.defaultKeys.all(func(_ string, oid OID) bool {
 		a, _ := d.defaultACLs.get(oid)
@@ -229,21 +232,21 @@ func (d *Database) DefaultACLs(yield func(*DefaultACL) bool) {
 	})
 }
 
-// Comment returns the comment on an object of the database, or with column > 0 on a column.
+// Comment returns the comment on an object in the database or, if column > 0, on that column.
 func (d *Database) Comment(class Class, oid OID, column int32) (string, bool) {
 	return d.notes.comment(class, oid, column)
 }
 
-// Comments yields all comments that users have made, by class, OID and column.
+// Comments yields all user-defined comments, ordered by class, OID and column.
 func (d *Database) Comments(yield func(*Comment) bool) {
 	d.notes.comments(func(c *Comment) bool { return c.Column < 0 || yield(c) })
 }
 
-// SecurityLabels yields all labels by class, OID, column and provider.
+// SecurityLabels yields all security labels, ordered by class, OID, column and provider.
 func (d *Database) SecurityLabels(yield func(*SecurityLabel) bool) { d.notes.labels(yield) }
 
-// Mentions tells how often objects of the database name a role as owner or in an ACL. It
-// returns 0 for roles that can't be dropped.
+// Mentions returns how often the database's objects refer to role as an owner or in an ACL. It returns 0 for
+// built-in roles, which cannot be dropped.
 func (d *Database) Mentions(role OID) int {
 	n, _ := d.mentions.get(role)
 	return n

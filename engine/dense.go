@@ -5,52 +5,54 @@ import (
 	"slices"
 )
 
-// dense is a table keyed by OIDs that is compact even with a million entries. OIDs are given
-// out one after the other, so most OIDs of a short range are in use. The entries of such a
-// range lie side by side and take hardly more memory than their values. A table forks in
-// constant time: the fork and its origin share their nodes until one of them writes.
+// dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. It stays compact even with a
+// million entries: OIDs are allocated consecutively, so most leaves are nearly full, and a leaf stores its values
+// in one slice. Forking takes constant time, because the fork shares all nodes with the original until one of them
+// is modified.
 //
-// The shape of the tree depends on the keys alone, not on the order in which they were
-// added. Restore relies on that: the tables of sequences and of their positions must have
-// the same nodes, since they have the same OIDs.
+// Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. Restore relies on
+// this: the trees of sequences and of their positions have the same keys, so their nodes must correspond one to
+// one.
 type dense[V any] struct {
-	root  *node[V] // nil if the table is empty
-	owner *owner   // nil until the table is written
+	root  *node[V] // nil if the map is empty
+	owner *owner   // nil until the first modification
 }
 
-// owner identifies the table that may write a node in place. Each fork gets an owner of its
-// own, and copies nodes of other owners before it changes them. The type has a size because
-// Go may give all values without one the same address.
+// owner is a token that identifies the map that is allowed to modify a node in place. Each fork gets its own token,
+// and copies a node that has a different owner before modifying it. The type must not be zero-sized, because Go may
+// give all zero-sized values the same address.
 type owner struct{ _ byte }
 
-// slotBits is how many bits of an OID select the slot in a node of one level.
+// Each level of the tree uses slotBits bits of the OID to select one of fanout slots.
 const (
 	slotBits  = 6
 	runLength = 1 << slotBits
 	maxLevel  = 32 / slotBits
 )
 
-// node holds the entries of a range of OIDs, in 64 slots. On level 0 a slot is one OID. On
-// higher levels it is a 64th of the range, and its child is a node of any lower level. Such
-// a node has at least two children: a level on which there would be one is left out.
+// node holds the entries for a range of OIDs, in 64 slots. In a leaf (level 0), each slot is one OID. In an inner
+// node, each slot covers 1/64 of the range and points to a child of any lower level.
+//
+// Invariant: an inner node has at least two children. Levels that would have a single child are omitted (path
+// compression).
 type node[V any] struct {
 	owner *owner
-	first OID        // the first OID of the range
-	level uint8      // 0: the range has 64 OIDs; each level more makes it 64 times as long
-	there uint64     // bit i tells whether slot i has an entry or child
-	count int        // number of entries, those of the children included
-	items []V        // level 0: the entries, in the order of their OIDs
-	below []*node[V] // higher levels: the children, in the same order
+	first OID        // first OID of the range
+	level uint8      // the range covers 64^(level+1) OIDs
+	there uint64     // bit i is set if slot i has an entry or a child
+	count int        // number of entries in the subtree
+	items []V        // entries of a leaf, in OID order
+	below []*node[V] // children of an inner node, in OID order
 }
 
-// covers tells whether an OID lies in the node's range.
+// covers reports whether oid is in the node's range.
 func (n *node[V]) covers(oid OID) bool {
 	shift := slotBits * (uint(n.level) + 1)
 	return oid>>shift == n.first>>shift
 }
 
-// at returns the index of the entry or child that an OID belongs to, and the bit of its slot.
-// If the slot is empty, found is false, and i is where the entry or child would be inserted.
+// at returns the index of the entry or child for oid, and the bit of its slot in n.occupied. If the slot is empty,
+// found is false and i is the insertion point.
 func (n *node[V]) at(oid OID) (i int, bit uint64, found bool) {
 	bit = 1 << (oid >> (slotBits * uint(n.level)) % runLength)
 	return bits.OnesCount64(n.there & (bit - 1)), bit, n.there&bit != 0
@@ -79,7 +81,7 @@ func (t *dense[V]) put(oid OID, v V) {
 	t.root = t.set(t.root, oid, v)
 }
 
-// own returns the node if the table may write it, or else a copy.
+// own returns n if t is allowed to modify it in place, and otherwise a copy owned by t.
 func (t *dense[V]) own(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
@@ -89,7 +91,7 @@ func (t *dense[V]) own(n *node[V]) *node[V] {
 	return &next
 }
 
-// set adds or replaces an entry below n, and returns the node that takes the place of n.
+// set adds or replaces an entry in the subtree n and returns the subtree's new root.
 func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
 	if n == nil || !n.covers(oid) {
 		run := &node[V]{owner: t.owner, first: oid &^ (runLength - 1), there: 1 << (oid % runLength), count: 1, items: []V{v}}
@@ -119,7 +121,7 @@ func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
 	return n
 }
 
-// join returns a parent for two nodes whose ranges are apart.
+// join returns a new parent for two nodes with disjoint ranges.
 func (t *dense[V]) join(a, b *node[V]) *node[V] {
 	if a.first > b.first {
 		a, b = b, a
@@ -136,7 +138,7 @@ func (t *dense[V]) join(a, b *node[V]) *node[V] {
 	return p
 }
 
-// firstOf returns the first OID of the range that an OID lies in on a level.
+// firstOf returns the first OID of the node range that contains oid at the given level.
 func firstOf(oid OID, level uint8) OID {
 	shift := slotBits * (uint(level) + 1)
 	return oid >> shift << shift
@@ -152,8 +154,7 @@ func (t *dense[V]) delete(oid OID) {
 	t.root = t.unset(t.root, oid)
 }
 
-// unset removes an existing entry below n, and returns the node that takes the place of n,
-// nil if no entry is left.
+// unset removes an existing entry from the subtree n and returns the subtree's new root, or nil if it became empty.
 func (t *dense[V]) unset(n *node[V], oid OID) *node[V] {
 	if n.count == 1 {
 		return nil
@@ -184,7 +185,7 @@ func (t *dense[V]) len() int {
 	return t.root.count
 }
 
-// all yields the entries in the order of their OIDs. yield must not write the table.
+// all yields the entries in OID order. yield must not modify the map.
 func (t *dense[V]) all(yield func(OID, V) bool) {
 	if t.root != nil {
 		t.root.all(yield)
@@ -208,10 +209,12 @@ func (n *node[V]) all(yield func(OID, V) bool) bool {
 	return true
 }
 
-// differences compares two tables. It calls before with the entries that only a has, and now
-// with those that only b has. Two values under one OID are equal if same says so, and always
-// different if same is nil. Nodes that both tables share are skipped, so the time depends on
-// what differs. For one OID before is called first: indexes of rows rely on it.
+// differences compares two trees. It calls before for each entry that is only in a, and now for each entry that is
+// only in b. Two values with the same OID are considered equal if same returns true, and are always different if
+// same is nil. Shared nodes are skipped, so the running time depends on the size of the difference.
+//
+// If the value for an OID differs, before is called first and now second. The indexes on table rows rely on this
+// order.
 func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	switch {
 	case a == b:
@@ -231,7 +234,7 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	}
 }
 
-// sameRange does the work of differences for two nodes that cover the same range.
+// diffSameRange implements differences for two nodes that cover the same range.
 func sameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	for rest := a.there | b.there; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
@@ -259,7 +262,7 @@ func sameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) 
 	}
 }
 
-// apart does the work of differences for two nodes if the range of inner is a part of outer's.
+// diffNested implements differences for the case that the range of outer contains the range of inner.
 func apart[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
 	at, _, found := outer.at(inner.first)
 	for i, c := range outer.below {

@@ -5,49 +5,51 @@ import (
 	"slices"
 )
 
-// Ref names something that others can depend on: an object, a column of a table
-// (ClassRelation with Sub), a constraint or a default.
+// Ref identifies a node in the dependency graph: a catalog object, a table column (ClassRelation with the column
+// number in Sub), a constraint or a column default.
 type Ref struct {
 	Class Class
 	OID   OID
 	Sub   int32
-	Table OID // the table that a constraint or default belongs to
+	Table OID // for a constraint or default, the table that it belongs to
 }
 
-// TableRef names a relation, or with column > 0 a column of a table.
+// TableRef returns the Ref of a relation or, if column > 0, of that column.
 func TableRef(table OID, column int16) Ref {
 	return Ref{Class: ClassRelation, OID: table, Sub: int32(column)}
 }
 
-// ConstraintRef names a constraint of a table.
+// ConstraintRef returns the Ref of a table constraint.
 func ConstraintRef(table, constraint OID) Ref {
 	return Ref{Class: ClassConstraint, OID: constraint, Table: table}
 }
 
-// DefaultRef names a default of a table's column.
+// DefaultRef returns the Ref of a column default.
 func DefaultRef(table, attrdef OID) Ref { return Ref{Class: ClassDefault, OID: attrdef, Table: table} }
 
-// Dropped is one of the things that a DROP removes.
+// Dropped describes one object that a DROP statement removes.
 type Dropped struct {
 	Ref
-	// Because is the thing through which the drop reached this one. It is empty for a root.
+	// Because is the dropped object that this object depends on. It is zero for a root, that is, an object named in
+	// the statement.
 	Because Ref
-	// Silent things need no CASCADE, and no message names them: the statement named
-	// them itself, or they are parts of something else that is dropped.
+	// Silent is set if the object is dropped without CASCADE and without a notice, because the statement names it
+	// or it is part of another dropped object.
 	Silent bool
 }
 
-// Required is the error for dropping a part alone: Owner requires Part.
+// Required reports that Part cannot be dropped on its own because Owner requires it.
 type Required struct{ Part, Owner Ref }
 
-// dependent is a thing that depends on another one.
+// dependent is an object that depends on another object.
 type dependent struct {
 	Ref
-	silent bool // the dependency is what PostgreSQL calls automatic or internal
-	via    OID  // ArrayTypes: it depends on the array of a type
+	silent bool // the dependency is automatic or internal, in PostgreSQL's terms
+	via    OID  // ArrayTypes if the dependency is on a type's array type, otherwise 0
 }
 
-// made returns the number that the counter of OIDs has given: the OID of a type has more to it.
+// counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. It
+// orders objects by creation time.
 func (r Ref) made() OID {
 	if r.Class == ClassType {
 		return r.OID & typeNumbers
@@ -55,7 +57,7 @@ func (r Ref) made() OID {
 	return r.OID
 }
 
-// onType adds to a list what was declared with a type, if that is r or the array of it.
+// appendIfUses appends x to list if x's declared type is the type r or its array type.
 func onType(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	if DefinedType(declared) != r.OID {
 		return list
@@ -63,9 +65,9 @@ func onType(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	return append(list, dependent{Ref: x, via: declared & ArrayTypes})
 }
 
-// DropPlan returns everything that must go if the roots are dropped, in the order in which
-// PostgreSQL reports it (findDependentObjects). If a root is a part of something that stays,
-// it returns no plan but that as Required.
+// DropPlan returns all objects that must be dropped together with roots, in the order in which PostgreSQL reports
+// them (see its findDependentObjects). If a root is an internal part of an object that is not being dropped,
+// DropPlan returns a Required instead of a plan.
 func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	p := &dropPlan{d: d, seen: map[Ref]int{}, named: make(map[Ref]bool, len(roots))}
 	for _, r := range roots {
@@ -80,7 +82,7 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	}
 	for i, x := range p.list {
 		if _, whole := p.seen[TableRef(x.OID, 0)]; whole && x.Sub != 0 {
-			p.list[i].Silent = true // a column of a table that goes
+			p.list[i].Silent = true // the column's whole table is being dropped
 		}
 	}
 	slices.Reverse(p.list)
@@ -89,12 +91,12 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 
 type dropPlan struct {
 	d     *Database
-	named map[Ref]bool // the roots
-	seen  map[Ref]int  // index in list, counted from 1; 0: being visited
-	list  []Dropped    // a thing comes after everything that depends on it
+	named map[Ref]bool // objects named in the statement (the roots)
+	seen  map[Ref]int  // 1-based index in list, or 0 while the object is being visited
+	list  []Dropped    // each object follows all objects that depend on it
 }
 
-// goes tells whether r is a root, or a column of a root.
+// isRoot reports whether the statement names r itself or, if r is a column, its table.
 func (p *dropPlan) goes(r Ref) bool {
 	return p.named[r] || p.named[Ref{Class: r.Class, OID: r.OID}]
 }
@@ -108,9 +110,9 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	}
 	p.seen[x.Ref] = 0
 	children := append(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref)...)
-	// PostgreSQL deletes the newest first, and reports backwards.
+	// PostgreSQL deletes the newest objects first and reports them in reverse order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
-		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.made(), a.made())) // an array is older than its type
+		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.made(), a.made())) // PostgreSQL assigns the array type's OID first
 	})
 	for _, c := range children {
 		because := x.Ref
@@ -137,8 +139,9 @@ func (d *Database) AllExist(refs []Ref) bool {
 	})
 }
 
-// ownerOf returns the thing without which r can't be dropped: the column of an identity
-// sequence, the constraint of its index. Other things have none.
+// ownerOf returns the object that r is an internal part of: the column of an identity sequence, or the constraint
+// that an index implements. Such a part can only be dropped with its owner. For all other objects, ownerOf returns
+// false.
 func (d *Database) ownerOf(r Ref) (Ref, bool) {
 	if r.Class != ClassRelation || r.Sub != 0 {
 		return Ref{}, false
@@ -155,7 +158,7 @@ func (d *Database) ownerOf(r Ref) (Ref, bool) {
 	return Ref{}, false
 }
 
-// ConstraintOf returns the primary key or unique constraint that an index serves, or nil.
+// ConstraintOf returns the primary key or unique constraint that index implements, or nil if there is none.
 func (t *Table) ConstraintOf(index OID) *Constraint {
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index == index && c.Kind != ConstraintForeign {
@@ -165,7 +168,7 @@ func (t *Table) ConstraintOf(index OID) *Constraint {
 	return nil
 }
 
-// dependents returns the things that depend directly on r.
+// dependents returns the objects, other than views, that depend directly on r.
 func (d *Database) dependents(r Ref) (list []dependent) {
 	add := func(x Ref, silent bool) { list = append(list, dependent{Ref: x, silent: silent}) }
 	switch r.Class {
@@ -234,7 +237,8 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	})
 	d.Tables(func(t *Table) bool {
 		for i := range t.Columns {
-			if c := &t.Columns[i]; !c.Dropped && t.View == nil { // a view goes as a whole, with what gave it the type
+			// A view's columns are skipped: the whole view is dropped through its own dependencies.
+			if c := &t.Columns[i]; !c.Dropped && t.View == nil {
 				list = onType(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
 			}
 		}
@@ -248,8 +252,7 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	return list
 }
 
-// dependentsOfTable returns the things that depend on a table or, with column > 0, on one of
-// its columns.
+// dependentsOfTable returns the objects that depend on a table or, if column > 0, on that column.
 func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) {
 	add := func(x Ref, silent bool) { list = append(list, dependent{Ref: x, silent: silent}) }
 	of := func(numbers ...int16) bool { return column == 0 || slices.Contains(numbers, column) }
@@ -300,8 +303,8 @@ func (i *Index) numbers() []int16 {
 	return list
 }
 
-// DropAll executes a plan. It drops objects, and removes columns, constraints and defaults
-// from tables that stay.
+// DropAll executes a plan returned by DropPlan. It drops whole objects, and removes columns, constraints and
+// defaults from the remaining tables.
 func (t *Tx) DropAll(plan []Dropped) error {
 	gone := map[Ref]bool{}
 	var touched []OID
@@ -349,8 +352,8 @@ func (t *Tx) DropAll(plan []Dropped) error {
 	return nil
 }
 
-// without returns a copy of the table without the parts in gone. different tells whether there
-// were any.
+// without returns a copy of the table without the columns, constraints and defaults listed in gone. different
+// reports whether any were removed.
 func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	next = t.Clone()
 	for i := range next.Columns {

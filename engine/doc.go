@@ -1,45 +1,48 @@
-// Package engine is the replicated state: sequences, the catalog around them, and the
-// commands that change both. Every node applies the same commands and must arrive at the
-// same state. So the package is deterministic and does no I/O: it has no clock, no random
-// numbers, no locks and no goroutines. Whatever must be chosen (OIDs, names, defaults) is
-// chosen before a command is proposed, or follows from the state alone.
+// Package engine implements the replicated state: sequences, the rest of the catalog, table rows, and the commands
+// that change them.
 //
-// # Reading
+// # Invariants
 //
-// A Catalog holds all definitions at one moment. It is immutable: while the pointer is
-// the same, nothing has changed. The objects in it are pointers to records that are never
-// changed either. Role, Membership and Setting are shared by all databases. Schema,
-// Sequence, Table, Index and DefaultACL belong to one Database, whose own record is its
-// DatabaseInfo. Comment and SecurityLabel are about either.
+// Determinism: every node applies the same commands in Raft log order and must reach the same state. The package
+// therefore does no I/O and uses no clock, random numbers, locks or goroutines, and no result depends on the
+// iteration order of a Go map. Every choice (OIDs, names, defaults) is either made before a command is proposed or
+// derived from the state alone.
 //
-// Every kind is found by OID and by name, and yielded in OID order by an iterator (for
-// seq := range db.Sequences). Sequences, tables and indexes of a schema share one name
-// space: Database.Relation finds them, RelationsIn walks a schema by name. OwnedSequences,
-// IndexesOf, DefaultUsers, Referencing and Mentions tell who depends on whom without a
-// scan. A Table contains its columns, defaults and constraints.
+// Immutability: a value is published once readers can see it, and it is never modified after that. To change it, a
+// writer makes a fork, which is a copy-on-write copy that takes constant time. Snapshots, transactions and branches
+// (databases created from a template) share memory in this way.
 //
-// An ACL that is nil stands for the default of the object's kind; see engine/acl. Access
-// tells which roles are members of which, as engine/acl needs to know it.
+// # Reading the catalog
 //
-// # Changing
+// A Catalog holds all definitions at one point in time. It is immutable, so an unchanged pointer means that no
+// definition has changed. The objects in it are pointers to immutable records. Role, Membership and Setting are
+// shared by all databases. Schema, Sequence, Table, Index, Type and DefaultACL belong to one Database, whose own
+// record is a DatabaseInfo. A Comment or SecurityLabel can describe an object of either group.
 //
-// Begin makes a Tx, a transaction's private changes over a catalog. Put(o) creates or
-// replaces the object with o's key: take a copy of the old record, change it, put it
-// (o.Version does not matter). Put refuses a taken name with PostgreSQL's error for it.
-// Drop(key) removes an object. Sequences have methods of their own: CreateSequence,
-// AlterSequence (which sets the position too), ReplaceSequence and DropSequence. Put and
-// Drop work for them as well, except to create one.
+// Objects can be looked up by OID and by name, and iterated in OID order (for seq := range db.Sequences). The
+// sequences, tables and indexes of a schema share one namespace: Database.Relation looks up a name, and RelationsIn
+// lists a schema in name order. OwnedSequences, IndexesOf, DefaultUsers, Referencing and Mentions find dependent
+// objects without a scan. A Table contains its columns, defaults and constraints.
 //
-// Drop also removes the comments, labels, settings, memberships and default privileges
-// that belong to the object. The caller must drop or change everything else that refers
-// to it (owned sequences, indexes, defaults). A commit that would leave a reference to
-// nothing is refused with 40001, whichever transaction caused it.
+// A nil ACL means the default privileges for the object's kind (see engine/acl). Access provides the role
+// membership information that engine/acl needs.
 //
-// Tx.Commit returns the command to propose. It is nil if only temporary objects changed.
-// Tx.KeepTemp keeps those changes once the command is committed.
+// # Changing the catalog
 //
-// CREATE and DROP DATABASE are commands of their own, CreateDatabase and DropDatabase.
-// Renaming a database or changing its owner is a Put of its DatabaseInfo.
+// Begin returns a Tx, which holds a transaction's private changes on top of a catalog. Tx.Put creates or replaces
+// the object with the same key. To change an object, copy its record, modify the copy and pass it to Put, which
+// ignores its Version. If the name is already in use, Put returns the same error as PostgreSQL. Tx.Drop removes an
+// object. Sequences have their own methods: CreateSequence, AlterSequence (which also sets the position),
+// ReplaceSequence and DropSequence. Put and Drop also work for existing sequences.
 //
-// Temporary objects live in a Temp, one per session.
+// Drop also removes the comments, security labels, settings, memberships and default privileges attached to the
+// object. The caller must drop or change all other objects that refer to it, such as owned sequences, indexes and
+// defaults. A commit that would leave a dangling reference fails with 40001 (serialization_failure), regardless of
+// which transaction caused the conflict.
+//
+// Tx.Commit returns the command to propose, or nil if only temporary objects changed. After the command is
+// committed, Tx.KeepTemp saves the changes to temporary objects, which each session stores in its own Temp.
+//
+// CREATE DATABASE and DROP DATABASE are separate commands, CreateDatabase and DropDatabase. To rename a database or
+// change its owner, Put its DatabaseInfo.
 package engine

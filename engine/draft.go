@@ -6,14 +6,14 @@ import (
 	"seqd/engine/acl"
 )
 
-// draft is a catalog that may still be written, and the database in it that a command or
-// transaction is about.
+// draft is an unpublished catalog that can still be modified, together with the database that the current command
+// or transaction operates on.
 type draft struct {
 	c *Catalog
 	d *Database
 }
 
-// open returns a copy of a catalog for writing; nil if there is no such database.
+// open returns a writable fork of c for changes to the given database, or nil if the database does not exist.
 func open(c *Catalog, database OID) *draft {
 	d, ok := c.DatabaseByOID(database)
 	if !ok {
@@ -24,7 +24,7 @@ func open(c *Catalog, database OID) *draft {
 	return v
 }
 
-// get returns the object that has a key, nil if there is none.
+// get returns the object with key k, or nil if there is none.
 func (v *draft) get(k Key) (o Object) {
 	switch k.Class {
 	case ClassRole:
@@ -55,11 +55,12 @@ func (v *draft) get(k Key) (o Object) {
 	return o
 }
 
-// Object returns the object that has a key, nil if there is none. It looks for objects that
-// are not shared in d, a database of the catalog.
+// Object returns the object with key k, or nil if there is none. Objects that are not shared are looked up in d,
+// which must be a database of c.
 func (c *Catalog) Object(d *Database, k Key) Object { return (&draft{c, d}).get(k) }
 
-// found keeps a nil pointer from becoming an Object that is not nil.
+// found returns o if ok is true, and otherwise a nil Object rather than a non-nil interface that holds a nil
+// pointer.
 func found[T Object](o T, ok bool) Object {
 	if !ok {
 		return nil
@@ -67,7 +68,7 @@ func found[T Object](o T, ok bool) Object {
 	return o
 }
 
-// put stores an object. Its key and name must be free.
+// put stores an object. Its key and name must not be in use.
 func (v *draft) put(o Object) {
 	switch o := o.(type) {
 	case *Role:
@@ -100,8 +101,8 @@ func (v *draft) put(o Object) {
 	v.link(o)
 }
 
-// database returns a database for writing. If there is none with this OID, it adds an empty
-// one.
+// database returns a writable version of the database with the given OID. If the database does not exist, an empty
+// one is added.
 func (v *draft) database(oid OID) *Database {
 	if oid == v.d.OID {
 		return v.d
@@ -122,8 +123,8 @@ func (v *draft) notes(k Key) *notes {
 	return &v.d.notes
 }
 
-// link adds an object to the indexes. It must have been stored already, because the index of
-// names reads them from the stored relations.
+// link adds an object to the lookup indexes. The object must already be stored, because the name index reads names
+// from the stored relations.
 func (v *draft) link(o Object) {
 	switch o := o.(type) {
 	case *Schema:
@@ -152,8 +153,8 @@ func (v *draft) link(o Object) {
 	v.c.sawOID(ownOID(o))
 }
 
-// unlink takes an object out of the indexes. It must still be stored, for the same reason as
-// in link.
+// unlink removes an object from the lookup indexes. The object must still be stored, because the name index reads
+// names from the stored relations.
 func (v *draft) unlink(o Object) {
 	v.mention(o, -1)
 	if r, ok := o.(Relation); ok {
@@ -181,8 +182,8 @@ func (v *draft) unlink(o Object) {
 	}
 }
 
-// uses calls inDefault with every sequence that a column's default uses, and reference with
-// every table that a foreign key refers to.
+// uses calls inDefault for every sequence used in a column default, and reference for every table referenced by a
+// foreign key.
 func (t *Table) uses(inDefault, reference func(OID)) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
@@ -198,7 +199,7 @@ func (t *Table) uses(inDefault, reference func(OID)) {
 	}
 }
 
-// remove takes out an object. Comments and labels about it stay, see detach.
+// remove removes an object but not its comments and security labels (see detach).
 func (v *draft) remove(o Object) {
 	v.unlink(o)
 	switch o := o.(type) {
@@ -211,7 +212,7 @@ func (v *draft) remove(o Object) {
 	case *Setting:
 		v.c.settings.delete(pair(o.Database, o.Role))
 	case *DatabaseInfo:
-		v.c.databaseNames.delete(o.Name) // the Database keeps what it holds
+		v.c.databaseNames.delete(o.Name) // the database's contents are kept
 	case *Comment, *SecurityLabel:
 		v.notes(o.Key()).remove(o.Key())
 	case *Schema:
@@ -229,7 +230,8 @@ func (v *draft) remove(o Object) {
 	}
 }
 
-// replace is remove and put in one for a sequence that keeps its place (see keepsPlace).
+// replace replaces a sequence's definition without updating the name and ownership indexes. It is a faster
+// alternative to remove and put, and is valid only if keepsIndexKeys returns true.
 func (v *draft) replace(was, is *Sequence) {
 	if was.Owner != is.Owner || !was.ACL.Equal(is.ACL) {
 		v.mention(was, -1)
@@ -238,8 +240,8 @@ func (v *draft) replace(was, is *Sequence) {
 	v.d.sequences.put(is.OID, is)
 }
 
-// detach removes what belongs to a dropped object: its comments and labels, the memberships
-// and settings of a role, the settings of a database, and the default privileges in a schema.
+// detach removes the objects attached to a dropped object: its comments and security labels, a role's memberships
+// and settings, a database's settings, and a schema's default privileges.
 func (v *draft) detach(k Key) {
 	switch k.Class {
 	case ClassRole:
@@ -264,8 +266,8 @@ func (v *draft) detachRole(role OID) {
 	})
 }
 
-// removeAll removes the objects that each yields. It collects them first, because a table
-// must not be changed while it is walked.
+// removeAll removes all objects yielded by each. It collects them first, because a map must not be modified during
+// iteration.
 func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	var list []Object
 	each(func(o Object) bool { list = append(list, o); return true })
@@ -274,8 +276,8 @@ func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	}
 }
 
-// detachParts removes the comments on columns and constraints that a table has lost. now is
-// nil if the table was dropped.
+// detachParts removes the comments and security labels on columns and constraints that exist in old but not in now.
+// now is nil if the table was dropped.
 func (v *draft) detachParts(old, now *Table) {
 	if now == nil {
 		now = &Table{}
@@ -293,8 +295,8 @@ func (v *draft) detachParts(old, now *Table) {
 	}
 }
 
-// detachChecks removes the comments on constraints that a domain has lost. now is nil if the type was
-// dropped.
+// detachChecks removes the comments on domain constraints that exist in old but not in now. now is nil if the type
+// was dropped.
 func (v *draft) detachChecks(old, now *Type) {
 	if old.Domain == nil {
 		return
@@ -306,7 +308,7 @@ func (v *draft) detachChecks(old, now *Type) {
 	}
 }
 
-// mention adds by to the counts of all roles that an object names as owner or in its ACLs.
+// mention adjusts, by the given amount, the reference count of every role that o names as its owner or in its ACLs.
 func (v *draft) mention(o Object, by int) {
 	counts := &v.d.mentions
 	if _, ok := o.(*DatabaseInfo); ok {
@@ -322,8 +324,8 @@ func (v *draft) mention(o Object, by int) {
 	}
 }
 
-// rolesOf returns the owner of an object and the roles in its ACLs. A role that is named
-// twice is in the list twice. Roles that can't be dropped are left out.
+// rolesOf returns the owner of an object and the roles in its ACLs, with one element per reference. It omits
+// built-in roles, which cannot be dropped.
 func rolesOf(o Object) (list []OID) {
 	add := func(oid OID) bool {
 		if oid >= FirstNormalObjectID {
@@ -355,8 +357,8 @@ func rolesOf(o Object) (list []OID) {
 	return list
 }
 
-// ownOID returns the OID that an object has from the cluster's counter, 0 if it has none. For
-// a table it is the greatest one among those of its parts, too.
+// ownOID returns the OID that was allocated to an object from the cluster's OID counter, or 0 if it has none. For a
+// table or type, it returns the highest OID of the object and its parts, such as constraints.
 func ownOID(o Object) OID {
 	switch o := o.(type) {
 	case *Role:

@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// The expressions of checks and domains are kept as text, which names a sequence by its OID, as in
-// nextval('16401'::regclass). That is SQL, too, and right after the sequence got another name. (The
-// expression of a column's default has its sequences apart: see Default.)
+// sequenceByOID matches a sequence reference in the stored text of a check constraint or domain expression.
+// Sequences are stored by OID, as in nextval('16401'::regclass). This is valid SQL, and it stays correct when the
+// sequence is renamed. Column defaults store their sequences separately (see Default).
 
 var sequenceByOID = regexp.MustCompile(`'([0-9]+)'::regclass`)
 
-// SequenceText returns how an expression names a sequence.
+// SequenceText returns the literal that refers to a sequence in a stored expression.
 func SequenceText(oid OID) string {
 	return "'" + strconv.FormatUint(uint64(oid), 10) + "'::regclass"
 }
 
-// ShowSequences returns an expression with what show returns for the OIDs in it.
+// ShowSequences returns the expression text with each sequence reference replaced by the result of show.
 func ShowSequences(text string, show func(OID) string) string {
 	return sequenceByOID.ReplaceAllStringFunc(text, func(found string) string {
 		oid, err := strconv.ParseUint(sequenceByOID.FindStringSubmatch(found)[1], 10, 32)
@@ -29,7 +29,7 @@ func ShowSequences(text string, show func(OID) string) string {
 	})
 }
 
-// SequencesIn returns the sequences that an expression names.
+// SequencesIn returns the distinct sequences that a stored expression refers to.
 func SequencesIn(text string) (list []OID) {
 	ShowSequences(text, func(oid OID) string {
 		if !slices.Contains(list, oid) {
@@ -40,14 +40,14 @@ func SequencesIn(text string) (list []OID) {
 	return list
 }
 
-// namesType tells whether an expression names an enum or domain, or the array of it. Such a type stands there
-// by its OID: see pgtypes.Mark, which relies on the same sign.
+// namesType reports whether a stored expression refers to an enum or domain, or to its array type. Such a type is
+// stored as its OID between two \x03 bytes. The format must match pgtypes.Mark.
 func namesType(text string, typ OID) bool {
 	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
 }
 
-// namingType returns what of a table names a type in its expression, though no column may have that type:
-// defaults, generated columns, checks and indexes.
+// refsNamingType returns the defaults, generated columns, check constraints and indexes of t whose expressions
+// refer to typ. They depend on the type even if no column has it.
 func (d *Database) namingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -73,7 +73,7 @@ func (d *Database) namingType(t *Table, typ OID) (list []Ref) {
 	return list
 }
 
-// eachCheckSequence calls yield with every sequence that a check of the table names.
+// eachCheckSequence calls yield for every sequence used in a check constraint of the table.
 func (t *Table) eachCheckSequence(yield func(OID)) {
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == ConstraintCheck {

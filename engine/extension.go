@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// Extension is a row of pg_extension. It has no record of its own: it is kept as a security label
-// on itself, which all nodes can read. So it is copied, stored and sent as labels are.
+// Extension is a row of pg_extension. It has no record type of its own. Instead it is stored as a security label on
+// its own OID, which nodes of every release can store and replicate.
 type Extension struct {
 	OID     OID // see ExtensionOID
 	Name    string
@@ -15,18 +15,18 @@ type Extension struct {
 	Owner   OID
 }
 
-// The OIDs of extensions and of their functions lie in a range of their own. Labels don't count
-// for Catalog.NextOID, so that an OID out of the common range could be given out again.
+// Extensions and their functions use a separate OID range. Security labels do not advance Catalog.NextOID, so an
+// OID from the normal range could be allocated a second time.
 const (
 	firstExtensionOID OID = 0xe0000000
 	extensionOIDs         = FirstTemporaryOID - firstExtensionOID
 )
 
-// extensionLabel is the provider of the labels that stand for extensions.
+// extensionLabel is the provider name of the security labels that store extensions.
 const extensionLabel = "extension"
 
-// ExtensionOID returns the OID of the extension called name, or of a function of one. It follows
-// from the name, and must stay so: it is stored.
+// ExtensionOID returns the OID of the extension or extension function with the given name. The OID is a hash of the
+// name. The hash function must never change, because these OIDs are persisted.
 func ExtensionOID(name string) OID {
 	return firstExtensionOID + OID(crc32.ChecksumIEEE([]byte(name)))%extensionOIDs
 }
@@ -36,13 +36,13 @@ func extensionKey(oid OID) Key {
 	return (&SecurityLabel{Class: ClassExtension, OID: oid, Provider: extensionLabel}).Key()
 }
 
-// Object returns what is stored of the extension.
+// Object returns the security label that stores the extension.
 func (x *Extension) Object() *SecurityLabel {
 	return &SecurityLabel{Class: ClassExtension, OID: x.OID, Provider: extensionLabel,
 		Label: fmt.Sprintf("%s %s %d %d", x.Name, x.Version, x.Schema, x.Owner)}
 }
 
-// Extension returns the extension that the label stands for, nil if it is a common one.
+// Extension returns the extension stored in the label, or nil if the label does not store one.
 func (l *SecurityLabel) Extension() *Extension {
 	if l.Class != ClassExtension || l.Provider != extensionLabel {
 		return nil
@@ -54,12 +54,12 @@ func (l *SecurityLabel) Extension() *Extension {
 	return x
 }
 
-// Extension returns the extension called name.
+// Extension returns the extension with the given name.
 func (d *Database) Extension(name string) (*Extension, bool) {
 	return d.ExtensionByOID(ExtensionOID(name))
 }
 
-// Extensions yields the extensions in the order of their OIDs.
+// Extensions yields all extensions in OID order.
 func (d *Database) Extensions(yield func(*Extension) bool) {
 	d.internalLabels(func(l *SecurityLabel) bool {
 		x := l.Extension()
@@ -67,7 +67,8 @@ func (d *Database) Extensions(yield func(*Extension) bool) {
 	})
 }
 
-// internalLabels yields the labels that stand for objects without records, in the order of their OIDs.
+// internalLabels yields, in OID order, the security labels in the OID range that is used to store extensions and
+// worker IDs.
 func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 	if d.notes.root == nil {
 		return
@@ -88,7 +89,7 @@ func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 	}
 }
 
-// dropExtension removes an extension and the comment on it.
+// dropExtension removes an extension and its comment.
 func (t *Tx) dropExtension(oid OID) error {
 	if err := t.Drop(CommentKey(ClassExtension, oid, 0)); err != nil {
 		return err
@@ -96,7 +97,7 @@ func (t *Tx) dropExtension(oid OID) error {
 	return t.Drop(extensionKey(oid))
 }
 
-// ExtensionByOID returns an extension.
+// ExtensionByOID returns the extension with the given OID.
 func (d *Database) ExtensionByOID(oid OID) (*Extension, bool) {
 	if l, ok := d.notes.find(extensionKey(oid)).(*SecurityLabel); ok {
 		x := l.Extension()

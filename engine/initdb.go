@@ -2,14 +2,13 @@ package engine
 
 import "seqd/engine/acl"
 
-// NewCatalog returns the catalog of a fresh cluster, as PostgreSQL 15's initdb makes it. It
-// has the superuser postgres and the predefined roles, the databases template1, template0 and
-// postgres, and in each the schemas pg_catalog, pg_toast, public and information_schema.
-// PostgreSQL's own objects in these schemas are not part of the catalog, since they can't
-// change.
+// NewCatalog returns the catalog of a new cluster, equivalent to the one that PostgreSQL 15's initdb creates. It
+// contains the superuser postgres, the predefined roles, and the databases template1, template0 and postgres. Each
+// database has the schemas pg_catalog, pg_toast, public and information_schema. PostgreSQL's built-in objects in
+// these schemas never change, so they are not stored in the catalog.
 //
-// All these objects have version 1. No command can give an object the same version, because
-// the log entry with index 1 is Raft's own.
+// All initial objects have version 1. No command can assign that version, because versions are Raft log indexes and
+// Raft uses index 1 itself.
 func NewCatalog() *Catalog {
 	c := &Catalog{nextOID: FirstNormalObjectID}
 	addShared(c)
@@ -24,7 +23,7 @@ func NewCatalog() *Catalog {
 	return c
 }
 
-// addShared adds the roles and their memberships.
+// addShared adds the initial roles and their memberships.
 func addShared(c *Catalog) {
 	v := &draft{c: c, d: &Database{}}
 	v.put(&Role{OID: BootstrapSuperuser, Name: "postgres", Superuser: true, Inherit: true, CreateRole: true, CreateDB: true,
@@ -39,7 +38,7 @@ func addShared(c *Catalog) {
 
 const pgStatScanTables OID = 3377
 
-// predefined lists the roles of a fresh PostgreSQL 15 besides the superuser.
+// predefined lists the predefined roles of PostgreSQL 15.
 var predefined = []struct {
 	oid  OID
 	name string
@@ -58,8 +57,8 @@ var predefined = []struct {
 	{PgWriteAllData, "pg_write_all_data"},
 }
 
-// templateACL returns the ACL that initdb gives template databases: only their owner may
-// create anything in them.
+// templateACL returns the ACL that initdb sets on template databases. Everyone can connect, but only the owner can
+// create objects.
 func templateACL() acl.ACL {
 	return acl.ACL{
 		{Grantee: acl.Public, Grantor: BootstrapSuperuser, Held: acl.Connect},
@@ -67,7 +66,7 @@ func templateACL() acl.ACL {
 	}
 }
 
-// addDatabase adds one of initdb's databases.
+// addDatabase adds one of the initial databases.
 func addDatabase(c *Catalog, info DatabaseInfo) {
 	info.Owner, info.ConnectionLimit, info.Version = BootstrapSuperuser, -1, firstVersion
 	d := &Database{DatabaseInfo: info}
@@ -99,8 +98,8 @@ func addSchemas(d *Database) {
 	}
 }
 
-// schemaComments has the comments on schemas that initdb makes. The random order of a map does
-// no harm: the table in which they are put sorts them.
+// schemaComments holds the comments that initdb sets on schemas. The random iteration order of this map does not
+// break determinism, because the comments are inserted into a sorted tree.
 var schemaComments = map[OID]string{
 	PgCatalogNamespace: "system catalog schema",
 	PgToastNamespace:   "reserved schema for TOAST tables",

@@ -5,16 +5,16 @@ type LockClass byte
 
 // Lock classes.
 const (
-	LockAdvisory     LockClass = 1 // pg_advisory_lock(bigint), the argument in Number
-	LockAdvisoryPair LockClass = 2 // pg_advisory_lock(int, int), the first argument in the upper half of Number
-	LockName         LockClass = 3 // the name of a relation that a transaction creates, in Schema and Name
-	LockTable        LockClass = 4 // a table or a type, whose OID is in Number
-	LockRow          LockClass = 5 // a row in all its versions: its table in Schema, its Row.ID in Number
-	LockUnique       LockClass = 6 // a key that a transaction adds to a unique index: the table in Schema, a hash in Number
-	LockSerializable LockClass = 7 // the turn to commit a serializable transaction
+	LockAdvisory     LockClass = 1 // pg_advisory_lock(bigint); Number is the argument
+	LockAdvisoryPair LockClass = 2 // pg_advisory_lock(int, int); the first argument is the upper half of Number
+	LockName         LockClass = 3 // the name of a relation being created; uses Schema and Name
+	LockTable        LockClass = 4 // a table or type; Number is its OID
+	LockRow          LockClass = 5 // all versions of a row; Schema is the table's OID and Number is the Row.ID
+	LockUnique       LockClass = 6 // a key being added to a unique index; Schema is the table's OID and Number is a hash
+	LockSerializable LockClass = 7 // makes SERIALIZABLE transactions commit one at a time
 )
 
-// LockKey names something that sessions can lock although it is no object of the catalog.
+// LockKey identifies a lockable resource other than a sequence. Class determines the meaning of the other fields.
 type LockKey struct {
 	Class    LockClass
 	Database OID
@@ -23,30 +23,31 @@ type LockKey struct {
 	Name     string
 }
 
-// Kept tells whether a session keeps a lock of this kind for as long as it needs it. Then its node
-// asks the leader for the lock again and again.
+// Renewed reports whether the session's node keeps renewing a lock of this class with the leader for as long as the
+// session needs it. Only name locks are not renewed.
 func (k LockKey) Kept() bool { return k.Class != LockName }
 
 // OfTransaction reports whether a lock of this kind protects only the transaction's own changes. If it
 // is lost, the commit fails, but the session is not terminated.
 func (k LockKey) OfTransaction() bool { return k.Class == LockName || k.Class == LockTable }
 
-// TableKey returns the key of a table.
+// TableKey returns the lock key of a table.
 func TableKey(database, table OID) LockKey {
 	return LockKey{Class: LockTable, Database: database, Number: uint64(table)}
 }
 
-// WithinTables tells whether the key is of a kind that transactions have by the thousand. As in PostgreSQL
-// pg_locks does not list these, and who waits for one is shown to wait for a transaction.
+// RowLevel reports whether the key belongs to a class that pg_locks does not list: row and unique-key locks, of
+// which a transaction can hold thousands, and LockSerializable. As in PostgreSQL, a session that waits for such a
+// lock is shown as waiting for a transaction.
 func (k LockKey) WithinTables() bool { return k.Class >= LockRow }
 
-// LockState is a lock that somebody holds or waits for, on a sequence or on a key.
+// LockState describes a lock on a sequence or a key that a session holds or is waiting for.
 type LockState struct {
 	Owner    uint64
 	Sequence SequenceID // zero if the lock is on Key
 	Key      LockKey
-	Mode     string // PostgreSQL's name of the mode
+	Mode     string // PostgreSQL's name for the lock mode
 	Granted  bool
-	Waited   int64    // microseconds since the wait began
-	Blockers []uint64 // of a wait for a key WithinTables: the owners that are in the way
+	Waited   int64    // time spent waiting so far, in microseconds
+	Blockers []uint64 // when waiting for a row-level key, the lock owners that block the request
 }

@@ -2,10 +2,10 @@ package engine
 
 import "math/bits"
 
-// LockModes is a set of modes in which a key is locked.
+// LockModes is a set of lock modes, represented as a bit mask.
 type LockModes uint16
 
-// These are PostgreSQL's modes of locks on tables, from the weakest to the strongest.
+// PostgreSQL's table lock modes, from weakest to strongest, followed by two internal modes for rows.
 const (
 	AccessShare LockModes = 1 << iota
 	RowShare
@@ -15,16 +15,16 @@ const (
 	ShareRowExclusive
 	Exclusive
 	AccessExclusive
-	// Writing goes with the lock of a row that its transaction changes or deletes.
+	// Writing is added to a row lock when the transaction updates or deletes the row.
 	Writing
-	// AwaitingWriter waits for those who are Writing a row, and is never held.
+	// AwaitingWriter is requested in order to wait for transactions that hold Writing on a row. It is never held.
 	AwaitingWriter
 
-	// LockModeCount is how many modes there are.
+	// LockModeCount is the number of lock modes.
 	LockModeCount = iota
 )
 
-// The modes of locks on rows conflict as four of those on tables do.
+// The row lock modes are aliases of four table lock modes that have the same conflicts among themselves.
 const (
 	ForKeyShare    = AccessShare
 	ForShare       = RowShare
@@ -50,7 +50,7 @@ var lockModes = [LockModeCount]struct {
 
 const tableModes = AccessExclusive<<1 - 1
 
-// KeyMode returns the mode of a lock that is either shared or exclusive, as advisory locks are.
+// KeyMode returns the mode for a lock that is either shared or exclusive, such as an advisory lock.
 func KeyMode(exclusive bool) LockModes {
 	if exclusive {
 		return Exclusive
@@ -58,7 +58,7 @@ func KeyMode(exclusive bool) LockModes {
 	return Share
 }
 
-// LockModeNamed returns the mode of a table's lock that has a name in pg_locks, 0 if there is none.
+// LockModeNamed returns the table lock mode that pg_locks shows under the given name, or 0 if there is none.
 func LockModeNamed(name string) LockModes {
 	for i, mode := range tableModes.Each {
 		if lockModes[i].name == name {
@@ -68,7 +68,7 @@ func LockModeNamed(name string) LockModes {
 	return 0
 }
 
-// Each yields the modes one by one, each with its number from 0.
+// Each yields every mode in the set, together with its zero-based bit number.
 func (m LockModes) Each(yield func(int, LockModes) bool) {
 	for m &= 1<<LockModeCount - 1; m != 0; m &= m - 1 {
 		if !yield(bits.TrailingZeros16(uint16(m)), m&-m) {
@@ -77,7 +77,7 @@ func (m LockModes) Each(yield func(int, LockModes) bool) {
 	}
 }
 
-// Conflicts returns the modes that nobody else can have beside these.
+// Conflicts returns the modes that conflict with at least one mode in m.
 func (m LockModes) Conflicts() (all LockModes) {
 	for i := range m.Each {
 		all |= lockModes[i].conflicts
@@ -85,10 +85,11 @@ func (m LockModes) Conflicts() (all LockModes) {
 	return all
 }
 
-// Covers tells whether these modes keep out everybody whom others would.
+// Covers reports whether m is at least as strong as others, that is, whether every mode that conflicts with others
+// also conflicts with m.
 func (m LockModes) Covers(others LockModes) bool { return others.Conflicts()&^m.Conflicts() == 0 }
 
-// String returns the name of the strongest mode in pg_locks.
+// String returns the pg_locks name of the strongest mode in the set.
 func (m LockModes) String() (name string) {
 	for i := range (m & tableModes).Each {
 		name = lockModes[i].name

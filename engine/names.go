@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// names is the index of a database's relations by schema and name, sorted by bytes. To save
-// memory it stores OIDs only. Each call brings a finder, which returns the relation that has
-// an OID, and reads the name from there. So a relation must be stored before it is put into
-// the index, and may be removed only after it was deleted here. An index forks in constant
-// time, as a table does.
+// names is the index of a database's relations, sorted by schema and then bytewise by name. To save memory it
+// stores only OIDs. Every method takes a finder, which it uses to look up a relation's name. Like table, the index
+// forks in constant time.
+//
+// Invariant: the finder can resolve every OID in the index. Store a relation before adding it to the index, and
+// delete it from the index before removing it.
 type names struct {
-	// pages holds the OIDs in order. The key of a page is a lower bound of the names in it.
-	// That of the first page is "", so that every name has a page.
+	// pages holds the OIDs in name order. A page's key is a lower bound of the names in the page. The first page
+	// has the key "", so every name maps to a page.
 	pages table[string, *page]
 	owner *owner
 }
 
-// page holds the OIDs of up to pageLength relations that follow one another in the index.
+// page holds the OIDs of up to pageLength consecutive relations in the index.
 type page struct {
 	owner *owner
 	list  []OID
@@ -32,7 +33,7 @@ type finder func(OID) (Relation, bool)
 
 func (n *names) fork() names { return names{pages: n.pages.fork()} }
 
-// page returns the page that a name belongs to, and its key.
+// page returns the page whose range contains name, and the key of that page.
 func (n *names) page(name string) (key string, p *page) {
 	n.pages.m.Descend(name, func(k string, at *page) bool {
 		key, p = k, at
@@ -41,7 +42,8 @@ func (n *names) page(name string) (key string, p *page) {
 	return key, p
 }
 
-// search returns the index of a relation in the page, or false and where it would be inserted.
+// search returns the position of a relation in the page. If the relation is not found, it returns the insertion
+// point and false.
 func (p *page) search(by finder, schema OID, name string) (int, bool) {
 	return slices.BinarySearchFunc(p.list, name, func(oid OID, _ string) int {
 		r, _ := by(oid)
@@ -62,7 +64,7 @@ func (n *names) get(by finder, schema OID, name string) (Relation, bool) {
 	return by(p.list[i])
 }
 
-// put adds a relation. Its name must be free.
+// put adds a relation to the index. Its name must not be in use.
 func (n *names) put(by finder, r Relation) {
 	schema, name := r.Where()
 	full, oid := relationName(schema, name), r.Key().OID
@@ -71,7 +73,7 @@ func (n *names) put(by finder, r Relation) {
 	switch {
 	case len(p.list) < pageLength:
 		p.list = slices.Insert(p.list, i, oid)
-	case i == pageLength: // leaves the page full: names that are added in order fill all pages
+	case i == pageLength: // Start a new page instead of splitting, so that names inserted in order fill every page.
 		n.pages.put(full, &page{owner: n.owner, list: []OID{oid}})
 	default:
 		const half = pageLength / 2
@@ -88,8 +90,8 @@ func (n *names) put(by finder, r Relation) {
 	}
 }
 
-// own returns the page that a name belongs to, and its key. If another index shares the page,
-// own replaces it by a copy, so that the caller may write it.
+// own returns a writable version of the page whose range contains name, and the key of that page. A page that is
+// shared with a fork is first replaced by a copy.
 func (n *names) own(name string) (string, *page) {
 	if n.owner == nil {
 		n.owner = &owner{}
@@ -130,7 +132,7 @@ func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 	skip, _ := p.search(by, schema, "")
 	n.pages.from(key, func(_ string, p *page) bool {
 		rest := p.list[skip:]
-		skip = 0 // in the pages behind the first one
+		skip = 0 // later pages are read from the start
 		for _, oid := range rest {
 			r, _ := by(oid)
 			if s, _ := r.Where(); s != schema || !yield(r) {

@@ -1,11 +1,12 @@
 package engine
 
-// lineage finds, among the databases restored so far, the one that has most in common with
-// another. last has, for each Part that it has met, the last database with it. It does not
-// look below a Part that two databases share, because everything there is shared, too.
+// lineage finds the already restored database that shares the most tree nodes with a new one. last maps each Part
+// seen so far to the most recent database that contains it. The search does not descend into a shared Part, because
+// its whole subtree is shared too.
 type lineage struct{ last map[Part]*Database }
 
-// definitions returns the roots of the tables of objects, from which the indexes are made.
+// definitions returns the roots of the trees that hold the database's objects. The lookup indexes are derived from
+// these trees.
 func (d *Database) definitions() [SequenceParts + 2]Part {
 	return [...]Part{partOf(d.schemas.root), partOf(d.defaultACLs.root), partOf(d.tables.root), partOf(d.indexes.root),
 		partOf(d.notes.root), partOf(d.sequences.root), partOf(d.types.root)}
@@ -26,7 +27,7 @@ func (l *lineage) nearest(d *Database) *Database {
 	return best
 }
 
-// known yields the topmost Parts, from p down, that were met before.
+// known yields the topmost Parts in the subtree p that have been seen before.
 func (l *lineage) known(p Part, yield func(Part)) {
 	if p == nil {
 		return
@@ -40,7 +41,8 @@ func (l *lineage) known(p Part, yield func(Part)) {
 	}
 }
 
-// remember records the Parts of a database, down to the first ones that others share.
+// remember records d as the most recent database that contains its Parts. It does not descend into Parts that have
+// been seen before.
 func (l *lineage) remember(d *Database) {
 	for _, root := range d.definitions() {
 		l.mark(root, d)

@@ -2,17 +2,17 @@ package engine
 
 import "seqd/engine/acl"
 
-// OID identifies an object, as in PostgreSQL. That of a relation is unique in its database,
-// that of a role or database in the cluster.
+// OID identifies an object, as in PostgreSQL. A relation's OID is unique within its database. The OID of a role or
+// database is unique within the cluster.
 type OID = acl.OID
 
-// OIDs that are fixed in PostgreSQL 15, the first OIDs of our ranges, and limits.
+// OIDs that are fixed in PostgreSQL 15, the start of seqd's OID ranges, and related constants.
 const (
 	InvalidOID          OID = 0
 	PgCatalogNamespace  OID = 11
 	PgToastNamespace    OID = 99
 	PublicNamespace     OID = 2200
-	InformationSchema   OID = 13207 // as a fresh PostgreSQL 15 numbers it
+	InformationSchema   OID = 13207 // the OID in a freshly initialized PostgreSQL 15
 	BootstrapSuperuser  OID = 10
 	PgDatabaseOwner     OID = 6171
 	PgReadAllData       OID = 6181
@@ -25,16 +25,17 @@ const (
 	Template1Database   OID = 1
 	Template0Database   OID = 4
 	PostgresDatabase    OID = 5
-	FirstNormalObjectID OID = 16384      // OIDs below it are reserved for objects that initdb makes
-	FirstTemporaryOID   OID = 0xf0000000 // OIDs from here on belong to temporary objects, see Temp
-	firstVersion            = 1          // the Version of all objects that initdb makes, see NewCatalog
-	maxObjectSize           = 16 << 20   // bytes
+	FirstNormalObjectID OID = 16384      // lower OIDs are reserved for built-in objects
+	FirstTemporaryOID   OID = 0xf0000000 // this and higher OIDs are for temporary objects (see Temp)
+	firstVersion            = 1          // Version of all initial objects (see NewCatalog)
+	maxObjectSize           = 16 << 20   // maximum size of an object's definition, in bytes
 )
 
-// Class is a kind of object. Its number is the OID of PostgreSQL's catalog for that kind.
+// Class is a kind of object. Its value is the OID of the PostgreSQL system catalog that stores objects of that
+// kind.
 type Class OID
 
-// Classes. The first ones are shared by all databases.
+// Object classes. The first six are shared by all databases.
 const (
 	ClassRole                Class = 1260 // pg_authid
 	ClassMembership          Class = 1261 // pg_auth_members
@@ -50,14 +51,15 @@ const (
 	ClassComment       Class = 2609 // pg_description
 	ClassSecurityLabel Class = 3596 // pg_seclabel
 	ClassExtension     Class = 3079 // pg_extension, see Extension
-	ClassWorkerID      Class = 9905 // no catalog, see WorkerID
+	ClassWorkerID      Class = 9905 // not a PostgreSQL catalog; see WorkerID
 
-	// Parts of a table, which have no record of their own; comments name them.
+	// Defaults and constraints are stored inside their Table, not as separate records. Comments and dependencies
+	// refer to them by these classes.
 	ClassDefault    Class = 2604 // pg_attrdef
 	ClassConstraint Class = 2606 // pg_constraint
 )
 
-// Shared tells whether objects of the class belong to no database.
+// Shared reports whether objects of this class are cluster-wide rather than part of one database.
 func (c Class) Shared() bool {
 	switch c {
 	case ClassRole, ClassMembership, ClassDatabase, ClassSetting, ClassSharedComment, ClassSharedSecurityLabel:
@@ -66,27 +68,27 @@ func (c Class) Shared() bool {
 	return false
 }
 
-// Key names a record of the catalog.
+// Key identifies a record in the catalog.
 type Key struct {
 	Class Class
-	// OID is the object's own if it has one. A Membership has the OID of the granted role
-	// here, a Setting that of the database, a DefaultACL that of the role, and a Comment or
-	// SecurityLabel that of its subject.
+	// OID is the object's own OID, with these exceptions: it is the granted role for a Membership, the database for
+	// a Setting, the role for a DefaultACL, and the described object for a Comment or SecurityLabel.
 	OID OID
-	// Second is the member of a Membership, the role of a Setting, the schema of a
-	// DefaultACL, and the class of a Comment's or SecurityLabel's subject.
+	// Second is the member for a Membership, the role for a Setting, the schema for a DefaultACL, and the class of
+	// the described object for a Comment or SecurityLabel.
 	Second   OID
 	Sub      int32  // the column of a Comment or SecurityLabel, or the Kind of a DefaultACL
-	Provider string // of a SecurityLabel
+	Provider string // the provider of a SecurityLabel
 }
 
-// Object is a record of the catalog, one of *Role, *Membership, *Setting,
-// *DatabaseInfo, *Schema, *Sequence, *Table, *Index, *Type, *DefaultACL, *Comment,
-// *SecurityLabel. Readers share the records of a catalog without locks, so a record is
-// never changed: to change an object, put a changed copy.
+// Object is a record in the catalog: a *Role, *Membership, *Setting, *DatabaseInfo, *Schema, *Sequence, *Table,
+// *Index, *Type, *DefaultACL, *Comment or *SecurityLabel.
+//
+// Invariant: a stored record is never modified, because readers share it without locks. To change an object, put a
+// modified copy.
 type Object interface {
 	Key() Key
 	version() uint64
-	at(version uint64) Object // returns a copy with this Version
-	size() int                // returns roughly how many bytes its texts take
+	at(version uint64) Object // returns a copy with the given Version
+	size() int                // returns the approximate size of the variable-length data, in bytes
 }

@@ -8,10 +8,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// OptionKind is a sequence option of CREATE and ALTER SEQUENCE.
+// OptionKind identifies an option of CREATE SEQUENCE or ALTER SEQUENCE.
 type OptionKind byte
 
-// Options.
+// Sequence options.
 const (
 	OptionAs OptionKind = iota
 	OptionCache
@@ -28,23 +28,23 @@ const (
 	optionKinds
 )
 
-// Option is one option as it was written.
+// Option is one sequence option as written in the statement.
 type Option struct {
 	Kind  OptionKind
-	Value string // the number as written, "" if the option has none (RESTART, NO MAXVALUE)
-	Cycle bool   // OptionCycle: CYCLE or NO CYCLE
-	// Type resolves AS; it is called only once the option list is known to be
-	// free of duplicates, so that errors come in PostgreSQL's order.
+	Value string // the numeric argument as written, or "" if there is none (RESTART, NO MAXVALUE)
+	Cycle bool   // for OptionCycle: true for CYCLE, false for NO CYCLE
+	// Type resolves the type name of the AS option. It is called only after the option list has been checked for
+	// duplicates, so that errors are reported in the same order as in PostgreSQL.
 	Type     func() (sequence.Type, error)
-	OwnedBy  []string // OWNED BY; {"none"} for NONE
-	Position int      // where the option begins in the statement, for errors
+	OwnedBy  []string // the parts of the name after OWNED BY; {"none"} for NONE
+	Position int      // position of the option in the statement, for error reports
 }
 
-// options has the given options by kind, nil for one that was not given.
+// options holds a statement's options, indexed by kind. An option that was not specified is nil.
 type options [optionKinds]*Option
 
-// collect refuses options that are given twice, and those that PostgreSQL's grammar accepts
-// but CREATE and ALTER SEQUENCE do not.
+// collect indexes the options by kind. It rejects duplicates, and options that PostgreSQL's grammar accepts but
+// CREATE SEQUENCE and ALTER SEQUENCE do not.
 func collect(list []Option) (options, error) {
 	var o options
 	for i := range list {
@@ -65,20 +65,21 @@ func collect(list []Option) (options, error) {
 	return o, nil
 }
 
-// Definition is a sequence's definition and position while options are applied.
+// Definition holds the parameters and position of a sequence while options are being applied to it.
 type Definition struct {
 	Params    sequence.Params
 	State     sequence.State
-	Restarted bool // State was set by CREATE or RESTART, not taken from the old definition
+	Restarted bool // State was set by CREATE or RESTART rather than carried over
 }
 
-// CreateOptions resolves the options of CREATE SEQUENCE. Defaults, checks and messages are
-// those of PostgreSQL's init_params, in the same order.
+// CreateOptions resolves the options of CREATE SEQUENCE. The defaults, the checks, their order and the error
+// messages match PostgreSQL's init_params.
 func CreateOptions(list []Option) (Definition, error) {
 	return resolve(Definition{}, list, true)
 }
 
-// AlterOptions resolves the options of ALTER SEQUENCE. old must have the exact position.
+// AlterOptions resolves the options of ALTER SEQUENCE. old.State must be the sequence's exact position, not the
+// replicated one.
 func AlterOptions(old Definition, list []Option) (Definition, error) {
 	old.Restarted = false
 	return resolve(old, list, false)
@@ -98,7 +99,7 @@ func resolve(d Definition, list []Option, create bool) (Definition, error) {
 		if err != nil {
 			return d, err
 		}
-		// A bound that was the limit of the old type becomes that of the new one.
+		// If a bound was the old type's minimum or maximum, it becomes the new type's.
 		resetMax = !create && d.Params.Max == d.Params.Type.Max()
 		resetMin = !create && d.Params.Min == d.Params.Type.Min()
 		d.Params.Type = typ
@@ -205,8 +206,8 @@ func (d *Definition) start(o *Option, create bool) error {
 	return inBounds("START", p.Start, *p)
 }
 
-// restart sets the position. Without RESTART the old position must be within the new bounds.
-// If it is not, PostgreSQL's message speaks of RESTART all the same.
+// restart sets the position. Without RESTART, the current position must be within the new bounds. If it is not, the
+// error still mentions RESTART, as in PostgreSQL.
 func (d *Definition) restart(o *Option, create bool) error {
 	d.Restarted = o != nil || create
 	switch {
@@ -238,8 +239,8 @@ func (d *Definition) cache(o *Option, create bool) error {
 	return nil
 }
 
-// ownedBy refuses a name that is neither NONE nor a table with a column. The caller has to
-// look the column up.
+// ownedBy checks that the argument of OWNED BY is NONE or has the form table.column. The caller must look up the
+// column.
 func ownedBy(o *Option) error {
 	if o == nil || len(o.OwnedBy) > 1 || o.OwnedBy[0] == "none" {
 		return nil
@@ -262,7 +263,7 @@ func invalid(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.InvalidParameterValue, format, args...)
 }
 
-// int64 reads the option's number as int8in does, with the same errors.
+// int64 parses the option's argument like PostgreSQL's int8in, with the same errors.
 func (o *Option) int64() (int64, error) {
 	v, err := strconv.ParseInt(o.Value, 10, 64)
 	if err == nil {

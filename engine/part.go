@@ -1,7 +1,7 @@
 package engine
 
-// PartKind tells to which of a database's tables a Part belongs. Its numbers are stored in
-// snapshots, so they must never change.
+// PartKind identifies which of a database's trees a Part belongs to. The values are stored in snapshots and must
+// never change.
 type PartKind uint8
 
 // Kinds of parts.
@@ -13,40 +13,43 @@ const (
 	NoteParts
 	SequenceParts
 	PositionParts
-	RowParts  // the rows of one table; no database's own
-	HeapParts // the Rows of all tables
+	RowParts  // the rows of one table; these trees are referenced from HeapParts
+	HeapParts // one Rows value for each table
 	TypeParts
 
-	PartKinds // the number of PartKinds
+	PartKinds // number of PartKind values
 )
 
-// Part is a node in the tree of one of a database's tables. It holds the entries whose OIDs
-// lie in a range. A database and its branch share a Part until one of them changes
-// something in it, and a shared Part is equal by ==. Snapshots rely on that to store it once.
-// The shape of the tree depends on the OIDs in the table alone.
+// Part is a read-only view of a node in one of the radix trees that store a database. It holds the entries for a
+// range of OIDs. The shape of a tree depends only on the OIDs in it.
+//
+// A database and a branch created from it share a Part until one of them modifies it, and shared Parts compare
+// equal with ==. Snapshots rely on this to store a shared Part only once.
 type Part interface {
-	// Range returns the first OID of the range, and the level. A Part of level 0 covers 64
-	// OIDs and has their entries itself. On each level above, the range is 64 times as long,
-	// and the Part has children, each for a 64th of its range.
+	// Range returns the first OID of the Part's range and its level in the tree. A Part at level 0 covers 64 OIDs
+	// and holds their entries. Each higher level covers 64 times as many OIDs and has children, each within 1/64 of
+	// the range.
 	Range() (first OID, level int)
-	// There tells which of the 64 places have an entry or child: bit 0 is the first place.
+	// Occupied returns a bitmap of the 64 slots that have an entry or a child. Bit 0 is the first slot.
 	There() uint64
 	// Child returns the i-th child.
 	Child(i int) Part
-	// Objects yields the i-th entry: one object, or in NoteParts all notes about one OID.
+	// Objects yields the i-th entry. This is a single object or, for NoteParts, all comments and security labels on
+	// one OID.
 	Objects(i int, yield func(Object))
 	// Position returns the i-th entry of PositionParts.
 	Position(i int) Position
 	// Row returns the i-th entry of RowParts.
 	Row(i int) Row
-	// Rows returns the i-th entry of HeapParts, and the root of its RowParts: nil without rows.
+	// Rows returns the i-th entry of HeapParts and the root of its RowParts tree. The root is nil if the table has
+	// no rows.
 	Rows(i int) (*Rows, Part)
 
-	size() int     // number of entries, those of the children included
+	size() int     // number of entries in the subtree
 	children() int // number of children
 }
 
-// Parts returns the roots of a database's tables by kind, nil for an empty table.
+// Parts returns the roots of a database's trees, indexed by kind. The root of an empty tree is nil.
 func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	positions, _ := s.positions.get(d.OID)
 	roots[SchemaParts] = partOf(d.schemas.root)
@@ -62,7 +65,8 @@ func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	return roots
 }
 
-// partOf keeps a nil pointer from becoming a Part that is not nil.
+// partOf converts n to a Part. For a nil n it returns a nil interface rather than an interface that holds a nil
+// pointer.
 func partOf[V any](n *node[V]) Part {
 	if n == nil {
 		return nil
@@ -73,7 +77,7 @@ func partOf[V any](n *node[V]) Part {
 // Range implements Part.
 func (n *node[V]) Range() (OID, int) { return n.first, int(n.level) }
 
-// There implements Part.
+// Occupied implements Part.
 func (n *node[V]) There() uint64 { return n.there }
 
 // Child implements Part.

@@ -2,13 +2,13 @@ package engine
 
 import "reflect"
 
-// Applying a large commit takes seconds. To keep others from waiting, it can be applied to a
-// copy of the store. Meanwhile the store applies later commands, as long as the order makes
-// no difference: Concerns tells for which commands it does. Rejoin puts both results together.
+// Applying a large commit can take seconds. To avoid blocking other commands, the commit can be applied to a copy
+// of the Store. Meanwhile the original Store applies later commands that are independent of the commit. Conflicts
+// detects the commands that are not independent, and Merge combines the two results.
 
-// Concerns tells whether the order of two commands matters: one that changes the position of
-// the sequence id, and an earlier one. If the earlier command is a Commit, writes holds its
-// changes of sequences by OID. c is the catalog before both.
+// Conflicts reports whether a command that changes the position of sequence id must wait for the command earlier,
+// because their order affects the result. If earlier is a Commit, writes holds its writes keyed by relation OID. c
+// is the catalog before either command.
 func Concerns(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
 	switch earlier := earlier.(type) {
 	case *Commit:
@@ -34,18 +34,18 @@ func Concerns(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) 
 	return true
 }
 
-// definesOnly tells whether a write changes the definition of an existing sequence and leaves
-// its position alone.
+// definesOnly reports whether w changes the definition of an existing sequence without affecting its position.
 func (w *PutSequence) definesOnly() bool {
 	rest := *w
 	rest.Sequence, rest.Expect = Sequence{}, 0
 	return w.Expect != 0 && reflect.ValueOf(rest).IsZero()
 }
 
-// Rejoin adds to the store what other commands have done to a copy of it. start is the state
-// when the copy was made, next the copy afterwards. Since start the store may have changed
-// positions only, and none that the commands on the copy depend on: the caller has to ask
-// Concerns. Then the result is the same as if the store had applied all commands in order.
+// Merge incorporates into s the effects of commands that were applied to a copy of s. start is the state when the
+// copy was made, and next is the copy after those commands.
+//
+// Invariant: since start, s has changed only positions, and only those for which Conflicts returned false. The
+// result is then the same as if s had applied all commands in Raft log order.
 func (s *Store) Rejoin(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
 	positions := next.positions.fork()
@@ -68,8 +68,8 @@ func (s *Store) Rejoin(start, next *Store) {
 	s.positions = positions
 }
 
-// changed yields the entries that are new or have another value in the table now, compared to
-// its earlier state was. No entry may have been removed in between.
+// changed yields the entries of the tree now that were added or modified since its earlier state was. No entry may
+// have been removed in between.
 func changed(was, now *node[packed], yield func(OID, packed)) {
 	if was == now {
 		return

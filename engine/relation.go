@@ -18,62 +18,63 @@ const (
 	KindView     RelationKind = 'v'
 )
 
-// Relation is an object with a name in a schema's name space of relations: *Sequence, *Table
-// or *Index.
+// Relation is an object in a schema's relation namespace (pg_class): a *Sequence, *Table or *Index.
 type Relation interface {
 	Object
 	Kind() RelationKind
-	// Where returns the relation's schema and its name there.
+	// Where returns the relation's schema and name.
 	Where() (schema OID, name string)
 }
 
-// Table is the definition of a table or a view. A published one is immutable.
+// Table is the definition of a table or view. A published Table is immutable.
 type Table struct {
 	OID         OID
 	Schema      OID
 	Name        string
 	Owner       OID
 	Persistence Persistence
-	// Columns are in the order of their numbers, which start at 1. A dropped column keeps its
-	// place, so that the others keep their numbers.
+	// Columns is ordered by column number, starting at 1. A dropped column keeps its slot, so that the other
+	// columns keep their numbers.
 	Columns     []Column
-	Constraints []Constraint // in the order in which they were made
+	Constraints []Constraint // in creation order
 	ACL         acl.ACL
 	Version     uint64
-	View        *View // nil: a table
+	View        *View // nil for an ordinary table
 }
 
 // Column is a row of pg_attribute.
 type Column struct {
 	Name      string
 	Type      OID
-	Typmod    int32 // -1: none
-	Dims      int32 // declared dimensions of an array
+	Typmod    int32 // -1 if there is no type modifier
+	Dims      int32 // number of declared array dimensions
 	NotNull   bool
 	Dropped   bool
-	Identity  byte     // 'a': always, 'd': by default, 0: no identity column
-	Default   *Default // nil: none
-	Collation OID      // 0: the type has none
+	Identity  byte     // 'a' for ALWAYS, 'd' for BY DEFAULT, 0 if not an identity column
+	Default   *Default // nil if the column has no default
+	Collation OID      // 0 if the type is not collatable
 	ACL       acl.ACL
-	// Domain is the domain that the column was declared with, or an array of it, and 0 without one.
-	// Type is the type below it, which the values have.
+	// Domain is the column's declared type if that is a domain or an array of a domain, and 0 otherwise. Type is
+	// then the underlying base type, in which values are stored.
 	Domain OID
-	// Generated says that Default is the expression of a GENERATED ALWAYS AS (…) STORED column.
+	// Generated is set for a GENERATED ALWAYS AS (…) STORED column. Default then holds the generation expression.
 	Generated bool
-	From      []int16 // the columns that a generated one reads
+	From      []int16 // numbers of the columns that the generation expression reads
 }
 
-// Default is a row of pg_attrdef: the expression of a column's default. It refers to sequences
-// by OID, so that its text is right after one was renamed. The text is Pieces[0], Sequences[0]
-// as a regclass literal, Pieces[1] and so on. There is one piece more than there are sequences.
+// Default is a row of pg_attrdef, the default expression of a column. It refers to sequences by OID, so it stays
+// correct when a sequence is renamed. The expression text is Pieces[0], then Sequences[0] as a regclass literal,
+// then Pieces[1], and so on.
+//
+// Invariant: len(Pieces) == len(Sequences)+1.
 type Default struct {
 	OID       OID
 	Pieces    []string
 	Sequences []OID
 }
 
-// Text returns the expression. It asks name for the text of each sequence, for example
-// 's'::regclass in nextval('s'::regclass).
+// Text returns the expression as SQL. It calls name to format each sequence reference, such as the 's'::regclass in
+// nextval('s'::regclass).
 func (d *Default) Text(name func(OID) string) string {
 	text := d.Pieces[0]
 	for i, oid := range d.Sequences {
@@ -99,16 +100,16 @@ type Constraint struct {
 	Name    string
 	Kind    ConstraintKind
 	Columns []int16
-	// Index is the constraint's own index if it is a primary key or unique. For a foreign
-	// key it is the index of the constraint that it refers to.
+	// Index is the index that implements a primary key or unique constraint. For a foreign key, it is the unique
+	// index on the referenced table.
 	Index OID
-	// References is the table that a foreign key refers to. It and the next four fields are
-	// for foreign keys only.
+	// References is the table that a foreign key references. This field and the next four are used only for foreign
+	// keys.
 	References        OID
 	ReferencedColumns []int16
-	OnUpdate          byte // a, r, c, n, d, as confupdtype
+	OnUpdate          byte // a, r, c, n or d, as in pg_constraint.confupdtype
 	OnDelete          byte
-	Match             byte // f, p, s
+	Match             byte // f, p or s, as in pg_constraint.confmatchtype
 	// Check is the expression of a check constraint.
 	Check      string
 	NoInherit  bool
@@ -117,7 +118,7 @@ type Constraint struct {
 	NotValid   bool
 }
 
-// Index is a declared index.
+// Index is the definition of an index. The index entries are not part of the replicated state.
 type Index struct {
 	OID              OID
 	Schema           OID
@@ -126,24 +127,25 @@ type Index struct {
 	Unique           bool
 	Primary          bool
 	NullsNotDistinct bool
-	Method           string // btree, …
+	Method           string // access method, such as btree
 	Columns          []IndexColumn
 	Include          []int16
-	Predicate        string // of a partial index
+	Predicate        string // WHERE clause of a partial index
 	Version          uint64
 }
 
-// IndexColumn is a column of an index, or an expression.
+// IndexColumn is one key of an index, either a table column or an expression.
 type IndexColumn struct {
-	Number     int16 // the table's column; 0: it is Expression instead
+	Number     int16 // column number in the table, or 0 if the key is Expression
 	Expression string
-	Collation  string // as written; "": that of the column
-	OpClass    string // as written; "": the default of the type
+	Collation  string // as written, or "" for the column's collation
+	OpClass    string // as written, or "" for the type's default operator class
 	Desc       bool
 	NullsFirst bool
 }
 
-// Column returns the column called name, and its number. It does not find dropped columns.
+// Column returns the column with the given name and its number, or nil if there is none. It ignores dropped
+// columns.
 func (t *Table) Column(name string) (*Column, int16) {
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Name == name && !c.Dropped {
@@ -153,7 +155,7 @@ func (t *Table) Column(name string) (*Column, int16) {
 	return nil, 0
 }
 
-// ColumnAt returns a column by its number, nil if there is none or it is dropped.
+// ColumnAt returns the column with the given number, or nil if it does not exist or was dropped.
 func (t *Table) ColumnAt(number int16) *Column {
 	if number < 1 || int(number) > len(t.Columns) || t.Columns[number-1].Dropped {
 		return nil
@@ -161,7 +163,7 @@ func (t *Table) ColumnAt(number int16) *Column {
 	return &t.Columns[number-1]
 }
 
-// Constraint returns the constraint called name.
+// Constraint returns the constraint with the given name, or nil if there is none.
 func (t *Table) Constraint(name string) *Constraint {
 	i := slices.IndexFunc(t.Constraints, func(c Constraint) bool { return c.Name == name })
 	if i < 0 {
@@ -170,8 +172,8 @@ func (t *Table) Constraint(name string) *Constraint {
 	return &t.Constraints[i]
 }
 
-// Clone returns a copy whose lists of columns and constraints may be changed. What these
-// point to is still shared with the original.
+// Clone returns a copy whose Columns and Constraints slices can be modified. Data that their elements point to is
+// still shared with the original.
 func (t *Table) Clone() *Table {
 	next := *t
 	next.Columns, next.Constraints = slices.Clone(t.Columns), slices.Clone(t.Constraints)
@@ -184,7 +186,7 @@ func (t *Table) Key() Key { return RelationKey(t.OID) }
 // Key implements Object.
 func (i *Index) Key() Key { return RelationKey(i.OID) }
 
-// RelationKey is the key of a sequence, table or index.
+// RelationKey returns the key of a sequence, table or index.
 func RelationKey(oid OID) Key { return Key{Class: ClassRelation, OID: oid} }
 
 // Kind implements Relation.
@@ -245,7 +247,7 @@ func (i *Index) size() int {
 	return n
 }
 
-// ConstraintByOID returns a constraint of the table, nil if there is none with this OID.
+// ConstraintByOID returns the table's constraint with the given OID, or nil if there is none.
 func (t *Table) ConstraintByOID(oid OID) *Constraint {
 	i := slices.IndexFunc(t.Constraints, func(c Constraint) bool { return c.OID == oid })
 	if i < 0 {
@@ -254,7 +256,7 @@ func (t *Table) ConstraintByOID(oid OID) *Constraint {
 	return &t.Constraints[i]
 }
 
-// lastOID returns the greatest OID among those of the table, its constraints and its defaults.
+// lastOID returns the highest OID used by the table, its constraints, its defaults or its view rule.
 func (t *Table) lastOID() OID {
 	last := t.OID
 	if t.View != nil {
@@ -271,12 +273,12 @@ func (t *Table) lastOID() OID {
 	return last
 }
 
-// usesIndex tells whether a constraint of the table needs an index.
+// usesIndex reports whether a constraint of the table depends on the given index.
 func (t *Table) usesIndex(oid OID) bool {
 	return slices.ContainsFunc(t.Constraints, func(c Constraint) bool { return c.Index == oid })
 }
 
-// DroppedColumn returns the column that DROP COLUMN leaves in place of the old one.
+// DroppedColumn returns the placeholder that DROP COLUMN leaves in the column's slot.
 func DroppedColumn(number int) Column {
 	return Column{Name: "........pg.dropped." + strconv.Itoa(number) + "........", Typmod: -1, Dropped: true}
 }

@@ -6,7 +6,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Positions yields the replicated positions of all sequences, in the order of their IDs.
+// Positions yields the replicated positions of all sequences, ordered by SequenceID.
 func (s *Store) Positions(yield func(SequenceID, Position) bool) {
 	s.positions.all(func(db OID, t dense[packed]) bool {
 		more := true
@@ -18,8 +18,8 @@ func (s *Store) Positions(yield func(SequenceID, Position) bool) {
 	})
 }
 
-// Shared yields the shared objects except databases: roles first, and each kind in the order
-// of its keys.
+// Shared yields all shared objects except databases. Roles come first, and objects of the same kind are in key
+// order.
 func (c *Catalog) Shared(yield func(Object) bool) {
 	objects(yield,
 		func(y func(Object) bool) { c.Roles(func(o *Role) bool { return y(o) }) },
@@ -29,8 +29,8 @@ func (c *Catalog) Shared(yield func(Object) bool) {
 	)
 }
 
-// Objects yields all objects of a database: schemas first, sequences last, and each kind in
-// the order of its keys.
+// Objects yields all objects in the database. Schemas come first and sequences last, and objects of the same kind
+// are in key order.
 func (d *Database) Objects(yield func(Object) bool) {
 	objects(yield,
 		func(y func(Object) bool) { d.Schemas(func(o *Schema) bool { return y(o) }) },
@@ -53,32 +53,32 @@ func objects(yield func(Object) bool, each ...func(func(Object) bool)) {
 	}
 }
 
-// Restore builds a Store from the records of a snapshot. They come in this order: roles,
-// databases, the objects in these, positions. Restore refuses a state that no log could have
-// led to, so that a damaged snapshot is noticed at once and not at some later command.
+// Restore builds a Store from the records of a snapshot. The records must be added in this order: roles, databases,
+// the objects in the databases, and positions. Restore rejects any state that no series of commands could have
+// produced, so that a corrupt snapshot is detected immediately rather than by a later command.
 type Restore struct {
 	store *Store
-	// bare is set for an old snapshot without the objects that initdb makes. NewRestoreBare
-	// has added them, and records about them are ignored.
+	// bare is set for an old snapshot format that lacks some of the initial objects (see NewCatalog).
+	// NewRestoreBare adds all of them, and the snapshot's own records for them are ignored.
 	bare bool
-	open map[OID]*draft // databases that can get objects
+	open map[OID]*draft // databases added so far, to which objects can be added
 
-	// The rest is for snapshots that store databases as Parts, see Hold.
+	// The remaining fields are for snapshots that store databases as Parts. See Fill.
 	parts   []Part
-	held    map[OID]bool     // databases that have their Parts, which Hold has checked
-	matched map[[2]Part]bool // pairs of nodes that matches has checked
+	held    map[OID]bool     // databases that Fill has populated and validated
+	matched map[[2]Part]bool // pairs of nodes that the matches method has already validated
 	lineage
 }
 
-// NewRestore begins with a Store that is empty except for the counter of OIDs.
+// NewRestore returns a Restore that starts from an empty Store with the given next OID.
 func NewRestore(nextOID OID) *Restore {
 	return &Restore{store: &Store{catalog: &Catalog{nextOID: nextOID}}, open: map[OID]*draft{},
 		held: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
 }
 
-// NewRestoreBare is NewRestore for a snapshot of a version that had no templates and no
-// predefined roles. It begins with NewCatalog, so that the result is the same as on a node
-// that has applied the log from its beginning.
+// NewRestoreBare is like NewRestore, but for a snapshot from a release that had no template databases or predefined
+// roles. It starts from NewCatalog, so that the result is the same as on a node that applied the Raft log from the
+// beginning.
 func NewRestoreBare(nextOID OID) *Restore {
 	r := NewRestore(nextOID)
 	r.bare = true
@@ -91,7 +91,7 @@ func NewRestoreBare(nextOID OID) *Restore {
 	return r
 }
 
-// Shared adds a shared object. A database that it adds is empty.
+// Shared adds a shared object. If the object is a DatabaseInfo, it adds an empty database.
 func (r *Restore) Shared(o Object) error {
 	if r.bare && ownOID(o) < FirstNormalObjectID {
 		return nil
@@ -111,7 +111,7 @@ func (r *Restore) Shared(o Object) error {
 	return r.add(&draft{c, &Database{}}, o, false)
 }
 
-// In adds an object to a database, which must have been added before.
+// In adds an object to a database. The database must already have been added.
 func (r *Restore) In(database OID, o Object) error {
 	v := r.open[database]
 	if v == nil {
@@ -148,7 +148,7 @@ func reason(err *sqlstate.Error) error {
 	return err
 }
 
-// Position sets the position of a sequence, which must have been added before.
+// Position sets the position of a sequence. The sequence must already have been added.
 func (r *Restore) Position(id SequenceID, p Position) error {
 	seq, ok := r.store.sequence(id)
 	if !ok {
@@ -167,8 +167,7 @@ func (r *Restore) Position(id SequenceID, p Position) error {
 	return nil
 }
 
-// Store returns the finished Store. It fails if a sequence has no position, or an object refers
-// to one that does not exist.
+// Store returns the restored Store. It fails if a sequence has no position or an object has a dangling reference.
 func (r *Restore) Store() (*Store, error) {
 	c := r.store.catalog
 	for d := range c.Databases {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 )
 
-// Hold fills a database, which must have been added before. roots has the numbers of the Parts
-// that are the roots of its tables, by kind, 0 for an empty table. Indexes are not in a
-// snapshot. Hold takes those of the database that has most in common with this one, and changes
-// what differs. So branches share indexes again, and need time and memory only for differences.
+// Fill populates a previously added database from Parts. roots holds, for each kind, the number of the tree's root
+// Part, or 0 for an empty tree.
+//
+// Snapshots do not contain lookup indexes. Fill forks the indexes of the most similar database restored so far and
+// applies the differences. Branches therefore share their indexes again after a restore, and use time and memory
+// only for their differences.
 func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
 	if v == nil || r.held[database] {
@@ -37,8 +39,8 @@ func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
 	return nil
 }
 
-// tables returns a database with the tables of these roots, but without indexes, and its table
-// of positions.
+// tables returns a database that has the trees with the given roots but no lookup indexes. It also returns the
+// database's tree of positions.
 func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
 	d = &Database{}
 	for _, ok := range []bool{
@@ -53,7 +55,7 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 	return d, positions, err
 }
 
-// hold gives a database the rows of its tables. number is that of their root.
+// attachRows sets the table rows of a database. number is the number of the root Part of kind HeapParts.
 func (r *Restore) hold(d *Database, number int) error {
 	var tables dense[*Rows]
 	if !root(r, number, &tables) {
@@ -83,9 +85,9 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 	return ok
 }
 
-// become turns v's database, a fork of base, into one with the objects of next. It updates the
-// indexes and checks references. Both are done only for what differs from base: the rest was
-// checked when base was restored.
+// switchTo replaces the objects of v's database, which is a fork of base, with the objects of next. It updates the
+// lookup indexes and checks references only for objects that differ from base. The others were checked when base
+// was restored.
 func (v *draft) become(base, next *Database) error {
 	var failed error
 	unlink, link, settle := v.unlink, func(o Object) {
@@ -112,8 +114,8 @@ func (v *draft) become(base, next *Database) error {
 	return failed
 }
 
-// differs compares the objects of two databases. It calls before with those that only d has,
-// and now with those that only next has. Schemas come before the relations in them.
+// diff compares the objects of two databases. It calls before for each object that is only in d, and now for each
+// object that is only in next. Schemas are reported before the relations that they contain.
 func (d *Database) differs(next *Database, before, now func(Object)) {
 	tableDiffers(&d.schemas, &next.schemas, before, now)
 	tableDiffers(&d.types, &next.types, before, now)
@@ -138,8 +140,8 @@ func tableDiffers[V interface {
 	differences(a.root, b.root, func(x, y V) bool { return x == y }, func(o V) { before(o) }, func(o V) { now(o) })
 }
 
-// linkNew is link for an object of a snapshot, which may be damaged. It refuses an object
-// whose OID, key or name another one has.
+// linkNew is like link, but for an object from a snapshot that may be corrupt. It rejects an object with a
+// duplicate OID, key or name.
 func (v *draft) linkNew(o Object) error {
 	twice := false
 	switch o := o.(type) {
@@ -169,8 +171,8 @@ func has[V any](t *dense[V], r Relation) bool {
 	return ok
 }
 
-// dangles tells whether anything refers to an object that was removed, or to a part of one that
-// has lost it. was is the object before that.
+// hasDanglingRefs reports whether removing or replacing the object was has left a reference to it, or to one of its
+// parts, that no longer resolves.
 func (v *draft) dangles(was Object) (dangles bool) {
 	k := was.Key()
 	if v.get(k) == nil && v.used(k, was) {
@@ -190,8 +192,8 @@ func (v *draft) dangles(was Object) (dangles bool) {
 
 var errPositions = errors.New("sequences and positions are not the same ones")
 
-// matches checks that each sequence has a position within its bounds, and each position a
-// sequence. Branches share most pairs of nodes, and a pair is checked only once.
+// matches checks that every sequence has a position within its bounds and that every position has a sequence.
+// Branches share most nodes, so each pair of nodes is checked only once.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
 		return nil

@@ -6,25 +6,24 @@ import (
 	"math/bits"
 )
 
-// NewPart describes a Part in a snapshot. It can refer to an earlier Part of the same range,
-// its Base, and then lists only what differs.
+// NewPart is the description of a Part in a snapshot. It can be encoded as a delta against Base, an earlier Part
+// with the same range.
 type NewPart struct {
 	Kind  PartKind
 	First OID
 	Level int
 	There uint64
-	// Base is the number of a Part that was added before, counted from 1; 0: none. Fresh has
-	// the places whose entries or children are listed here. Other places that are There are
-	// the same as in the Base.
+	// Base is the 1-based number of a previously added Part, or 0 if there is none. Fresh is the bitmap of the
+	// slots whose contents are listed in this NewPart. All other occupied slots are copied from Base.
 	Base  int
 	Fresh uint64
-	// Children has the numbers of the fresh children, for a Level above 0. On level 0 either
-	// Objects or Positions has the fresh entries. All are in the order of their OIDs.
+	// Children holds the Part numbers for the Fresh slots if Level is above 0. At level 0, one of the following
+	// fields holds the entries instead, depending on Kind. All lists are in OID order.
 	Children  []int
 	Objects   []Object
 	Positions []Position
-	Rows      []Row     // without their numbers
-	RowsOf    []NewRows // what tables hold
+	Rows      []Row     // Row.Number is not set; it is derived from the slot
+	RowsOf    []NewRows // one entry per table, for HeapParts
 }
 
 // NewRows describes the Rows of a table in a snapshot.
@@ -32,7 +31,7 @@ type NewRows struct {
 	Version uint64
 	Relied  uint64
 	Next    uint32
-	Part    int // the number of the Part that holds the rows; 0: there are none
+	Part    int // number of the root Part of the rows, or 0 if the table is empty
 }
 
 var (
@@ -40,8 +39,8 @@ var (
 	errPartBase  = errors.New("a part refers to another that is not there, or of another kind")
 )
 
-// Part adds a node, which later nodes and Hold refer to by its number. A node fits in only one
-// place of a table. So a small snapshot can't blow up to a huge table by repeating a node.
+// Part adds a tree node. Later nodes and Fill refer to it by its 1-based number. A node's OID range fixes its place
+// in a tree, so a small snapshot cannot expand into a huge tree by repeating a node.
 func (r *Restore) Part(p *NewPart) error {
 	var n Part
 	var err error
@@ -88,7 +87,7 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 	return newNode(r, p, list, placeOf)
 }
 
-// placeOf returns the OID under which an object is stored in its table.
+// storageOID returns the OID under which an object is stored in its tree.
 func placeOf[V Object](o V) OID {
 	if d, ok := any(o).(*DefaultACL); ok {
 		return d.OID
@@ -118,7 +117,7 @@ func partOfPositions(r *Restore, p *NewPart) (Part, error) {
 	return newNode(r, p, list, nil)
 }
 
-// eachFresh yields the OIDs of the fresh places, in order.
+// eachFresh yields the index and OID of each slot in p.Fresh, in ascending order.
 func (p *NewPart) eachFresh(yield func(i int, oid OID)) {
 	i := 0
 	for rest := p.Fresh; rest != 0; rest &= rest - 1 {
@@ -163,8 +162,8 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 	})
 }
 
-// newNode makes the node that p describes. It refuses one that dense.put could not have made.
-// place returns the OID of an entry; it is nil for positions, which do not know theirs.
+// newNode builds the node that p describes. It rejects a node that dense.put could not have produced. place returns
+// the OID of an entry. It is nil for positions, which do not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
 	n := &node[V]{first: p.First, level: uint8(p.Level), there: p.There}
 	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.There == 0 || p.Fresh&^p.There != 0 {
@@ -202,7 +201,8 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	return n, nil
 }
 
-// fill gives a node its children. Each must be a Part of the same kind whose range fits.
+// fill sets the children of an inner node. Each child must be a Part of the same kind whose range lies within its
+// slot.
 func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 	fresh := p.Children
 	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.There) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
@@ -229,7 +229,7 @@ func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 	return nil
 }
 
-// part returns the Part with a number, nil if there is none.
+// part returns the Part with the given 1-based number, or nil if there is none.
 func (r *Restore) part(number int) Part {
 	if number < 1 || number > len(r.parts) {
 		return nil

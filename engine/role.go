@@ -19,14 +19,13 @@ type Role struct {
 	BypassRLS   bool
 	// ConnectionLimit is -1 if there is no limit.
 	ConnectionLimit int32
-	// Password is a SCRAM-SHA-256 verifier, never the password itself. "": the role has none.
+	// Password is a SCRAM-SHA-256 verifier, never the plaintext password. It is empty if the role has no password.
 	Password   string
-	ValidUntil Time // when the password expires; NoTime: never
+	ValidUntil Time // expiry time of the password; NoTime if it never expires
 	Version    uint64
 }
 
-// Time is a timestamptz that may be missing. As in PostgreSQL it counts microseconds since
-// 2000-01-01 UTC.
+// Time is a nullable timestamptz. As in PostgreSQL, it counts microseconds since 2000-01-01 UTC.
 type Time struct {
 	Set    bool
 	Micros int64
@@ -44,27 +43,27 @@ type Membership struct {
 	Role, Member OID
 	// Grantor may be the OID of a dropped role, as in PostgreSQL 15.
 	Grantor OID
-	Admin   bool // Member may grant Role to others
+	Admin   bool // Member can grant Role to other roles (WITH ADMIN OPTION)
 	Version uint64
 }
 
-// Setting is a row of pg_db_role_setting: parameters that a session begins with. They are set
-// by ALTER ROLE … SET and ALTER DATABASE … SET.
+// Setting is a row of pg_db_role_setting. It holds the session defaults set by ALTER ROLE … SET and ALTER
+// DATABASE … SET.
 type Setting struct {
-	Database OID // 0: all
-	Role     OID // 0: all
+	Database OID // 0 means all databases
+	Role     OID // 0 means all roles
 	Config   []Parameter
 	Version  uint64
 }
 
-// Parameter is a setting's name and value.
+// Parameter is the name and value of a configuration parameter.
 type Parameter struct{ Name, Value string }
 
-// DefaultACL is a row of pg_default_acl: ALTER DEFAULT PRIVILEGES.
+// DefaultACL is a row of pg_default_acl, as created by ALTER DEFAULT PRIVILEGES.
 type DefaultACL struct {
 	OID    OID
 	Role   OID
-	Schema OID  // 0: all
+	Schema OID  // 0 means all schemas
 	Kind   byte // r, S, f, T or n, as in pg_default_acl
 	// ACL replaces the built-in default privileges if Schema is 0. Otherwise it is added to
 	// them.
@@ -77,8 +76,8 @@ func (r *Role) Key() Key       { return Key{Class: ClassRole, OID: r.OID} }
 func (m *Membership) Key() Key { return Key{Class: ClassMembership, OID: m.Role, Second: m.Member} }
 func (s *Setting) Key() Key    { return Key{Class: ClassSetting, OID: s.Database, Second: s.Role} }
 
-// Key implements Object. It has no OID of its own, since there is at most one DefaultACL for each
-// role, schema and kind.
+// Key implements Object. The key consists of the role, schema and kind rather than d.OID, because there is at most
+// one DefaultACL for each such combination.
 func (d *DefaultACL) Key() Key {
 	return Key{Class: ClassDefaultACL, OID: d.Role, Second: d.Schema, Sub: int32(d.Kind)}
 }

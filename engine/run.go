@@ -8,60 +8,64 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Run is a run of values of a sequence that one session took, or that nobody will get. Those of sequences
-// with the label audit=blocks are kept, in pages that are security labels of the sequence: so every node
-// has them, they outlive everything, and they go with the sequence. Only the leader writes them
-// (raftfsm/forward/audit.go).
+// AllocationRecord describes a block of sequence values that one session allocated, or that were skipped.
+//
+// Records are stored only for sequences labeled audit=blocks. They are grouped into pages, and each page is a
+// security label on the sequence. The records are therefore replicated, durable, and dropped together with the
+// sequence. Only the leader writes them (see raftfsm/forward).
+//
+// The field names are part of a JSON format (see raftfsm/usage).
 type Run struct {
 	Block       sequence.Block
 	Fate        Fate
-	From, Until int64 // when the first and the last were taken, in milliseconds since 1970
-	// Taker is who took them. It names only the node for values from a node cache that were discarded,
-	// and is zero for values that the leader skipped.
+	From, Until int64 // allocation times of the first and last value, in Unix milliseconds
+	// Taker is the session that allocated the values. For values discarded from a node cache, only Taker.Node is
+	// set. For values that the leader skipped, Taker is zero.
 	Taker Taker
 }
 
-// Taker is a session that took values.
+// Taker identifies a session that allocated values. The field names are part of a stored JSON format.
 type Taker struct {
 	Holder
 	Node string
-	PID  uint32 `json:",omitempty"` // 0: several sessions that have the rest in common
+	PID  uint32 `json:",omitempty"` // 0 if the record combines several sessions whose other fields are equal
 }
 
-// Fate says what became of the values of a Run: 0 if they were given, or 1 + the SkipReason.
+// Fate describes what happened to the values in an AllocationRecord. It is Allocated, Unrecorded, or a SkipReason
+// plus 1 (see Skipped).
 type Fate byte
 
-// Fates that are no SkipReason.
+// Fates that do not correspond to a SkipReason.
 const (
 	Given  Fate = 0
-	Unkept Fate = 100 // there were too many runs to keep them
+	Unkept Fate = 100 // details were dropped because there were too many records
 )
 
-// Skipped returns the Fate of values that were skipped for a reason.
+// Skipped returns the Fate of values that were skipped for the given reason.
 func Skipped(why SkipReason) Fate { return Fate(why) + 1 }
 
-// Labels with this provider, or one that continues it, are seqd's own: the first says that the runs of the
-// sequence are kept, and the others are the pages.
+// These are the provider names of the internal security labels for the allocation audit. A label with auditProvider
+// enables auditing for its sequence. Labels with a numbered pageProvider store the pages of records.
 const (
 	runsProvider = "seqd blocks"
 	pageProvider = runsProvider + " %08d"
 )
 
-// pageSize is how many bytes a page has, at which the next one begins.
+// pageSize is the size in bytes at which an audit page is full and a new one is started.
 const pageSize = 16 << 10
 
-// AuditLabel returns the object which says that the runs of a sequence are kept.
+// AuditLabel returns the security label that enables the allocation audit for a sequence.
 func AuditLabel(seq OID) *SecurityLabel {
 	return &SecurityLabel{Class: ClassRelation, OID: seq, Provider: runsProvider, Label: "audit=blocks"}
 }
 
-// Audits tells whether the label is an AuditLabel.
+// Audits reports whether l is an AuditLabel.
 func (l *SecurityLabel) Audits() bool { return l.Class == ClassRelation && l.Provider == runsProvider }
 
-// Audited tells whether the runs of a sequence are kept.
+// Audited reports whether the allocation audit is enabled for a sequence.
 func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).Key()) != nil }
 
-// RunPages returns the pages with the runs of a sequence, the oldest first.
+// AuditPages returns the pages that store the allocation records of a sequence, oldest first.
 func (d *Database) RunPages(seq OID) (pages []*SecurityLabel) {
 	list, _ := d.notes.get(seq)
 	for _, o := range list {
@@ -72,25 +76,28 @@ func (d *Database) RunPages(seq OID) (pages []*SecurityLabel) {
 	return pages
 }
 
-// runPage is the content of a page, behind a line with what its runs are about. Each run is taker, fate, first,
-// last, increment, from, and how long it took.
+// auditPage is the JSON body of a page, which follows the PageHead line. Each element of Runs is one allocation
+// record: index into Takers, fate, first value, last value, increment, start time and duration. The field names are
+// part of the stored format.
 type runPage struct {
 	Takers []Taker
 	Runs   [][7]int64
 }
 
-// PageHead is the first line of a page.
+// PageHead is the first line of an audit page. It holds the range of values and the range of times that the page's
+// records cover.
 type PageHead struct{ Least, Most, From, Until int64 }
 
 const headFormat = "%d %d %d %d\n"
 
-// RunPageHead returns what the runs of a page are about.
+// ReadPageHead returns the header of an audit page.
 func RunPageHead(l *SecurityLabel) (h PageHead) {
-	_, _ = fmt.Sscanf(l.Label, headFormat, &h.Least, &h.Most, &h.From, &h.Until) // what can't be read is old
+	// an unreadable header has time 0, so the page counts as old
+	_, _ = fmt.Sscanf(l.Label, headFormat, &h.Least, &h.Most, &h.From, &h.Until)
 	return h
 }
 
-// Runs returns the runs of a page.
+// ReadRecords returns the allocation records stored in an audit page.
 func Runs(l *SecurityLabel) (runs []Run) {
 	_, body, _ := strings.Cut(l.Label, "\n")
 	var p runPage
@@ -107,12 +114,12 @@ func Runs(l *SecurityLabel) (runs []Run) {
 	return runs
 }
 
-// AddRuns returns the last page of a sequence with more runs, and new pages behind it. last is nil if there
-// is none.
+// AppendRecords appends records to the audit pages of a sequence and returns the pages to write: the updated last
+// page, unless it was full, and any new pages. last is the current last page, or nil if there is none.
 func AddRuns(seq OID, last *SecurityLabel, runs []Run) (pages []*SecurityLabel) {
 	number := 1
 	if last != nil {
-		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // AddRuns has written it
+		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // cannot fail, because this function wrote the name
 		if len(last.Label) < pageSize {
 			runs = JoinRuns(append(Runs(last), runs...))
 		} else {
@@ -129,7 +136,8 @@ func AddRuns(seq OID, last *SecurityLabel, runs []Run) (pages []*SecurityLabel) 
 	return pages
 }
 
-// writePage writes as many runs as a page has room for.
+// writePage encodes as many records as fit in one page. It returns the page's text and the number of records
+// encoded.
 func writePage(runs []Run) (text string, n int) {
 	var p runPage
 	known, size := map[Taker]int64{}, 0
@@ -150,11 +158,12 @@ func writePage(runs []Run) (text string, n int) {
 		h.From, h.Until = min(h.From, r.From), max(h.Until, r.Until)
 		size += 50
 	}
-	body, _ := json.Marshal(&p) // it has nothing that could fail
+	body, _ := json.Marshal(&p) // marshaling strings and integers cannot fail
 	return fmt.Sprintf(headFormat, h.Least, h.Most, h.From, h.Until) + string(body), len(p.Runs)
 }
 
-// JoinRuns makes one of neighbouring runs that differ only in their values and times.
+// MergeRecords merges adjacent records that have the same Taker and Fate and cover consecutive values. It modifies
+// the slice in place.
 func JoinRuns(runs []Run) []Run {
 	joined := runs[:0]
 	for _, r := range runs {
@@ -169,7 +178,7 @@ func JoinRuns(runs []Run) []Run {
 	return joined
 }
 
-// Contains tells whether a value is one of the run.
+// Contains reports whether v is one of the record's values.
 func (r *Run) Contains(v int64) bool {
 	b := r.Block
 	if b.Increment == 0 || v < min(b.First, b.Last) || v > max(b.First, b.Last) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// RunsWith returns the stored runs of a sequence that contain a value, and the range of values and
-// times that all its stored runs cover. The range is zero if there are none.
+// RecordsContaining returns the stored allocation records of a sequence that contain value. It also returns the
+// range of values and times covered by all of the sequence's records, which is zero if there are none.
 func (d *Database) RunsWith(seq OID, value int64) (runs []Run, all PageHead) {
 	for i, page := range d.RunPages(seq) {
 		h := RunPageHead(page)
@@ -26,12 +26,13 @@ func (d *Database) RunsWith(seq OID, value int64) (runs []Run, all PageHead) {
 	return runs, all
 }
 
-// History reduces the runs that contain one value to what happened to the value, oldest first:
+// History takes the allocation records that contain one value and returns what happened to that value, oldest
+// first:
 //
-//   - A run that was stored twice counts once.
-//   - If a session cached the value and then discarded it, the discard replaces that session's
-//     allocation, and no other session's.
-//   - An uncertain run is returned only if no session or node has a record of the value.
+//   - A record that was stored twice counts once.
+//   - If a session cached the value and then discarded it, the discard replaces that session's allocation.
+//     Allocations by other sessions are kept.
+//   - An uncertain record (see Fate.uncertain) is returned only if no session or node has a record of the value.
 func History(runs []Run) (list []Run) {
 	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Compare(a.From, b.From) })
 	recorded := slices.ContainsFunc(runs, func(r Run) bool { return r.Taker != Taker{} })
@@ -49,15 +50,15 @@ func History(runs []Run) (list []Run) {
 	return list
 }
 
-// uncertain reports whether a run with this fate is only a range, some values of which may have had
-// another fate.
+// uncertain reports whether a record with this fate is only approximate, so that some values in its range may have
+// had a different fate.
 func (f Fate) uncertain() bool {
 	return f == Unkept || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
 }
 
-// repeats reports whether r is a second copy of an earlier run that contains the same value. Either
-// copy may have been joined with an adjacent run. The runs of one session never overlap in time, but
-// those of an application (PID 0) can.
+// repeats reports whether r duplicates an earlier record that contains the same value. Either copy may have been
+// merged with an adjacent record. The records of one session never overlap in time, but records that combine
+// several sessions (PID 0) can.
 func (r Run) repeats(earlier Run) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
@@ -65,8 +66,8 @@ func (r Run) repeats(earlier Run) bool {
 	return r.From == earlier.From || r.Until == earlier.Until || r.Taker.PID != 0 && r.From <= earlier.Until
 }
 
-// discards returns the index in list of the allocation that r cancels, or -1. Only values that a
-// session had cached were recorded as allocated before they were skipped.
+// discards returns the index in list of the allocation that r cancels, or -1 if there is none. Only values in a
+// session cache are first recorded as allocated and later as skipped.
 func (r Run) discards(list []Run) int {
 	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
 		return -1
@@ -79,7 +80,7 @@ func (r Run) discards(list []Run) int {
 	return -1
 }
 
-// mayBe reports whether two takers can be the same session. A taker may lack the PID, or name only the node.
+// mayBe reports whether t and other could be the same session. A Taker may lack the PID or have only the node.
 func (t Taker) mayBe(other Taker) bool {
 	switch {
 	case t.Node != other.Node:

@@ -2,9 +2,9 @@ package engine
 
 import "seqd/engine/bigslice"
 
-// Savepoint is a state of a transaction that it can go back to. Going back undoes CREATE and
-// ALTER, because they give a sequence a new PrivatePosition. It does not undo nextval and
-// setval: they change a PrivatePosition in place, which the savepoint shares.
+// Savepoint is a state to which a transaction can roll back. Rolling back undoes CREATE SEQUENCE and ALTER
+// SEQUENCE, because they give the sequence a new PrivatePosition. It does not undo nextval and setval, which modify
+// in place a PrivatePosition that the savepoint shares.
 type Savepoint struct {
 	base   *Catalog
 	view   *Catalog
@@ -13,20 +13,20 @@ type Savepoint struct {
 	rows   map[OID]txRows
 }
 
-// undo records how to reverse what a transaction has done since its first savepoint. So
-// making a savepoint takes constant time, and going back takes as long as there are steps.
+// undo is the undo log of a transaction, kept from its first savepoint on. Creating a savepoint therefore does not
+// copy the writes, and a rollback takes time proportional to the number of steps undone.
 type undo struct {
-	on    bool // there was a savepoint
+	on    bool // set once a savepoint has been created
 	steps []undoStep
 }
 
-// undoStep restores a write that was taken back (write and at), or the private position that a
-// sequence had before (oid and private).
+// undoStep restores either a discarded write (fields write and at) or the previous private position of a sequence
+// (fields oid and private).
 type undoStep struct {
 	at      int // index in Tx.writes
 	write   Write
 	oid     OID
-	private *PrivatePosition // nil: the sequence had none
+	private *PrivatePosition // nil if the sequence had no private position
 }
 
 // Savepoint returns a savepoint for the current state.
@@ -35,8 +35,7 @@ func (t *Tx) Savepoint() *Savepoint {
 	return &Savepoint{base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows()}
 }
 
-// RollbackTo undoes everything that was done since s. The savepoint s stays valid, later ones
-// do not.
+// RollbackTo undoes all changes made since s. The savepoint s remains valid, but later savepoints become invalid.
 func (t *Tx) RollbackTo(s *Savepoint) {
 	t.base, t.view = s.base, s.view
 	t.restoreRows(s.rows)
@@ -62,7 +61,7 @@ func (t *Tx) RollbackTo(s *Savepoint) {
 	t.writes = t.writes[:s.writes]
 }
 
-// add appends a write to those to commit. There must be none about the same object.
+// add appends w to the pending writes. There must be no pending write for the same object.
 func (t *Tx) add(w Write) {
 	k := w.key()
 	for _, o := range wholes(k) {
@@ -76,7 +75,7 @@ func (t *Tx) add(w Write) {
 	t.live++
 }
 
-// remove takes back the i-th write.
+// remove discards the i-th pending write.
 func (t *Tx) remove(i int) {
 	if t.undo.on {
 		t.undo.steps = append(t.undo.steps, undoStep{at: i, write: t.writes[i]})
@@ -86,7 +85,7 @@ func (t *Tx) remove(i int) {
 	t.live--
 }
 
-// setPrivate gives a sequence a private position. If p is nil, it takes the position away.
+// setPrivate sets the private position of a sequence, or removes it if p is nil.
 func (t *Tx) setPrivate(oid OID, p *PrivatePosition) {
 	if t.undo.on {
 		t.undo.steps = append(t.undo.steps, undoStep{oid: oid, private: t.private[oid]})

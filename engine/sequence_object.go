@@ -10,26 +10,26 @@ import (
 // Persistence is pg_class.relpersistence.
 type Persistence byte
 
-// Persistences.
+// Values of Persistence.
 const (
 	Permanent Persistence = 'p'
 	Unlogged  Persistence = 'u'
 	Temporary Persistence = 't'
 )
 
-// Order says in which order the values of a sequence come if several nodes hand them out.
+// Order is the ordering guarantee for the values of a sequence in a cluster with several nodes.
 type Order byte
 
-// Orders.
+// Values of Order.
 const (
-	// OrderStrict means that values come in the order of time on all nodes together. Who
-	// asks after somebody else has got a value gets a later one.
+	// OrderStrict orders values across the whole cluster. A nextval that starts after another one has returned gets
+	// a later value, on any node.
 	OrderStrict Order = iota
-	// OrderNode lets each node take blocks of values and hand them out on its own. No value
-	// comes twice, but values come in the order of time only on one node.
+	// OrderNode lets each node cache blocks of values and allocate from them independently. Values are still
+	// unique, but they are ordered only within a node.
 	OrderNode
 
-	orders // the number of Orders
+	orders // number of Order values
 )
 
 var orderNames = [orders]string{"strict", "node"}
@@ -42,33 +42,33 @@ func (o Order) String() string {
 	return "unknown"
 }
 
-// Valid tells whether there is such an order.
+// Valid reports whether o is a known Order.
 func (o Order) Valid() bool { return o < orders }
 
-// ParseOrder returns the order that has a name.
+// ParseOrder returns the Order with the given name.
 func ParseOrder(name string) (Order, bool) {
 	i := slices.Index(orderNames[:], name)
 	return Order(max(i, 0)), i >= 0
 }
 
-// Sequence is the definition of a sequence. A published Sequence is immutable. Its position
-// changes far more often, and is kept in the Store and in the leader's allocator.
+// Sequence is the definition of a sequence. A published Sequence is immutable. The position changes far more often
+// than the definition, so it is kept separately, in the Store and in the leader's allocator.
 type Sequence struct {
 	OID         OID
 	Schema      OID
 	Name        string
 	Owner       OID
 	Persistence Persistence
-	Order       Order // small fields stand together: there are a million of these
+	Order       Order // next to the other small fields to avoid padding; there can be a million sequences
 	Params      sequence.Params
 	ACL         acl.ACL
 	OwnedBy     OwnedBy
-	// Version is the log index of the last change of this record. A commit that changes
-	// the sequence is refused unless the transaction saw this Version.
+	// Version is the Raft log index of the last change to this record. A commit that changes the sequence is
+	// rejected unless its transaction saw this Version.
 	Version uint64
 }
 
-// Label returns the sequence's security label, "" if all is as by default.
+// Label returns the text of the sequence's security label, or "" if all label options have their defaults.
 func (s *Sequence) Label(audited bool) string {
 	order := "order=" + s.Order.String()
 	switch {
@@ -82,11 +82,12 @@ func (s *Sequence) Label(audited bool) string {
 	return order + " audit=blocks"
 }
 
-// OwnedBy names the column that owns a sequence. The zero value means that none does.
+// OwnedBy identifies the column that owns a sequence. The zero value means that the sequence is not owned by a
+// column.
 type OwnedBy struct {
 	Table    OID
 	Column   int16
-	Identity bool // the sequence was made by the column's GENERATED … AS IDENTITY
+	Identity bool // the sequence was created by GENERATED … AS IDENTITY
 }
 
 // Key implements Object.
@@ -107,30 +108,29 @@ func (s *Sequence) at(version uint64) Object {
 	return &next
 }
 
-// SequenceID names a sequence in the cluster.
+// SequenceID uniquely identifies a sequence within the cluster.
 type SequenceID struct{ Database, Sequence OID }
 
-// Position is the replicated position of a sequence. If the leader's memory is lost, the
-// sequence goes on from there: all values up to State.LastValue may have been handed out.
+// Position is the replicated position of a sequence. After a crash or failover, the sequence resumes from this
+// position, because any value up to State.LastValue may already have been allocated.
 type Position struct {
 	State sequence.State
-	// Epoch is the log index of the command that last set the position anew: CREATE,
-	// setval, or ALTER of the options. Reservations and cached blocks of an older epoch
-	// are void.
+	// Epoch is the Raft log index of the last command that reset the position, such as CREATE SEQUENCE, setval, or
+	// an ALTER SEQUENCE that changed options. Reservations and cached values from an older epoch are invalid.
 	Epoch uint64
-	// Serial is the log index of the last change of any kind.
+	// Serial is the Raft log index of the last change to the position, including reservations.
 	Serial uint64
 }
 
-// packed is the form in which a Position is stored. A million of them take the larger part of
-// the state's memory, so IsCalled shares a word with the epoch.
+// packed is the compact in-memory form of a Position. With a million sequences, positions are a large part of the
+// state's memory, so IsCalled is stored in the same word as the epoch.
 type packed struct {
 	lastValue, logCount int64
 	epoch               uint64 // the epoch shifted left by one, and IsCalled in the lowest bit
 	serial              uint64
 }
 
-// maxIndex is the largest log index that can be stored as an epoch.
+// maxIndex is the largest Raft log index that can be stored as an epoch.
 const maxIndex = 1<<63 - 1
 
 func pack(p Position) packed {

@@ -8,31 +8,31 @@ import (
 	"seqd/engine/sequence"
 )
 
-// SequenceUse tells how a sequence is used. It is no part of the state: the leader counts it, and the
-// other nodes have copies (raftfsm/usage).
+// SequenceUse holds the usage statistics of a sequence. It is not part of the replicated state: the leader collects
+// the statistics, and the other nodes copy them (see raftfsm/usage). The field names are part of a JSON format.
 type SequenceUse struct {
 	ID       SequenceID
-	Position Position // the exact one
-	// Values is how many values sessions have taken since the counting began. Those that a session has
-	// cached are among them until it ends.
+	Position Position // the exact position, not the replicated one
+	// Values is the number of values allocated since statistics collection began. It includes unused values in a
+	// session's cache until the session discards them.
 	Values  int64
 	Skipped [SkipReasons]int64
-	// Minute, Hour and Day are values per second, over about that time. Day is 0 in the first hour: what
-	// was taken then does not tell how long the sequence lasts.
+	// Minute, Hour and Day are allocation rates in values per second, averaged over roughly that period. Day is 0
+	// during the first hour, which is too short to predict when the sequence will be exhausted.
 	Minute, Hour, Day float64
-	// By is who took the last value, as far as it is known.
+	// By describes the session that allocated the last value, if known.
 	By          Holder
-	Since, Last int64 // when the first and the last value were counted, in microseconds since 1970
-	// Warned is one more than how many values were left when the log last warned that the sequence ends,
-	// 0: never.
+	Since, Last int64 // times at which the first and the last value were counted, in Unix microseconds
+	// Warned is the number of values that were left when the last exhaustion warning was logged, plus 1. It is 0 if
+	// no warning has been logged.
 	Warned uint64 `json:",omitempty"`
 	// Estimated is set if the counts of a node are missing, for example because it was killed. Values
 	// and Skipped are then approximate.
 	Estimated bool `json:",omitempty"`
 }
 
-// AddCounts adds two counts of values. A sequence may have twice as many values as a bigint can count, so the
-// sum stops at the greatest one.
+// AddCounts returns a + b, saturating at math.MaxInt64. A sequence can have up to 2^64 values, which is more than
+// an int64 can count.
 func AddCounts(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b {
 		return math.MaxInt64
@@ -40,45 +40,47 @@ func AddCounts(a, b int64) int64 {
 	return a + b
 }
 
-// SkipReason says why values were never given.
+// SkipReason is the reason why values were skipped and never returned to a client.
 type SkipReason byte
 
-// The reasons. Their numbers are on the wire between nodes.
+// Skip reasons. The values are part of the protocol between nodes and must not change.
 const (
-	SkippedByCrash   SkipReason = iota // reserved values of a process that ended without giving them back
-	SkippedByLeader                    // the same, after which another node went on
-	SkippedBySession                   // cached by a session that ended
-	SkippedBySetval                    // by setval, ALTER SEQUENCE, or `seqd cluster skip`
-	SkippedByNode                      // taken ahead by a node, with order "node", and given up
-	SkipReasons                        // how many there are
+	SkippedByCrash   SkipReason = iota // reserved by a process that exited without releasing them
+	SkippedByLeader                    // reserved by a leader that was replaced before it released them
+	SkippedBySession                   // cached by a session that closed
+	SkippedBySetval                    // skipped by setval, ALTER SEQUENCE or `seqd cluster skip`
+	SkippedByNode                      // discarded from a node cache (order=node)
+	SkipReasons                        // number of SkipReason values
 )
 
-// Room tells how far a sequence can go.
+// Room describes how close a sequence is to exhaustion.
 type Room struct {
 	Limit int64
-	// Column is the column whose type has no room for values behind Limit, 0: MAXVALUE or MINVALUE is
-	// the limit.
+	// Table and Column identify the column whose type cannot hold values beyond Limit. They are 0 if Limit comes
+	// from MAXVALUE or MINVALUE.
 	Table  OID
 	Column int16
-	Left   uint64  // how many values there still are
-	Used   float64 // the share that is gone
-	Ends   bool    // false: the sequence begins anew at its limit
+	Left   uint64  // number of values remaining
+	Used   float64 // fraction of the range that has been used, from 0 to 1
+	Ends   bool    // false if the sequence wraps around at Limit (CYCLE)
 }
 
-// OIDs of the types in PostgreSQL that may be narrower than a bigint.
+// OIDs of the PostgreSQL types whose range can be smaller than that of bigint.
 const (
 	int2OID    OID = 21
 	int4OID    OID = 23
 	numericOID OID = 1700
 )
 
-// precision returns precision and scale of a numeric column that has them. The scale has 11 bits, with a sign.
+// precision decodes the precision and scale from the type modifier of a numeric column. The scale is a signed
+// 11-bit field.
 func (c *Column) precision() (precision, scale int32) {
 	packed := c.Typmod - 4
 	return packed >> 16, packed << 21 >> 21
 }
 
-// wholeNumbers returns which of them a column takes, if they are fewer than those of a bigint.
+// integerRange returns the range of integers that the column can hold. narrow is false if the column's type is not
+// known to be narrower than bigint.
 func (c *Column) wholeNumbers() (least, most int64, narrow bool) {
 	switch precision, scale := c.precision(); {
 	case c.Type == int2OID:
@@ -92,8 +94,8 @@ func (c *Column) wholeNumbers() (least, most int64, narrow bool) {
 	return 0, 0, false
 }
 
-// RoomOf returns how far a sequence can go from a position. Of MAXVALUE and the types of the columns that
-// the sequence feeds, by owning it or in their DEFAULT, the tightest counts.
+// RoomOf returns how close a sequence at the given position is to exhaustion. The limit is the tightest of the
+// sequence's own bound and the ranges of the columns that own the sequence or use it in their default.
 func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 	p := s.Params
 	r := Room{Limit: p.Max, Ends: !p.Cycle}
@@ -105,7 +107,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		if !narrow {
 			return
 		}
-		// A column that ends with the sequence is named as well: a wider sequence alone helps nobody.
+		// Report a column even if its limit equals the sequence's, because widening only the sequence would not
+		// help.
 		if p.Increment > 0 && most <= r.Limit || p.Increment < 0 && least >= r.Limit {
 			limit := max(least, min(most, r.Limit))
 			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit
@@ -121,11 +124,11 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 			r.Left++
 		}
 	}
-	r.Used = max(0, 1-float64(r.Left)/all(p)) // setval may have gone back to before START
+	r.Used = max(0, 1-float64(r.Left)/all(p)) // setval may have moved the sequence to before START
 	return r
 }
 
-// By returns what sets the limit: MAXVALUE, MINVALUE, or a column with its type.
+// By describes the source of the limit: "MAXVALUE", "MINVALUE", or a column name followed by its type.
 func (r Room) By(d *Database, s *Sequence) string {
 	t, ok := d.TableByOID(r.Table)
 	switch {
@@ -142,8 +145,8 @@ func (r Room) By(d *Database, s *Sequence) string {
 	return "MAXVALUE"
 }
 
-// Lasts returns in how many seconds the sequence has no value left, at the rate of about the last day. ends
-// is false if it does not end within ten thousand years.
+// TimeLeft returns the number of seconds until the sequence is exhausted at its daily average rate. ends is false
+// if it will not be exhausted within 10,000 years.
 func (r Room) Lasts(u *SequenceUse) (seconds float64, ends bool) {
 	if seconds = float64(r.Left) / u.Day; r.Left == 0 {
 		seconds = 0
@@ -151,7 +154,8 @@ func (r Room) Lasts(u *SequenceUse) (seconds float64, ends bool) {
 	return seconds, r.Ends && (r.Left == 0 || u.Day > 0) && seconds < 10_000*365*86400
 }
 
-// all returns how many values a lap has from START on, or the whole lap if START is not within it.
+// totalValues returns the number of values from START to the limit. If START is out of bounds, it returns the
+// number of values in the whole range.
 func all(p sequence.Params) float64 {
 	from := p.Min
 	if p.Increment < 0 {
@@ -163,7 +167,7 @@ func all(p sequence.Params) float64 {
 	return float64(p.StepsLeft(from)) + 1
 }
 
-// fedBy calls each with the columns that take their values from a sequence.
+// fedBy calls each for every column that owns the sequence or uses it in its default.
 func (d *Database) fedBy(s *Sequence, each func(t *Table, number int)) {
 	if t, ok := d.TableByOID(s.OwnedBy.Table); ok && int(s.OwnedBy.Column) <= len(t.Columns) && s.OwnedBy.Column > 0 {
 		each(t, int(s.OwnedBy.Column))

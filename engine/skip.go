@@ -6,20 +6,20 @@ import (
 	"seqd/engine/sequence"
 )
 
-// SequenceRate is the recorded use of a sequence, from which a restore or a recovery estimates how many
-// values were allocated after its data was written. It is not part of the replicated state.
+// SequenceRate is the recorded allocation rate of a sequence. A restore or recovery uses it to estimate how many
+// values were allocated after the data was written. It is not part of the replicated state.
 type SequenceRate struct {
 	ID       SequenceID
-	PerDay   uint64 // values per day, at the highest of the averages over the last minute, hour and day
-	Burst    uint64 // values allocated in about the day before the last use, however long ago that was
-	Observed uint64 // seconds for which statistics had been collected
+	PerDay   uint64 // values per day, using the highest of the minute, hour and day averages
+	Burst    uint64 // values allocated in roughly the 24 hours before the sequence was last used
+	Observed uint64 // length of the observation period, in seconds
 }
 
-// SkipEach advances every sequence by the number of values that steps returns for it. It is for a state
-// that is about to begin a new cluster, and is not a log entry. Branches of a database keep sharing
-// the positions that remain equal.
+// SkipEach advances each sequence by the number of values that steps returns for it. It is not a command and is not
+// replicated, so it may only be used on a state that will become the initial state of a new cluster. Branches of a
+// database continue to share the positions that remain equal.
 func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence.State) uint64) {
-	latest := map[*node[packed]]*node[packed]{} // the last result for each node
+	latest := map[*node[packed]]*node[packed]{} // most recent result for each input node
 	var skip func(db *Database, p *node[packed]) *node[packed]
 	skip = func(db *Database, p *node[packed]) *node[packed] {
 		next := *p
@@ -49,8 +49,8 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	}
 }
 
-// applySkipAll makes new tables of positions. It walks whole nodes, which takes a fraction of
-// the time that setting each position would. Nodes that databases share are done only once.
+// applySkipAll rebuilds the position trees node by node, which is much faster than setting each position
+// separately. A node that several databases share is processed only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 	done := skipper{index: index, steps: c.Steps, nodes: map[skipped]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {
@@ -67,8 +67,8 @@ type skipper struct {
 	nodes        map[skipped]*node[packed]
 }
 
-// skipped is a node of positions, and the node of definitions that covers it. The result depends
-// on both, since a branch may have changed the definitions alone.
+// skipKey is the memoization key of a skipper: a node of positions and the node of sequence definitions that covers
+// it. The result depends on both, because a branch may have changed only the definitions.
 type skipped struct {
 	positions *node[packed]
 	sequences *node[*Sequence]

@@ -10,29 +10,31 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Store is the replicated state: the catalog and the positions of all sequences.
-// It has no lock; raftfsm owns one. Equal logs give equal Stores.
+// Store is the replicated state: the catalog, the positions of all sequences, and the rows of all tables. It is not
+// safe for concurrent use; raftfsm.FSM provides the lock.
+//
+// Invariant: applying the same commands in the same order produces the same Store on every node.
 type Store struct {
 	catalog *Catalog
-	// positions has a table for each database, so that a database can be branched in
-	// constant time.
+	// positions holds a separate tree for each database, so that a database can be branched in constant time.
 	positions table[OID, dense[packed]]
-	// rows has the rows of tables, by database. They are not in the catalog, so that plans stay
-	// valid, and above all those that ask for values, when rows change.
+	// rows holds table rows, keyed by database and then by table. Rows are kept outside the catalog so that
+	// changing them does not invalidate cached plans, in particular those of nextval queries.
 	rows     table[OID, dense[*Rows]]
-	contents *Contents // what Contents has returned; nil if rows have changed since
-	// owner marks the nodes of positions that this Store may write in place. Snapshot and
-	// CreateDatabase share all nodes with a copy; they set owner to nil, so that the next
-	// write copies what is shared.
+	contents *Contents // cached result of Contents; nil after rows have changed
+	// owner marks the position nodes that this Store is allowed to modify in place.
+	//
+	// Invariant: a shared node is never marked with the current owner. Snapshot and CreateDatabase, which share all
+	// nodes with a copy, reset owner to nil so that the next write copies the nodes first.
 	owner *owner
 }
 
-// NewStore returns the state of a fresh cluster.
+// NewStore returns the initial state of a new cluster.
 func NewStore() *Store {
 	return &Store{catalog: NewCatalog()}
 }
 
-// Catalog returns the current definitions, immutable.
+// Catalog returns the current catalog, which is immutable.
 func (s *Store) Catalog() *Catalog { return s.catalog }
 
 // Position returns the replicated position of a sequence.
@@ -45,17 +47,18 @@ func (s *Store) Position(id SequenceID) (Position, bool) {
 	return p.unpack(), ok
 }
 
-// Snapshot returns a copy of the state in constant time. The Store may go on
-// changing; the copy does not.
+// Snapshot returns a copy of the state in constant time. Later changes to s do not affect the copy. Snapshot
+// modifies s, so it requires the same exclusive access as Apply.
 func (s *Store) Snapshot() *Store {
 	c := &Store{catalog: s.catalog, positions: s.positions.fork(), rows: s.rows.fork()}
-	// The copy shares its nodes with the Store, which must no longer write them in place.
+	// The Store now shares its nodes with the copy and must no longer modify them in place.
 	s.positions, s.rows, s.owner = c.positions.fork(), c.rows.fork(), nil
 	return c
 }
 
-// Apply executes the command at log position index. It panics on a type that it
-// does not know: a bug, since the codec decodes known ones only.
+// Apply executes the command at the given Raft log index. It is deterministic: the result and the new state depend
+// only on the previous state and the arguments. It panics on an unknown command type, which would be a bug because
+// the codec decodes only known types.
 func (s *Store) Apply(index uint64, c Command) Result {
 	switch c := c.(type) {
 	case *Reserve:
@@ -68,7 +71,7 @@ func (s *Store) Apply(index uint64, c Command) Result {
 		return s.applyCommit(index, c)
 	case *SkipAll:
 		s.applySkipAll(index, c)
-		return Result{} // no effects: everybody knows that all sequences are concerned
+		return Result{} // no effects are listed, because SkipAll always affects every sequence
 	case *CreateDatabase:
 		return s.applyCreateDatabase(index, c)
 	case *DropDatabase:
@@ -93,8 +96,7 @@ func (s *Store) setPosition(id SequenceID, p Position) {
 	s.positions.put(id.Database, t)
 }
 
-// writable returns the positions of a database for writing. The caller must put the result
-// back into s.positions.
+// writable returns a writable version of a database's positions. The caller must store it back in s.positions.
 func (s *Store) writable(database OID) dense[packed] {
 	if s.owner == nil {
 		s.owner = &owner{}
@@ -104,8 +106,8 @@ func (s *Store) writable(database OID) dense[packed] {
 	return t
 }
 
-// at returns a sequence and its position. It reports false if the sequence is gone, or its
-// position has another epoch.
+// at returns a sequence and its position. It returns false if the sequence does not exist or is not in the given
+// epoch.
 func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 	seq, ok := s.sequence(id)
 	if !ok {
@@ -125,7 +127,7 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 		}
 		block, state, err := sequence.Reserve(seq.Params, pos.State, item.Count)
 		if err != nil {
-			continue // at the limit: the allocator computes that itself
+			continue // the sequence is exhausted, which the allocator detects on its own
 		}
 		s.setPosition(item.ID, Position{State: state, Epoch: pos.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].Block = EffectReserved, block
@@ -159,7 +161,7 @@ func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 	return Result{Effects: []Effect{{Kind: EffectReset, ID: c.ID, Epoch: index, State: c.State}}}
 }
 
-// CheckSetVal refuses a value out of the sequence's bounds, with setval's error.
+// CheckSetVal returns setval's out-of-bounds error if v is outside the bounds of the sequence.
 func CheckSetVal(seq *Sequence, v int64) *sqlstate.Error {
 	if seq.Params.InBounds(v) {
 		return nil
@@ -168,8 +170,7 @@ func CheckSetVal(seq *Sequence, v int64) *sqlstate.Error {
 		"setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, seq.Name, seq.Params.Min, seq.Params.Max)
 }
 
-// LimitReached turns the error of sequence.Next into the one that nextval reports when a
-// sequence has reached its limit.
+// LimitReached converts an error from sequence.Next to the error that nextval reports for an exhausted sequence.
 func LimitReached(seq *Sequence, err error) *sqlstate.Error {
 	var limit *sequence.LimitError
 	if !errors.As(err, &limit) {
@@ -202,14 +203,14 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err != nil {
 		return Result{Err: err}
 	}
-	if len(c.Writes) > 0 { // or the catalog stays the same, so that nobody plans statements anew
+	if len(c.Writes) > 0 { // Without catalog changes, keep the old pointer so that cached plans stay valid.
 		s.catalog = v.c
 	}
 	s.commitRows(index, c, v, before)
 	return Result{Effects: s.commitPositions(index, c)}
 }
 
-// check refuses a write if its object has changed since the transaction saw it.
+// check rejects a write if its object has changed since the transaction read it.
 func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	k, next, expect := write(w)
 	o := v.get(k)
@@ -226,8 +227,7 @@ func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	return nil
 }
 
-// moved returns the position that an existing sequence has after a write. It returns nil if
-// position and epoch stay as they are.
+// moved returns the position of a sequence after put is applied, or nil if the position and epoch stay unchanged.
 func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
 	if put.Move == MoveTo || put.Expect == 0 || (put.Move == MoveSeen && put.Position == nil) {
 		return put.Position, nil
@@ -250,12 +250,13 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 		at.LogCount = 0
 	}
 	if !put.Sequence.Params.InBounds(at.LastValue) {
-		return nil, errConcurrentUpdate() // others have drawn values that the new bounds exclude
+		return nil, errConcurrentUpdate() // other sessions have advanced the sequence beyond the new bounds
 	}
 	return &at, nil
 }
 
-// exact returns the exact position of a sequence whose replicated position is pos.
+// exact returns the exact position of a sequence. It uses the entry in c.Exact if there is one for the current
+// epoch, and otherwise the replicated position pos.
 func (c *Commit) exact(oid OID, pos Position) sequence.State {
 	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
 	if ok && c.Exact[i].Epoch == pos.Epoch && c.Exact[i].ID.Database == c.Database {
@@ -264,7 +265,7 @@ func (c *Commit) exact(oid OID, pos Position) sequence.State {
 	return pos.State
 }
 
-// commitPositions stores the positions that a checked Commit sets.
+// commitPositions stores the sequence positions set by a validated Commit and returns its effects.
 func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 	effects := make([]Effect, 0, len(c.Writes))
 	for _, w := range c.Writes {
@@ -272,7 +273,7 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 		case *PutSequence:
 			id := SequenceID{c.Database, w.Sequence.OID}
 			e := Effect{Kind: EffectChanged, ID: id}
-			if state, _ := s.moved(c, w); state != nil { // check has refused errors
+			if state, _ := s.moved(c, w); state != nil { // Store.check has already rejected the commit if this fails.
 				s.setPosition(id, Position{State: *state, Epoch: index, Serial: index})
 				e = Effect{Kind: EffectReset, ID: id, Epoch: index, State: *state}
 			}
@@ -287,8 +288,8 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 	return effects
 }
 
-// applyCreateDatabase branches a database. The branch shares all objects and positions with
-// its template until one of the two changes them.
+// applyCreateDatabase creates a database as a branch of its template. The two share all objects, positions and rows
+// until one of them changes them (copy-on-write).
 func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	template, ok := s.catalog.DatabaseByOID(c.Template)
 	if !ok {
@@ -313,7 +314,7 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	s.catalog = v.c
 	shared, _ := s.positions.get(c.Template)
 	s.positions.put(info.OID, shared)
-	s.owner = nil // shared nodes must not be written in place
+	s.owner = nil // the nodes are now shared and must not be modified in place
 	if rows, ok := s.rows.get(c.Template); ok {
 		s.rows.put(info.OID, rows)
 	}

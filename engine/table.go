@@ -6,13 +6,15 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// table is an ordered map that forks in constant time: a fork and its origin
-// share their nodes until one of them writes.
+// table is an ordered copy-on-write map, not a SQL table. Forking takes constant time, because the fork shares its
+// nodes with the original until one of them is modified.
 type table[K cmp.Ordered, V any] struct{ m btree.Map[K, V] }
 
-// fork returns an independent copy. It only reads the receiver, so any number of goroutines
-// may fork a published table at once. They rely on a published table never being written
-// again: who wants to change it writes a fork.
+// fork returns a writable copy. It only reads the receiver, so any number of goroutines can fork a published table
+// concurrently.
+//
+// Invariant: the receiver is not modified while the fork is in use, because it still owns the shared nodes and
+// would modify them in place. To change a published table, modify a fork.
 func (t *table[K, V]) fork() table[K, V] {
 	local := t.m
 	return table[K, V]{*local.Copy()}
@@ -23,9 +25,9 @@ func (t *table[K, V]) put(k K, v V)      { t.m.Set(k, v) }
 
 func (t *table[K, V]) delete(k K) { t.m.Delete(k) }
 
-// all yields the entries in key order. Apply and snapshots must use no other order, so that
-// all nodes do the same.
+// all yields the entries in key order. Apply and snapshots must iterate only in this order, so that they are
+// deterministic.
 func (t *table[K, V]) all(yield func(K, V) bool) { t.m.Scan(yield) }
 
-// from yields the entries from key k on, in key order.
+// from yields the entries with keys greater than or equal to k, in key order.
 func (t *table[K, V]) from(k K, yield func(K, V) bool) { t.m.Ascend(k, yield) }

@@ -2,35 +2,33 @@ package engine
 
 import "strconv"
 
-// Temp holds the temporary objects of one session: a schema pg_temp_N with sequences, tables
-// and indexes. They are never written to the log. Over returns a catalog with these objects
-// in it. A Tx changes them, and KeepTemp keeps its changes when the transaction commits. A
-// nil *Temp has no objects.
+// Temp holds the temporary objects of one session: the schema pg_temp_N and its contents. They are never written to
+// the Raft log. Over returns a catalog that includes them. A Tx changes them, and Tx.KeepTemp saves the changes
+// after the transaction commits. A nil *Temp has no objects.
 //
-// The OIDs of temporary objects come from a range of their own. So a session can make one
-// without asking the leader, and it can't collide with what others commit.
+// Temporary objects use a separate OID range. A session can therefore allocate these OIDs without contacting the
+// leader, and they cannot collide with committed OIDs.
 type Temp struct {
 	database  OID
 	name      string
-	schema    OID // 0 until the schema is made
+	schema    OID // 0 until the schema is created
 	objects   []Object
 	at        map[Key]int // index in objects
 	positions map[OID]*PrivatePosition
-	rows      map[OID]*Rows // of tables
-	epoch     uint64        // counts private epochs, and the versions of temporary objects
+	rows      map[OID]*Rows // rows of each temporary table
+	epoch     uint64        // counter for private epochs and for the versions of temporary objects
 	next      OID
 
-	base, view *Catalog // the last argument of Over, and its result
+	base, view *Catalog // cached argument and result of the last call to Over
 }
 
-// NewTemp returns a Temp without objects. number is N in pg_temp_N, and no other session may
-// have the same one at the time.
+// NewTemp returns an empty Temp. number is the N in pg_temp_N and must be unique among concurrent sessions.
 func NewTemp(database OID, number int) *Temp {
 	return &Temp{database: database, name: "pg_temp_" + strconv.Itoa(number), at: map[Key]int{},
 		positions: map[OID]*PrivatePosition{}, next: FirstTemporaryOID}
 }
 
-// Empty tells whether there are no objects besides the schema.
+// Empty reports whether there are no temporary objects other than the schema.
 func (t *Temp) Empty() bool { return t == nil || t.schema == 0 || len(t.objects) == 1 }
 
 // AllocateOID returns an OID for a temporary object.
@@ -40,7 +38,7 @@ func (t *Temp) AllocateOID() OID {
 	return oid
 }
 
-// Schema is the schema's OID, 0 until it is made.
+// Schema returns the OID of the temporary schema, or 0 if it has not been created.
 func (t *Temp) Schema() OID {
 	if t == nil {
 		return InvalidOID
@@ -48,11 +46,11 @@ func (t *Temp) Schema() OID {
 	return t.schema
 }
 
-// Name is the schema's name.
+// Name returns the name of the temporary schema.
 func (t *Temp) Name() string { return t.name }
 
-// Make makes the schema if there is none yet, and shows it to the transaction. The schema
-// stays even if that transaction is rolled back.
+// Make creates the temporary schema if necessary, makes it visible to tx, and returns its OID. The schema remains
+// even if tx is rolled back.
 func (t *Temp) Make(tx *Tx) OID {
 	tx.temp = t
 	if t.schema == 0 {
@@ -67,7 +65,7 @@ func (t *Temp) Make(tx *Tx) OID {
 	return t.schema
 }
 
-// Position returns the position of a temporary sequence. The caller may change it in place.
+// Position returns the position of a temporary sequence. The caller may modify it in place.
 func (t *Temp) Position(oid OID) (*PrivatePosition, bool) {
 	if t == nil {
 		return nil, false
@@ -76,9 +74,8 @@ func (t *Temp) Position(oid OID) (*PrivatePosition, bool) {
 	return p, ok
 }
 
-// Over returns the catalog c with the temporary objects in it, or c itself if there are none. It
-// returns the same pointer for the same c until a temporary object changes, because cached
-// plans depend on the pointer.
+// Over returns the catalog c with the temporary objects added, or c itself if there are none. For the same c it
+// returns the same pointer until a temporary object changes, because cached plans are validated by that pointer.
 func (t *Temp) Over(c *Catalog) *Catalog {
 	if t == nil || t.schema == 0 {
 		return c
@@ -88,7 +85,7 @@ func (t *Temp) Over(c *Catalog) *Catalog {
 	}
 	v := open(c, t.database)
 	if v == nil {
-		return c // the database is gone
+		return c // the database was dropped
 	}
 	for _, o := range t.objects {
 		v.put(o)
@@ -97,14 +94,14 @@ func (t *Temp) Over(c *Catalog) *Catalog {
 	return t.view
 }
 
-// IsTemporary tells whether an OID is that of a temporary object.
+// IsTemporary reports whether oid belongs to a temporary object.
 func IsTemporary(oid OID) bool { return oid >= FirstTemporaryOID }
 
-// temporary tells whether a key belongs to a temporary object, or to a comment on one.
+// temporary reports whether k is the key of a temporary object or of a comment on one.
 func (k Key) temporary() bool { return IsTemporary(k.OID) }
 
-// KeepTemp keeps the transaction's changes of temporary objects. Call it when the transaction
-// has been committed.
+// KeepTemp saves the transaction's changes to temporary objects in the session's Temp. Call it after the
+// transaction has committed.
 func (t *Tx) KeepTemp() {
 	if t.temp == nil {
 		return
@@ -137,7 +134,7 @@ func (t *Temp) keep(o Object) {
 		t.objects[i] = o
 		return
 	}
-	if t.view != nil { // add the object here: otherwise Over would have to put all of them again
+	if t.view != nil { // Update the cached catalog, so that Over does not have to add all objects again.
 		v := open(t.view, t.database)
 		v.put(o)
 		t.view = v.c
@@ -146,7 +143,7 @@ func (t *Temp) keep(o Object) {
 	t.objects = append(t.objects, o)
 }
 
-// drop removes an object and those attached to it.
+// drop removes an object and the objects attached to it, such as comments.
 func (t *Temp) drop(gone Key) {
 	t.base, t.view = nil, nil
 	delete(t.positions, gone.OID)
@@ -168,8 +165,8 @@ func (t *Temp) reset(objects []Object) {
 	}
 }
 
-// Clear drops all objects except the schema, for DISCARD TEMP. No transaction may be open that
-// has changed temporary objects.
+// Clear drops all temporary objects except the schema, for DISCARD TEMP. It must not be called while a transaction
+// has uncommitted changes to temporary objects.
 func (t *Temp) Clear() {
 	if t.Empty() {
 		return

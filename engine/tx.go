@@ -7,49 +7,48 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Tx holds a transaction's private changes over a catalog. The transaction's own statements
-// see them. Nobody else does until the Commit built from them is applied. A Tx belongs to
-// one session and is not safe for concurrent use.
+// Tx holds a transaction's private changes on top of a catalog. The changes are visible only to the transaction
+// itself until its Commit command is applied. A Tx belongs to one session and is not safe for concurrent use.
 type Tx struct {
 	database OID
-	temp     *Temp    // the session's temporary objects; nil: it can have none
-	base     *Catalog // committed definitions, without temporary objects and writes
-	view     *Catalog // base with the temporary objects and the writes applied
-	writes   []Write  // at most one for each object; nil where one was taken back
+	temp     *Temp    // the session's temporary objects; may be nil
+	base     *Catalog // the committed catalog, without temporary objects or pending writes
+	view     *Catalog // base with the temporary objects and pending writes applied
+	writes   []Write  // pending writes, at most one per object; a discarded write leaves a nil element
 	at       map[Key]int
-	live     int  // how many writes are not nil
+	live     int  // number of non-nil elements in writes
 	shared   bool // the transaction has changed shared objects
 	private  map[OID]*PrivatePosition
-	epoch    uint64 // counts private epochs if there is no temp, whose counter is used else
+	epoch    uint64 // counter for private epochs; used only if temp is nil
 	undo     undo
-	rows     map[OID]*txRows // by table
-	// Interrupted is called before each change, so that a statement about many objects can
-	// be canceled. An error ends the statement. A nil func never interrupts.
+	rows     map[OID]*txRows // keyed by table OID
+	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
+	// canceled. If it returns an error, the change fails with that error.
 	Interrupted func() error
-	// attached has, for each object, the indexes of writes to objects that are dropped
-	// along with it. Some of these writes may have been taken back or undone since.
+	// attached maps an object to the indexes in writes of the objects that are dropped together with it, such as
+	// its comments. An index can be stale if the write was discarded or rolled back.
 	attached map[whole][]int
 }
 
-// PrivatePosition is the position of a sequence that only one session can use now: it is
-// temporary, or the session's transaction has created or altered it. In the second case a
-// rollback of the transaction also undoes nextval and setval.
+// PrivatePosition is the position of a sequence that only one session can currently use, either because the
+// sequence is temporary or because the session's open transaction created or altered it. In the second case,
+// rolling back the transaction also undoes nextval and setval.
 type PrivatePosition struct {
 	State sequence.State
-	// Epoch has its top bit set, which no committed epoch has. So a value cached under it
-	// is never taken for one of the committed sequence.
+	// Epoch always has its top bit set, unlike a committed epoch. Values cached from a private position are
+	// therefore never mistaken for values of the committed sequence.
 	Epoch uint64
-	// move and from become Move and From of the PutSequence that is committed.
+	// move and from are copied to PutSequence.Move and PutSequence.From at commit.
 	move Move
 	from sequence.State
-	// taken has values that the transaction has drawn, if it is kept who takes them (Run).
+	// taken holds the values that the transaction has allocated, if the sequence is audited (see AllocationRecord).
 	taken []sequence.Block
 }
 
-// mostTaken is how many blocks a PrivatePosition remembers.
+// maxTaken is the maximum number of blocks that a PrivatePosition records.
 const mostTaken = 1000
 
-// Took remembers values that the transaction has drawn.
+// Took records, for the allocation audit, that the transaction allocated the values in b.
 func (p *PrivatePosition) Took(b sequence.Block) {
 	last := len(p.taken) - 1
 	switch {
@@ -60,19 +59,19 @@ func (p *PrivatePosition) Took(b sequence.Block) {
 	}
 }
 
-// Taken returns what Took remembers.
+// Taken returns the blocks recorded by Took.
 func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 
 const privateEpoch = 1 << 63
 
-// Draw moves the position behind values that the transaction has handed out.
+// Advance updates the position after the transaction has allocated values. to is the position after the allocation.
 func (p *PrivatePosition) Draw(behind sequence.State) {
 	if p.State = behind; p.move == MoveNone {
 		p.move = MoveOn
 	}
 }
 
-// Set moves the position to where setval wants it.
+// Set sets the position for a setval call.
 func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to, MoveTo, to }
 
 // Begin starts a transaction in a database. temp holds the temporary objects of the session,
@@ -81,8 +80,8 @@ func Begin(c *Catalog, database OID, temp *Temp) *Tx {
 	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[whole][]int{}}
 }
 
-// Catalog returns the catalog as the transaction sees it. The pointer is a new one after
-// every change.
+// Catalog returns the catalog as the transaction sees it. The pointer changes whenever the transaction changes an
+// object.
 func (t *Tx) Catalog() *Catalog { return t.view }
 
 // Base returns the catalog without the transaction's changes, but with the temporary objects.
@@ -94,9 +93,9 @@ func (t *Tx) Database() *Database {
 	return db
 }
 
-// Refresh makes the transaction see a newer catalog below its own changes. PostgreSQL's
-// catalog lookups are not bound to a snapshot either. If others' changes contradict its
-// own, the transaction keeps the old catalog, and its commit will be refused.
+// Refresh rebases the transaction's changes onto the newer catalog c. This matches PostgreSQL, where catalog
+// lookups do not use the transaction's snapshot. If the changes conflict with c, the transaction keeps its old
+// catalog, and its commit will fail.
 func (t *Tx) Refresh(c *Catalog) {
 	if t.base == c {
 		return
@@ -119,13 +118,12 @@ func (t *Tx) Refresh(c *Catalog) {
 	t.base, t.view = c, v.c
 }
 
-// graft is a short way for Refresh: it puts the transaction's database as it is into the newer
-// catalog, instead of applying all writes again. That is right only if others have changed
-// nothing in this database, and the transaction nothing outside of it. Otherwise graft does
-// nothing and returns false.
+// graft is the fast path of Refresh. Instead of reapplying all writes, it inserts the transaction's version of its
+// database into the newer catalog. This is correct only if no other transaction has changed this database, and this
+// transaction has changed nothing outside it. Otherwise graft does nothing and returns false.
 func (t *Tx) graft(c *Catalog) bool {
 	if t.shared || t.temp.Schema() != 0 {
-		return false // with a temporary schema t.base may be nil, see Temp.Make
+		return false // with a temporary schema, t.base can be nil (see Temp.Make)
 	}
 	before, _ := t.base.DatabaseByOID(t.database)
 	if now, _ := c.DatabaseByOID(t.database); now == nil || now != before {
@@ -148,8 +146,7 @@ func (t *Tx) pending() []Write {
 	return list
 }
 
-// Private returns the private position of a sequence, if it has one. The caller may change
-// it in place.
+// Private returns the private position of a sequence, if it has one. The caller may modify it in place.
 func (t *Tx) Private(oid OID) (*PrivatePosition, bool) {
 	if p, ok := t.private[oid]; ok {
 		return p, true
@@ -157,18 +154,18 @@ func (t *Tx) Private(oid OID) (*PrivatePosition, bool) {
 	return t.temp.Position(oid)
 }
 
-// Dirty tells whether the transaction changed anything.
+// Dirty reports whether the transaction has pending writes, or has changed or depends on table rows.
 func (t *Tx) Dirty() bool { return t.live > 0 || len(t.rows) > 0 }
 
-// Commit returns the command that makes the changes permanent. It returns nil if there are
-// none, or only changes of temporary objects, which are kept by KeepTemp.
+// Commit returns the command that commits the transaction's changes, or nil if there is nothing to replicate.
+// Changes to temporary objects are not included; KeepTemp saves them.
 func (t *Tx) Commit() *Commit {
 	c := &Commit{Database: t.database}
 	if t.live > 0 {
 		c.Writes = make([]Write, 0, t.live)
 	}
 	for _, w := range t.writes {
-		if w == nil || w.key().temporary() { // nil: taken back
+		if w == nil || w.key().temporary() { // A nil write was discarded.
 			continue
 		}
 		if put, ok := w.(*PutSequence); ok {
@@ -187,9 +184,8 @@ func (t *Tx) Commit() *Commit {
 	return c
 }
 
-// place puts the transaction's position into a write. It always sets Position, which only
-// older formats of the log need for every Move: codec.Fit removes what the format in use
-// does without.
+// setPosition copies the transaction's private position into w. It sets Position for every Move, because older log
+// formats require it. codec.Fit later removes the fields that the cluster's format does not need.
 func (w *PutSequence) place(p *PrivatePosition) {
 	state := p.State
 	w.Position = &state
@@ -201,7 +197,7 @@ func (w *PutSequence) place(p *PrivatePosition) {
 
 // NewSequence describes a sequence for CreateSequence.
 type NewSequence struct {
-	OID         OID // fresh, from the leader's counter
+	OID         OID // an unused OID, allocated by the leader
 	Schema      OID
 	Name        string
 	Owner       OID
@@ -211,7 +207,7 @@ type NewSequence struct {
 	OwnedBy     OwnedBy
 }
 
-// CreateSequence adds a sequence. It refuses a taken name.
+// CreateSequence adds a sequence. It fails if the name is already in use.
 func (t *Tx) CreateSequence(n NewSequence) error {
 	err := t.put(&PutSequence{Sequence: Sequence{
 		OID: n.OID, Schema: n.Schema, Name: n.Name, Owner: n.Owner, Persistence: n.Persistence, Params: n.Definition.Params,
@@ -224,8 +220,8 @@ func (t *Tx) CreateSequence(n NewSequence) error {
 	return nil
 }
 
-// AlterSequence replaces the options of a sequence and begins a new epoch. d must have been
-// computed from the exact position at.
+// AlterSequence replaces the options of a sequence and starts a new epoch. at must be the sequence's exact
+// position, and d must have been computed from it.
 func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	next := *seq
 	next.Params = d.Params
@@ -244,8 +240,8 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	return nil
 }
 
-// ReplaceSequence changes the name, schema, owner or persistence of a sequence. The position
-// stays, so next must have the same options as old.
+// ReplaceSequence changes the name, schema, owner or persistence of a sequence. The position is unchanged, so next
+// must have the same Params as old.
 func (t *Tx) ReplaceSequence(old *Sequence, next Sequence) error {
 	return t.put(&PutSequence{Sequence: next, Expect: old.Version})
 }
@@ -256,9 +252,9 @@ func (t *Tx) DropSequence(seq *Sequence) error {
 	return t.put(&DropSequence{OID: seq.OID, Expect: seq.Version})
 }
 
-// Put creates an object, or replaces the one that the transaction sees under its key. A
-// *Sequence must exist already, and keeps its position. Put refuses a taken name. References
-// to other objects are checked only when the Commit is applied.
+// Put creates an object, or replaces the object with the same key. It fails if the name is already in use. A
+// *Sequence must already exist, and keeps its position. References to other objects are checked only when the
+// Commit is applied.
 func (t *Tx) Put(o Object) error {
 	var expect uint64
 	old := t.Get(o.Key())
@@ -274,8 +270,8 @@ func (t *Tx) Put(o Object) error {
 	return t.put(&Put{Object: o.at(0), Expect: expect})
 }
 
-// PutAll is Put for new definitions of many existing objects. It applies them in one step,
-// which costs much less than one Put for each.
+// PutAll replaces the definitions of many existing objects in one step, which is much faster than calling Put for
+// each.
 func (t *Tx) PutAll(objects []Object) error {
 	writes := make([]Write, 0, len(objects))
 	for _, o := range objects {
@@ -292,8 +288,8 @@ func (t *Tx) PutAll(objects []Object) error {
 	return t.put(writes...)
 }
 
-// Drop removes an object, and what the Write of the same name removes with it. It does
-// nothing if there is no such object.
+// Drop removes an object and the objects attached to it, as described for the type Drop. It does nothing if the
+// object does not exist.
 func (t *Tx) Drop(k Key) error {
 	old := t.Get(k)
 	if old == nil {
@@ -309,7 +305,7 @@ func (t *Tx) Drop(k Key) error {
 	return t.put(&Drop{Key: k, Expect: old.version()})
 }
 
-// Get returns the object that the transaction sees under a key, nil if none.
+// Get returns the object with key k as the transaction sees it, or nil if there is none.
 func (t *Tx) Get(k Key) Object {
 	return t.view.Object(t.Database(), k)
 }
@@ -318,15 +314,15 @@ func (t *Tx) Get(k Key) Object {
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
 	epoch := &t.epoch
 	if t.temp != nil {
-		epoch = &t.temp.epoch // this counter outlives the transaction: epochs must not come again
+		epoch = &t.temp.epoch // this counter outlives the transaction, so the session never reuses an epoch
 	}
 	*epoch++
 	p.Epoch = privateEpoch | *epoch
 	t.setPrivate(oid, p)
 }
 
-// put applies writes to the view, and adds them to those to commit. Each must be about
-// another object.
+// put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must
+// be for a different object.
 func (t *Tx) put(writes ...Write) error {
 	if t.Interrupted != nil {
 		if err := t.Interrupted(); err != nil {
@@ -347,8 +343,7 @@ func (t *Tx) put(writes ...Write) error {
 	return nil
 }
 
-// note adds a write to those to commit. An earlier write of the same object is replaced by
-// one that does what both did.
+// record adds w to the pending writes. If there already is a write for the same object, the two are combined.
 func (t *Tx) note(w Write) {
 	k := w.key()
 	if i, ok := t.at[k]; ok {
@@ -361,9 +356,9 @@ func (t *Tx) note(w Write) {
 	}
 }
 
-// fold joins two writes of one object into one. The result expects the version that the
-// transaction saw before the first of them, because that is what the commit has to check.
-// It is nil if the object was created and dropped again.
+// fold combines two writes of the same object into one. The result expects the version that the transaction saw
+// before the first write, because the commit must be checked against that version. fold returns nil if the
+// transaction created the object and then dropped it.
 func fold(earlier, next Write) Write {
 	_, before, expect := write(earlier)
 	switch next := next.(type) {
@@ -379,7 +374,7 @@ func fold(earlier, next Write) Write {
 		return &Put{Object: next.Object, Expect: expect}
 	}
 	if before != nil && expect == 0 {
-		return nil // created and dropped: nobody else ever saw it
+		return nil // created and dropped before any other transaction could see it
 	}
 	if k := next.key(); isSequence(before) {
 		return &DropSequence{OID: k.OID, Expect: expect}

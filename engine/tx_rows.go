@@ -5,23 +5,24 @@ import (
 	"slices"
 )
 
-// txRows are the rows of a table that a transaction has changed, or relies on.
+// txRows is a transaction's state for a table whose rows it has changed or depends on.
 type txRows struct {
-	seen *Rows // as the transaction found them committed; nil: there were none
-	now  *Rows // as the transaction sees them
-	// written tells that nobody has got now since it was forked, so that it can be changed in place.
+	seen *Rows // the committed rows on which the changes are based; nil if there were none
+	now  *Rows // the rows including the transaction's changes
+	// unshared is set if now has not been returned to a caller or saved since it was forked, so that it can be
+	// modified in place.
 	written bool
-	// whole tells that the transaction has the table to itself: see RelyOn. Otherwise seen follows what
-	// others commit.
+	// exclusive is set if the transaction has locked the whole table (see RelyOn). Otherwise Follow updates seen as
+	// other transactions commit.
 	whole bool
-	// rewritten tells that all rows are the transaction's own, as after TRUNCATE.
+	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
 	rewritten bool
-	// dropped reports that the transaction itself has dropped the table.
+	// dropped is set if the transaction itself has dropped the table.
 	dropped bool
 }
 
-// over returns what the transaction's changes make of other committed rows than it has seen. It returns
-// false if they don't go together: a row was changed on both sides, or a number given twice.
+// over returns the result of rebasing the transaction's changes from r.seen onto committed. It returns false on a
+// conflict, that is, if both sides changed the same row or used the same row number.
 func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
 		return committed, true
@@ -42,8 +43,8 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	return rows, ok
 }
 
-// Rows returns the rows of a table as the transaction sees them. It returns false if the
-// transaction neither changed them nor relies on them: then the newest committed ones count.
+// Rows returns the rows of a table as the transaction sees them. It returns false if the transaction has neither
+// changed them nor depends on them. The caller must then use the committed rows.
 func (t *Tx) Rows(table OID) (*Rows, bool) {
 	if r := t.rows[table]; r != nil {
 		r.written = false
@@ -52,9 +53,9 @@ func (t *Tx) Rows(table OID) (*Rows, bool) {
 	return t.temp.Rows(table)
 }
 
-// Follow makes the transaction see the newest committed rows of a table below its own changes. Whoever
-// calls it has the table locked against DDL, and locks each row before it changes it. If a lock was lost,
-// Follow may fail with 40001.
+// Follow rebases the transaction's changes to a table onto the newest committed rows. The caller must hold a lock
+// that blocks DDL on the table, and must lock each row before changing it. If a lock was lost, Follow can fail with
+// 40001 (serialization_failure).
 func (t *Tx) Follow(table OID, newest *Rows) error {
 	r := t.rows[table]
 	switch {
@@ -73,8 +74,8 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 	return nil
 }
 
-// RelyOn is Follow for a transaction that has the table to itself, by a lock. In case that the lock is
-// lost, the commit is refused if the rows have changed by then.
+// RelyOn is like Follow, but for a transaction that has locked the whole table against other writers. In case that
+// lock is lost, the commit is rejected if the table's rows have changed in the meantime.
 func (t *Tx) RelyOn(table OID, newest *Rows) error {
 	if IsTemporary(table) {
 		newest, _ = t.temp.Rows(table)
@@ -84,16 +85,17 @@ func (t *Tx) RelyOn(table OID, newest *Rows) error {
 	return err
 }
 
-// Has tells whether Follow or RelyOn was called for a table, and whole whether it was RelyOn.
+// Has reports whether Follow or RelyOn was called for a table. exclusive reports whether RelyOn was called.
 func (t *Tx) Has(table OID) (has, whole bool) {
 	r := t.rows[table]
 	return r != nil, r != nil && r.whole
 }
 
-// Rewritten tells whether the transaction has removed or rewritten all rows of a table.
+// Rewritten reports whether the transaction has truncated or rewritten a table.
 func (t *Tx) Rewritten(table OID) bool { return t.rows[table] != nil && t.rows[table].rewritten }
 
-// Over returns the rows of a table as the transaction sees them in a snapshot that has these committed ones.
+// Over returns the rows of a table with the transaction's changes applied on top of committed, which holds the
+// table's rows in some snapshot.
 func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 	r := t.rows[table]
 	if r == nil {
@@ -106,7 +108,8 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 	return rows, nil
 }
 
-// writable returns rows that may be changed in place. Follow or RelyOn must have been called before.
+// writable returns the table's rows in a form that can be modified in place. Follow or RelyOn must have been called
+// for the table.
 func (t *Tx) writable(table OID) *Rows {
 	r := t.rows[table]
 	if !r.written {
@@ -115,15 +118,17 @@ func (t *Tx) writable(table OID) *Rows {
 	return r.now
 }
 
-// Insert adds a row to a table, and returns it. RelyOn must have been called for the table.
+// Insert adds a row with the given values to a table and returns it. RelyOn must have been called for the table.
 func (t *Tx) Insert(table OID, values string) Row {
 	row, _ := t.Add(table, Row{Values: values})
 	return row
 }
 
-// Add adds a row to a table, and returns it. A new version of a row has that row's ID as its Origin. After
-// Follow the row must have a number from the leader, and Add returns false if an old row still has it.
-// After RelyOn it gets the next one.
+// Add adds a row to a table and returns the stored row. For a new version of an existing row, row.Origin must be
+// the existing row's ID.
+//
+// After Follow, row.Number must have been allocated by the leader, and Add returns false if an older row still uses
+// that number. After RelyOn, Add assigns the next free number itself.
 func (t *Tx) Add(table OID, row Row) (Row, bool) {
 	r, x := t.writable(table), t.rows[table]
 	if x.whole {
@@ -141,7 +146,7 @@ func (t *Tx) Add(table OID, row Row) (Row, bool) {
 	return row, true
 }
 
-// Rewrite gives a row other values, in its place. RelyOn must have been called for the table.
+// Rewrite replaces the values of a row without changing its number. RelyOn must have been called for the table.
 func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r := t.writable(table)
 	next := r.Next
@@ -151,11 +156,12 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r.Next, t.rows[table].rewritten = next, true
 }
 
-// Recast is called before the rows of a table get columns of other types: from then on nobody compares
-// them with the committed ones. RelyOn must have been called for the table.
+// Recast must be called before a table's column types change. It makes Rows.Committed return nil, so that the new
+// rows are never compared with committed rows in the old encoding. RelyOn must have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 
-// Made tells whether the transaction itself has written a row that it sees in a table that it changes.
+// Made reports whether the transaction itself wrote row. The row must be visible to the transaction, and Follow or
+// RelyOn must have been called for the table.
 func (t *Tx) Made(table OID, row Row) bool { return !t.rows[table].seen.Has(row) }
 
 // Delete removes a row. Follow or RelyOn must have been called for the table.
@@ -168,7 +174,7 @@ func (t *Tx) Truncate(table OID) {
 	t.rows[table].rewritten = true
 }
 
-// rowChanges returns what the commit does to rows, by table.
+// rowChanges returns the row changes to commit, ordered by table OID.
 func (t *Tx) rowChanges() (list []ChangeRows) {
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
@@ -192,13 +198,13 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		list = append(list, c)
 	}
 	if t.live == 0 && !slices.ContainsFunc(list, func(c ChangeRows) bool { return c.Touch }) {
-		return nil // the transaction has only read
+		return nil // read-only transaction
 	}
 	return list
 }
 
-// redefines tells whether the transaction has changed what the rows of a table may be like: its
-// columns, its constraints, its unique indexes, or the domains of columns.
+// redefines reports whether the transaction may have changed which rows are valid for a table, by changing its
+// columns, constraints or unique indexes, or by altering a domain.
 func (t *Tx) redefines(table OID) bool {
 	for _, w := range t.writes {
 		put, ok := w.(*Put)
@@ -223,7 +229,7 @@ func (t *Tx) redefines(table OID) bool {
 	return false
 }
 
-// savedRows returns the rows as they are, for a savepoint.
+// savedRows returns a copy of the transaction's row state for a savepoint.
 func (t *Tx) savedRows() map[OID]txRows {
 	saved := make(map[OID]txRows, len(t.rows))
 	for table, r := range t.rows {
@@ -233,7 +239,7 @@ func (t *Tx) savedRows() map[OID]txRows {
 	return saved
 }
 
-// restoreRows goes back to a savepoint.
+// restoreRows restores the row state saved by savedRows.
 func (t *Tx) restoreRows(saved map[OID]txRows) {
 	clear(t.rows)
 	for table, r := range saved {
@@ -252,7 +258,7 @@ func (t *Temp) Rows(table OID) (*Rows, bool) {
 	return t.rows[table], true
 }
 
-// keepRows keeps the rows of temporary tables of a transaction that has been committed.
+// keepRows saves a committed transaction's changes to the rows of temporary tables.
 func (t *Temp) keepRows(changed map[OID]*txRows) {
 	for table, r := range changed {
 		if !IsTemporary(table) {

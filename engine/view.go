@@ -2,47 +2,49 @@ package engine
 
 import "slices"
 
-// View makes a Table a view: it has no rows of its own, but those of a query. The query is kept as it was
-// written, together with what its names meant then. So it means the same after a rename, and under any
-// search_path.
+// View holds the definition of a Table that is a view. The query is stored as written, together with the objects
+// that its names resolved to when the view was created. Its meaning therefore does not change when objects are
+// renamed, and does not depend on search_path.
 type View struct {
-	Rule  OID // of its row in pg_rewrite
+	Rule  OID // OID of the view's row in pg_rewrite
 	Query string
-	// Escapes tells that backslashes in the literals of Query are escapes: standard_conforming_strings was off.
+	// Escapes is set if backslashes in the string literals of Query are escape characters, because
+	// standard_conforming_strings was off.
 	Escapes  bool
 	Bindings []Binding
 	Uses     []Use
 	Options  []Parameter // pg_class.reloptions
 }
 
-// BindingKind is what a Binding is about.
+// BindingKind identifies what a Binding describes.
 type BindingKind byte
 
 // Kinds of bindings.
 const (
 	BindRelation BindingKind = 'r'
 	BindType     BindingKind = 't'
-	BindFunction BindingKind = 'f' // of an extension
+	BindFunction BindingKind = 'f' // a function of an extension
 	BindLiteral  BindingKind = 'l'
-	BindSetting  BindingKind = 's' // by which literals are read
+	BindSetting  BindingKind = 's' // a setting that affects how literals are parsed
 )
 
-// Binding is what a name or a literal in a view's query meant when the view was made.
+// Binding records what a name or literal in a view's query resolved to when the view was created.
 type Binding struct {
 	Kind    BindingKind
 	Written string
-	OID     OID // the relation or the type, or the type of a literal
-	// Value is the name that the schema of a relation had. For a literal it is a text that depends on no
-	// name, setting or clock.
+	OID     OID // OID of the relation or type; for a literal, the OID of its type
+	// Value is, for a relation, the name that its schema had when the view was created. For a literal, it is a
+	// canonical text that does not depend on names, settings or the current time.
 	Value string
-	// Columns are the names that the columns of a table or view had, by their numbers: "" for a dropped one.
+	// Columns holds the column names that the table or view had when the view was created, in column number order.
+	// Dropped columns are "".
 	Columns []string
 }
 
-// Use is something that a view depends on: a relation, a column, a type, a primary key or an extension.
+// Use is a dependency of a view on a relation, column, type, primary key or extension.
 type Use struct {
 	Ref
-	Type OID // that a column must keep
+	Type OID // for a column, its type, which must not change
 }
 
 // Option returns the value of an option, "" if it is not set.
@@ -55,7 +57,7 @@ func (v *View) Option(name string) string {
 	return ""
 }
 
-// Needs tells whether the view depends on r, or on a column of it.
+// Needs reports whether the view depends on r or on one of r's columns.
 func (v *View) Needs(r Ref) bool {
 	return slices.ContainsFunc(v.Uses, func(u Use) bool {
 		return u.Class == r.Class && u.OID == r.OID && (r.Sub == 0 || u.Sub == r.Sub)
@@ -76,7 +78,7 @@ func (v *View) size() int {
 	return n
 }
 
-// viewUses returns what a view depends on, and nothing for a table.
+// viewUses returns the dependencies of a view, or nil for an ordinary table.
 func (t *Table) viewUses() []Use {
 	if t.View == nil {
 		return nil
@@ -84,7 +86,7 @@ func (t *Table) viewUses() []Use {
 	return t.View.Uses
 }
 
-// ViewsOn yields the views that depend on an object, or on a column of it.
+// ViewsOn yields the views that depend on an object or on one of its columns.
 func (d *Database) ViewsOn(oid OID, yield func(*Table) bool) {
 	d.viewed.of(oid, func(view OID) bool {
 		t, _ := d.tables.get(view)
@@ -103,8 +105,8 @@ func (d *Database) dependentViews(r Ref) (list []dependent) {
 	return list
 }
 
-// HasAll tells whether all is there that a view depends on. Only a temporary view can lose something, since
-// other sessions don't know of it.
+// HasAll reports whether all dependencies of a view exist. Only a temporary view can lose a dependency, because it
+// is invisible to the other sessions that might drop one.
 func (d *Database) HasAll(v *View) bool {
 	return !slices.ContainsFunc(v.Uses, func(u Use) bool { return !d.has(u) })
 }
@@ -127,8 +129,8 @@ func (d *Database) has(u Use) (ok bool) {
 	return ok
 }
 
-// viewsSound tells whether the views on a relation have all that they need, and so has the relation if it
-// is a view.
+// viewRefsExist reports whether all dependencies still exist for every view that depends on t, and for t itself if
+// it is a view.
 func (d *Database) viewsSound(t *Table) bool {
 	ok := t.View == nil || d.HasAll(t.View)
 	d.ViewsOn(t.OID, func(above *Table) bool {

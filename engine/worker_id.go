@@ -7,64 +7,66 @@ import (
 	"strings"
 )
 
-// WorkerID is a number of a pool that somebody has leased (seqd.lease). It has no record of its own: it
-// is kept as a security label on itself, as an Extension is, so that all nodes can read it.
+// WorkerID is a number leased from a named pool with seqd.lease. Like an Extension, it has no record type of its
+// own and is stored as a security label, which nodes of every release can store and replicate.
 //
-// The state says who has it, and how long it is kept without being renewed, but not until when: the
-// leader alone measures time (raftfsm/workers).
+// The replicated state holds the holder and the duration of the lease, but not its expiry time. Only the leader
+// measures time (see raftfsm/workers).
 type WorkerID struct {
 	Pool   string
-	Number int64 // from 0 up; LastToken is below
-	Token  int64 // greater than that of every ID that was leased in the database before
-	Millis int64 // how long it is kept without being renewed
+	Number int64 // 0 or greater, except for LastToken
+	Token  int64 // fencing token, greater than all earlier tokens in the database
+	Millis int64 // lease duration in milliseconds
 	Holder Holder
 }
 
-// Holder tells people who has a WorkerID.
+// Holder describes, for display, a session that holds a worker ID or allocated values. The field names are part of
+// a stored JSON format.
 type Holder struct{ Role, Application, Address string }
 
-// LastToken is the Number of the record, in the pool without a name, that keeps the last token. It
-// outlives the IDs that are released.
+// LastToken is the Number of a special record, in the pool named "", that stores the most recently issued token. It
+// keeps tokens increasing even after all worker IDs have been released.
 const LastToken = -1
 
-// WorkerRequest is what a session asks the leader for.
+// WorkerRequest is a worker ID operation that a session sends to the leader.
 type WorkerRequest struct {
 	Do WorkerAction
-	// ID has the Pool and, for WorkerLease, Millis and Holder. For WorkerRenew and WorkerRelease it has
-	// the Number and the Token.
+	// ID holds the arguments. WorkerLease uses Pool, Millis and Holder. WorkerRenew and WorkerRelease use Pool,
+	// Number and Token.
 	ID WorkerID
 }
 
-// WorkerAction is what to do with worker IDs.
+// WorkerAction is the operation of a WorkerRequest.
 type WorkerAction byte
 
-// The actions. Their numbers are on the wire between nodes.
+// Worker ID operations. The values are part of the protocol between nodes and must not change.
 const (
-	WorkerLease   WorkerAction = 1 // the lowest number that is free; the answer has it
-	WorkerRenew   WorkerAction = 2 // an error if somebody else may have it
-	WorkerRelease WorkerAction = 3 // the answer has the ID if it was still leased
-	WorkerList    WorkerAction = 4 // all of the database
+	WorkerLease   WorkerAction = 1 // leases and returns the lowest free number
+	WorkerRenew   WorkerAction = 2 // extends the lease; fails if the ID may have been leased to another holder
+	WorkerRelease WorkerAction = 3 // ends the lease; returns the ID if it was still leased
+	WorkerList    WorkerAction = 4 // returns all worker IDs in the database
 )
 
-// LeasedID is a WorkerID, and how much of its time is left.
+// LeasedID is a WorkerID together with the remaining time of its lease.
 type LeasedID struct {
 	WorkerID
-	Remaining int64 // milliseconds; 0: it may go to somebody else soon
+	Remaining int64 // in milliseconds; 0 means that the ID may soon be leased to another holder
 }
 
-// workerOID returns the OID under which a worker ID is kept. Several may share one.
+// workerOID returns the OID under which a worker ID is stored. It is a hash, so several worker IDs can share an
+// OID.
 func workerOID(pool string, number int64) OID {
 	return firstExtensionOID + OID(crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %s", number, pool)))%extensionOIDs
 }
 
-// Object returns what is stored of the ID.
+// Object returns the security label that stores the worker ID.
 func (w *WorkerID) Object() *SecurityLabel {
 	return &SecurityLabel{Class: ClassWorkerID, OID: workerOID(w.Pool, w.Number),
 		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool,
 		Label:    fmt.Sprintf("%d %d %q %q %q", w.Token, w.Millis, w.Holder.Role, w.Holder.Application, w.Holder.Address)}
 }
 
-// WorkerID returns the worker ID that the label stands for, nil if it is another label.
+// WorkerID returns the worker ID stored in the label, or nil if the label does not store one.
 func (l *SecurityLabel) WorkerID() *WorkerID {
 	if l.Class != ClassWorkerID {
 		return nil
@@ -85,26 +87,26 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 		if err != nil {
 			return nil
 		}
-		*to, _ = strconv.Unquote(quoted) // it has been checked
+		*to, _ = strconv.Unquote(quoted) // QuotedPrefix has validated the string
 		rest = strings.TrimPrefix(rest[len(quoted):], " ")
 	}
 	return w
 }
 
-// Internal tells whether the label stands for an object that has no record of its own. Users don't see
-// such labels.
+// Internal reports whether the label stores seqd's own data: an extension, a worker ID or allocation audit data.
+// Such labels are hidden from users.
 func (l *SecurityLabel) Internal() bool {
 	return l.Class == ClassExtension || l.Class == ClassWorkerID || strings.HasPrefix(l.Provider, runsProvider)
 }
 
-// Bookkeeping reports whether k is the key of a worker ID or of an audit record. seqd writes these
-// objects by itself, and no statement resolves a name by them.
+// Bookkeeping reports whether k is the key of a worker ID or of allocation audit data. seqd writes these objects
+// itself, and they play no part in name resolution.
 func (k Key) Bookkeeping() bool {
 	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, runsProvider))
 }
 
-// WorkerIDs yields the worker IDs of all pools, and the record with LastToken, with the versions of
-// their objects.
+// WorkerIDs yields the worker IDs of all pools, including the LastToken record. Each is yielded with the Version of
+// the label that stores it.
 func (d *Database) WorkerIDs(yield func(w *WorkerID, version uint64) bool) {
 	d.internalLabels(func(l *SecurityLabel) bool {
 		w := l.WorkerID()
@@ -112,7 +114,7 @@ func (d *Database) WorkerIDs(yield func(w *WorkerID, version uint64) bool) {
 	})
 }
 
-// WorkerID returns a worker ID that is leased, and the version of its object.
+// WorkerID returns a leased worker ID and the Version of the label that stores it, or nil if the ID is not leased.
 func (d *Database) WorkerID(pool string, number int64) (w *WorkerID, version uint64) {
 	if l, ok := d.notes.find((&WorkerID{Pool: pool, Number: number}).Object().Key()).(*SecurityLabel); ok {
 		return l.WorkerID(), l.Version

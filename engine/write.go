@@ -2,19 +2,18 @@ package engine
 
 import "seqd/protocol/sqlstate"
 
-// errConcurrentUpdate refuses a transaction because another one has changed the same
-// objects, or what they refer to.
+// errConcurrentUpdate returns the error for a transaction that conflicts with a concurrent change to the same
+// objects or to objects that they refer to.
 func errConcurrentUpdate() *sqlstate.Error {
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 }
 
-// ErrRelationExists is the error for a relation's name that is taken.
+// ErrRelationExists returns the error for a duplicate relation name.
 func ErrRelationExists(name string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.DuplicateTable, "relation \"%s\" already exists", name)
 }
 
-// ErrExists is the error for the name of a role, schema, database or relation that
-// is taken.
+// ErrExists returns the error for a duplicate role, schema, type, database or relation name.
 func ErrExists(class Class, name string) *sqlstate.Error {
 	switch class {
 	case ClassRole:
@@ -39,8 +38,8 @@ func (t *Tx) Outdated(o Object) bool {
 	return now == nil || now.version() != o.version()
 }
 
-// write takes a Write apart. o is the new object, nil if the write drops it. expect is the
-// version that the old object must have, 0 if there must be no old one.
+// write returns the components of a Write. o is the new object, or nil for a drop. expect is the version that the
+// existing object must have, or 0 if the object must not exist.
 func write(w Write) (k Key, o Object, expect uint64) {
 	switch w := w.(type) {
 	case *PutSequence:
@@ -63,10 +62,11 @@ func SizeOf(w Write) int {
 	return 0
 }
 
-// apply executes writes, and returns the objects that they replaced or dropped, nil for a new
-// one. It does not check versions. Tx uses it for the transaction's private view, Store for
-// the commit, so that a transaction sees what will be committed. All changed objects give
-// up their names before any gets a new one, so that a transaction may swap two names.
+// apply executes writes without checking versions. For each write, it returns the object that was replaced or
+// dropped, or nil if the object is new. Both Tx and Store use it, so a transaction sees exactly the state that it
+// will commit.
+//
+// All old names are released before any new name is claimed, so a transaction can swap two names.
 func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Error) {
 	before := make([]Object, len(writes))
 	for i, w := range writes {
@@ -86,8 +86,8 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			v.detachChecks(typ, now)
 		}
 	}
-	// Schemas come back before what lies in them, because admit looks for its schema: the
-	// loop above has removed it if it is changed, too.
+	// Insert schemas before their contents. checkInsert requires an object's schema to exist, and the loop above
+	// removed the schema if it is also being changed.
 	for _, within := range []bool{false, true} {
 		for i, w := range writes {
 			_, o, _ := write(w)
@@ -107,7 +107,7 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 	return before, nil
 }
 
-// inSchema tells whether an object has a name within a schema.
+// inSchema reports whether o is a relation or a type, which belong to a schema.
 func inSchema(o Object) bool {
 	switch o.(type) {
 	case Relation, *Type:
@@ -116,10 +116,9 @@ func inSchema(o Object) bool {
 	return false
 }
 
-// keepsPlace tells whether a new definition of a sequence leaves the indexes as they are:
-// schema, name and owning column are the same. (A definition that is too large is left to
-// admit.) Then apply can skip the indexes, which pays because one statement may change a
-// million sequences.
+// keepsIndexKeys reports whether two objects are versions of a sequence with the same schema, name and owning
+// column. apply then skips updating the lookup indexes, which matters because one statement can change a million
+// sequences. It returns false for an oversized definition, so that checkInsert rejects it.
 func keepsPlace(was, is Object) bool {
 	old, ok := was.(*Sequence)
 	if !ok {
@@ -129,7 +128,7 @@ func keepsPlace(was, is Object) bool {
 	return ok && now.Schema == old.Schema && now.Name == old.Name && now.OwnedBy == old.OwnedBy && now.size() <= maxObjectSize
 }
 
-// admit refuses an object whose name is taken, whose schema or database is gone, or that is
+// checkInsert rejects an object if its name is already in use, its schema or database no longer exists, or it is
 // too large.
 func (v *draft) admit(o Object) *sqlstate.Error {
 	taken, name := false, ""
@@ -141,7 +140,7 @@ func (v *draft) admit(o Object) *sqlstate.Error {
 		name = o.Name
 		_, taken = v.c.databaseNames.get(name)
 		if _, ok := v.c.databases.get(o.OID); !ok {
-			return errConcurrentUpdate() // dropped by another session: a Put can't create a database
+			return errConcurrentUpdate() // another session dropped the database, and a Put cannot create one
 		}
 	case *Schema:
 		name = o.Name
@@ -170,9 +169,9 @@ func (v *draft) admit(o Object) *sqlstate.Error {
 	return nil
 }
 
-// settled checks references after all writes were applied. It refuses the transaction if an
-// object refers to something that is gone, or if something still refers to a dropped
-// object. Both happen when another transaction commits first. before is what apply returned.
+// checkReferences checks referential integrity after all writes have been applied. It rejects the transaction if a
+// written object refers to a missing object, or if a dropped object is still referenced. Either can happen when a
+// concurrent transaction commits first. before is the result of apply.
 func (v *draft) settled(writes []Write, before []Object) *sqlstate.Error {
 	for i, w := range writes {
 		k, o, _ := write(w)
@@ -188,7 +187,7 @@ func (v *draft) settled(writes []Write, before []Object) *sqlstate.Error {
 	return nil
 }
 
-// used tells whether anything still refers to the dropped object was, whose key is k.
+// used reports whether any object still refers to the dropped object was, whose key is k.
 func (v *draft) used(k Key, was Object) (used bool) {
 	if (k.Class == ClassRelation || k.Class == ClassType || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
 		return true
@@ -213,7 +212,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 	return used
 }
 
-// sound refuses an object that refers to something that does not exist.
+// checkObject rejects an object that is temporary, has a dangling reference, or creates a circular role membership.
 func (v *draft) sound(o Object) *sqlstate.Error {
 	if ownOID(o) >= FirstTemporaryOID {
 		return sqlstate.New(sqlstate.InternalError, "a temporary object can't be committed")
@@ -226,14 +225,14 @@ func (v *draft) sound(o Object) *sqlstate.Error {
 	if !v.refersToWhatIs(o) {
 		return errConcurrentUpdate()
 	}
-	// Two transactions may each grant one half of a circle of memberships.
+	// Two concurrent transactions can each grant one half of a membership cycle.
 	if m, ok := o.(*Membership); ok && (Access{Catalog: v.c}).IsMemberNotSuper(m.Role, m.Member) {
 		return v.c.ErrCircle(m.Role, m.Member)
 	}
 	return nil
 }
 
-// ErrCircle is the error for granting a role to one that it is a member of.
+// ErrCircularMembership returns the error for granting role to member when role is already a member of member.
 func (c *Catalog) ErrCircle(role, member OID) *sqlstate.Error {
 	name := func(oid OID) string {
 		r, ok := c.RoleByOID(oid)
@@ -273,8 +272,8 @@ func (v *draft) refersToWhatIs(o Object) bool {
 	return true
 }
 
-// tableSound tells whether everything exists that a table refers to, and whether the table
-// still has all columns that own a sequence.
+// tableRefsExist reports whether all objects that t refers to exist, and whether t still has every column that owns
+// a sequence.
 func (v *draft) tableSound(t *Table) bool {
 	ok := v.d.viewsSound(t)
 	t.uses(func(seq OID) {
@@ -300,8 +299,8 @@ func (v *draft) tableSound(t *Table) bool {
 	return ok
 }
 
-// exists tells whether the subject of a comment or label exists. Functions, built-in types and
-// what initdb makes are not in our catalog. They can't be dropped, so they always exist.
+// exists reports whether the target of a comment or security label exists. Functions, built-in types and other
+// built-in objects are not stored in the catalog. They cannot be dropped, so they always exist.
 func (v *draft) exists(class Class, oid OID, column int32) bool {
 	if oid < FirstNormalObjectID {
 		return true
@@ -319,9 +318,9 @@ func (v *draft) exists(class Class, oid OID, column int32) bool {
 	return true
 }
 
-// fits tells whether a write suits the object o that it changes. Sequences need writes of
-// their own, since they have positions. And a relation can't become one of another kind,
-// though all kinds have the same class of key.
+// fits reports whether w is the right kind of write for the existing object o. Sequences require PutSequence or
+// DropSequence, because they have positions. A Put must not change a relation's kind, which is checked here because
+// all relations share one key class.
 func fits(w Write, o Object) bool {
 	_, isSequence := o.(*Sequence)
 	switch w := w.(type) {
@@ -333,7 +332,7 @@ func fits(w Write, o Object) bool {
 	return !isSequence
 }
 
-// relationKind returns the kind of a relation, 0 for any other object.
+// relationKind returns the kind of a relation, or 0 if o is not a relation.
 func relationKind(o Object) RelationKind {
 	if r, ok := o.(Relation); ok {
 		return r.Kind()

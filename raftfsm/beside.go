@@ -7,44 +7,48 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// A transaction that came in pieces changes so much that executing it in the log's order would
-// hold up the log for seconds, and with it everybody who draws values. So it is executed beside
-// the log, on a copy of the state, while reservations and the like are applied as they come.
+// Asynchronous apply
 //
-// Each change of the catalog that follows is executed beside the log, too, since it needs to know
-// the outcome of the first. A later command that concerns the same sequences waits. So the outcome
-// is the same as that of one command after the other.
+// A very large transaction is written to the Raft log in chunks. Applying it synchronously would block the log, and
+// therefore nextval, for seconds. Instead, a background goroutine applies it to a copy of the state, while later
+// commands that only change positions are applied immediately.
+//
+// Invariant: the final state is the same as if all commands had been applied in log order. To ensure this, later
+// commits and other catalog changes are queued behind the transaction and also applied asynchronously, and a
+// position command waits if it conflicts with a queued command.
 
-// task is a command that is executed beside the log.
+// task is a command that is applied asynchronously.
 type task struct {
 	index, term uint64
 	request     codec.Request
 	command     engine.Command
-	writes      map[engine.OID]engine.Write // what a Commit writes, by sequence
-	joined      bool                        // it came in pieces
-	done        bool                        // its changes are in the state
+	writes      map[engine.OID]engine.Write // the writes of a Commit, keyed by relation OID
+	joined      bool                        // the command was assembled from chunks
+	done        bool                        // the changes have been merged into FSM.store
 	result      chan Response
 }
 
-// tasks has the tasks under way, in the order of the log.
+// tasks is the queue of pending tasks, in Raft log order. It is guarded by FSM.mu.
+//
+// Invariant: exactly one runTasks goroutine processes the list while it is not empty.
 type tasks struct {
 	list []*task
-	idle chan struct{}               // closed when the list is empty; nil: nobody waits for it
-	next map[engine.OID]engine.Write // what the pieces of the next large transaction write, by sequence
+	idle chan struct{}               // closed when list becomes empty; nil if there is no waiter
+	next map[engine.OID]engine.Write // the writes in the chunks received so far, keyed by relation OID
 }
 
-// keptEffects is how many effects of a transaction that came in pieces are reported to its
-// proposer and remembered. These are effects on sequences that the transaction has created and
-// drawn from.
+// keptEffects is the maximum number of effects of a chunked transaction that are returned to the proposer and
+// stored for retries. See trimResult.
 const keptEffects = 10_000
 
-// piece keeps a part of a transaction until its Commit comes.
+// addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
+// transaction.
 func (f *FSM) piece(p *codec.Piece) {
 	s := f.state
 	if len(s.Pieces) > 0 && s.Pieces[0].ID != p.ID {
 		f.forgetPieces()
 	}
-	s.Pieces = append(slices.Clip(s.Pieces), *p) // a snapshot may hold the list
+	s.Pieces = append(slices.Clip(s.Pieces), *p) // Clip forces a copy, because a snapshot may share the slice
 	if f.tasks.next == nil {
 		f.tasks.next = map[engine.OID]engine.Write{}
 	}
@@ -53,7 +57,7 @@ func (f *FSM) piece(p *codec.Piece) {
 
 func (f *FSM) forgetPieces() { f.state.Pieces, f.tasks.next = nil, nil }
 
-// bySequence adds to a map those writes that are about relations.
+// bySequence adds the writes of sequences and other relations to a map keyed by OID.
 func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 	for _, w := range writes {
 		if k := engine.KeyOf(w); k.Class == engine.ClassRelation {
@@ -62,9 +66,9 @@ func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 	}
 }
 
-// join returns a whole transaction: the writes of its pieces, and those of its Commit. It returns
-// nil if the pieces are not there. Then none of them is, because the transaction was begun in
-// another term.
+// assemble combines the stored chunks of transaction id with its final Commit. It returns the complete Commit and
+// its writes keyed by relation OID. It returns nil if the chunks have been discarded, which happens if the
+// transaction was started in an earlier term. Chunks are always discarded all together.
 func (f *FSM) join(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
 	if len(f.state.Pieces) == 0 || f.state.Pieces[0].ID != id {
 		return nil, nil
@@ -90,9 +94,11 @@ func (f *FSM) join(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]
 	return &whole, writes
 }
 
-// beside starts the execution of a command beside the log, if it needs that, and returns true. If
-// the command is to be executed as usual beside returns false, but first waits for the tasks under
-// way if the command must not overtake them. f.mu is held, and given up while it waits.
+// applyAsync queues the entry's command for asynchronous apply if that is necessary, and reports whether it did.
+// Otherwise the caller applies the command itself, unless r.Fenced is set, and applyAsync first waits for the
+// pending tasks if the command must not overtake them.
+//
+// The caller must hold f.mu, which is released while waiting.
 func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 	if e.Command == nil || e.Join == 0 && len(f.tasks.list) == 0 {
 		return false
@@ -135,8 +141,8 @@ func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 	return true
 }
 
-// concerned tells whether a command on positions has to wait for a task that concerns the same
-// sequences.
+// conflictsWithTasks reports whether a command that changes positions must wait for a pending task that affects the
+// same sequences.
 func (f *FSM) concerned(c engine.Command) bool {
 	var ids []engine.SequenceID
 	switch c := c.(type) {
@@ -161,7 +167,7 @@ func (f *FSM) concerned(c engine.Command) bool {
 	return false
 }
 
-// await waits until no task is under way; f.mu is held, and given up meanwhile.
+// await waits until no task is pending. The caller must hold f.mu, which is released while waiting.
 func (f *FSM) await() {
 	for len(f.tasks.list) > 0 {
 		if f.tasks.idle == nil {
@@ -174,14 +180,15 @@ func (f *FSM) await() {
 	}
 }
 
-// Settle waits until every task is finished. A new leader calls it before it serves.
+// WaitAsync waits until all asynchronously applied commands have finished. A new leader calls it before serving
+// requests.
 func (f *FSM) Settle() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.await()
 }
 
-// work executes the tasks, one after the other.
+// runTasks applies the pending tasks in order until the queue is empty.
 func (f *FSM) work() {
 	for more := true; more; {
 		f.mu.Lock()
@@ -210,7 +217,8 @@ func (f *FSM) work() {
 	}
 }
 
-// finish removes the first task from the list, and tells whether there are others.
+// finish removes the first task from the queue, advances the applied index, and reports whether more tasks are
+// pending.
 func (f *FSM) finish() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -226,8 +234,9 @@ func (f *FSM) finish() bool {
 	return false
 }
 
-// advance notes that raft has handed over everything up to index. It counts as applied once no
-// task is under way.
+// advance records that Raft has delivered all entries up to index.
+//
+// Invariant: the applied index never passes a pending task. If tasks are pending, finish advances it later.
 func (f *FSM) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -236,8 +245,9 @@ func (f *FSM) advance(index uint64) {
 	}
 }
 
-// told returns the part of a result that the proposer hears of and that is remembered. For a
-// transaction that came in pieces that is not each of a million effects.
+// trimResult returns the part of a result that is sent to the proposer and stored for retries. A chunked
+// transaction can have a million effects, so it keeps only resets with IsCalled set, such as for sequences that the
+// transaction created and allocated from.
 func (t *task) told(r engine.Result) engine.Result {
 	if !t.joined {
 		return r
@@ -251,7 +261,7 @@ func (t *task) told(r engine.Result) engine.Result {
 	return few
 }
 
-// catchUp executes, on a copy of the state, the tasks that were under way when it was made.
+// catchUp applies to a copy of the state the tasks that were still pending when the copy was made.
 func catchUp(store *engine.Store, state *codec.Cluster, under []*task) {
 	for _, t := range under {
 		r := t.told(store.Apply(t.index, t.command))

@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// maxOutcomes is how many results are remembered for each gateway. If a gateway has more
-	// requests under way, the oldest can't be repeated.
+	// maxOutcomes is the number of request results stored per gateway. If a gateway has more requests in flight,
+	// the oldest ones can no longer be retried.
 	maxOutcomes = 4096
-	// maxGateways is how many gateways are remembered: those with the newest requests. A gateway
-	// is one run of a node's process, so one that is forgotten has ended long ago.
+	// maxGateways is the number of gateways whose results are stored. A gateway is one lifetime of a node's
+	// process, as a source of requests. The least recently used gateway is evicted, and its process has presumably
+	// exited long ago.
 	maxGateways = 1024
 )
 
-// putMember applies what is known about a node.
+// putMember adds, updates or removes the record of a cluster member.
 func putMember(c *codec.Cluster, m *codec.PutMember) {
 	i, found := slices.BinarySearchFunc(c.Members, m.ID, func(x codec.Member, id string) int { return cmp.Compare(x.ID, id) })
-	list := slices.Clone(c.Members) // a snapshot may hold the old one
+	list := slices.Clone(c.Members) // a snapshot may share the old slice
 	switch {
 	case m.Gone && found:
 		list = slices.Delete(list, i, i+1)
@@ -35,8 +36,9 @@ func putMember(c *codec.Cluster, m *codec.PutMember) {
 	c.Members = list
 }
 
-// remembered returns the result of a request that was executed before. If the result has been
-// forgotten it is an error, since executing the request again could hand out values twice.
+// remembered looks up the result of an already executed request, so that a retry is not executed again. If the
+// result has been evicted, it returns an "outcome unknown" error as the result, because executing the request a
+// second time could cause duplicate values.
 func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
@@ -52,7 +54,7 @@ func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
 	return engine.Result{}, false
 }
 
-// remember stores the result of a request that was executed at index.
+// remember stores the result of a request that was executed at the given Raft log index.
 func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
@@ -63,7 +65,7 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result)
 	o := codec.Outcome{Counter: id.Counter, Result: r}
 	if i == len(g.Results) {
 		g.Results = append(g.Results, o)
-	} else { // a snapshot may hold the list
+	} else { // Insert into a copy, because a snapshot may share the slice.
 		g.Results = slices.Insert(slices.Clone(g.Results), i, o)
 	}
 	if n := len(g.Results) - maxOutcomes; n > 0 {
@@ -72,12 +74,12 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result)
 	acknowledge(g, id.AckBelow)
 }
 
-// settle stores the result of a request that was remembered before it was executed. It changes a
-// copy of the list, which a snapshot may hold.
+// updateResult replaces the placeholder result that was stored when an asynchronous request was queued. It modifies
+// a copy of the slice, because a snapshot may share the original.
 func settle(c *codec.Cluster, id codec.Request, r engine.Result) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
-		return // forgotten meanwhile
+		return // the gateway has been evicted in the meantime
 	}
 	if i, found := outcome(g, id.Counter); found {
 		g.Results = slices.Clone(g.Results)
@@ -85,7 +87,7 @@ func settle(c *codec.Cluster, id codec.Request, r engine.Result) {
 	}
 }
 
-// acknowledge forgets the results of requests that the gateway will not repeat.
+// acknowledge discards the results of requests whose counter is less than below. The gateway will not retry them.
 func acknowledge(g *codec.Gateway, below uint64) {
 	g.Below = max(g.Below, below)
 	i, _ := outcome(g, g.Below)
@@ -124,17 +126,18 @@ func outcome(g *codec.Gateway, counter uint64) (int, bool) {
 	return slices.BinarySearchFunc(g.Results, counter, func(o codec.Outcome, n uint64) int { return cmp.Compare(o.Counter, n) })
 }
 
-// forkCluster returns a copy that later requests don't change: they add results behind the end of
-// a list, or to a copy of it.
+// forkCluster returns a copy of c that later commands do not affect.
+//
+// Invariant: the slices that the copy still shares with c are only appended to or replaced, never modified in
+// place.
 func forkCluster(c *codec.Cluster) *codec.Cluster {
 	fork := *c
 	fork.Gateways = slices.Clone(c.Gateways)
 	return &fork
 }
 
-// noteReservations keeps the size of the largest reservation. Members that know only format 1
-// don't do that. So nobody does before the cluster has format 2, or equal logs would give
-// different states.
+// noteReservations tracks the size of the largest reservation. It does nothing until the cluster uses format 2,
+// because members that know only format 1 do not track it and their state would diverge.
 func noteReservations(c *codec.Cluster, r engine.Result) {
 	if c.Format < 2 {
 		return
@@ -146,29 +149,28 @@ func noteReservations(c *codec.Cluster, r engine.Result) {
 	}
 }
 
-// Format returns the newest format of entries and snapshots that every member knows.
+// Format returns the newest log entry and snapshot format that all members support.
 func (f *FSM) Format() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.state.KnownFormat()
 }
 
-// LargestReservation returns the size of the largest reservation that was ever logged, 0 if that
-// is not known.
+// LargestReservation returns the number of values in the largest reservation ever applied, or 0 if it is unknown.
 func (f *FSM) LargestReservation() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.state.Largest
 }
 
-// Members returns what is known about the cluster's nodes, sorted by ID.
+// Members returns the records of the cluster's members, sorted by ID.
 func (f *FSM) Members() []codec.Member {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return slices.Clone(f.state.Members)
 }
 
-// Lease returns the last lease that was logged.
+// Lease returns the most recent leader lease in the Raft log.
 func (f *FSM) Lease() lease.Record {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

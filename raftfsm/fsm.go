@@ -1,6 +1,8 @@
-// Package raftfsm is the replicated state machine: it decodes what the log says,
-// lets the engine execute it, and tells an Observer. It decides nothing by itself, and
-// what it does depends on the log alone: no clock, no random, no I/O under Apply.
+// Package raftfsm implements the replicated state machine. It decodes Raft log entries, applies them to an
+// engine.Store, and notifies an Observer.
+//
+// Invariant: the state depends only on the contents of the Raft log. Applying an entry never reads a clock, uses
+// random numbers or does I/O.
 package raftfsm
 
 import (
@@ -16,47 +18,50 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// Observer hears of every log entry that is applied. Its methods are called on raft's FSM
-// goroutine, in log order, after the state has changed and been published. They must not block.
+// Observer is notified of applied Raft log entries. Its methods are called after the state has been updated and
+// published, and must not block.
+//
+// They are normally called on Raft's FSM goroutine, in log order. For a command that is applied asynchronously (see
+// apply_async.go), Applied is called on another goroutine, possibly after later entries have been reported.
 type Observer interface {
-	// Leased tells of an entry's lease, before Applied tells of its command.
+	// Leased is called for an entry that carries a leader lease, before Applied is called for the same entry.
 	Leased(index, term uint64, l codec.Lease)
-	// Applied tells of a command that was executed (also of one that the engine
-	// refused, but not of one that the FSM fenced off or knew already).
+	// Applied is called for each executed command, even if the engine rejected it. It is not called for fenced
+	// entries or for retries of an already executed request (see Response).
 	Applied(index, term uint64, c engine.Command, r engine.Result)
-	// Restored tells that the whole state was replaced by a snapshot.
+	// Restored is called after the whole state has been replaced by a snapshot.
 	Restored()
 }
 
-// Response is what Apply returns to the proposer.
+// Response is the value that Apply returns to the proposer of an entry.
 type Response struct {
 	Index  uint64
 	Result engine.Result
-	// Fenced tells that the entry was proposed in another term than it was logged in. Every
-	// replica refuses such an entry: nothing happened.
+	// Fenced is set if the entry was proposed in a different Raft term than the one in which it was logged. Every
+	// node rejects such an entry, so it has no effect.
 	Fenced bool
-	// Repeated tells that the request had been executed before, with this result.
+	// Repeated is set if the request is a retry that was not executed again. Result is then the original result.
 	Repeated bool
-	// Late delivers the response if the command is executed beside the log (beside.go). Then Index
-	// is the only other field that counts.
+	// Async delivers the final response if the command is applied asynchronously (see apply_async.go). If it is not
+	// nil, Index is the only other valid field.
 	Late <-chan Response
-	// Voids reports that the command has invalidated other nodes' catalogs or cached values. The
-	// leader waits for those nodes before it answers (see visible.go).
+	// Invalidates is set if the command made the catalogs or cached values on other nodes stale. The leader waits
+	// for those nodes before it replies (see visible.go).
 	Voids bool
 }
 
-// FSM implements raft.FSM over an engine.Store. It owns the lock that readers of
-// positions need; readers of the catalog need none.
+// FSM implements raft.FSM on top of an engine.Store. Reading a position takes the FSM's lock. Reading the catalog
+// or table rows does not, because they are immutable and published atomically.
 type FSM struct {
 	cluster string
 
 	mu          sync.RWMutex
 	store       *engine.Store
 	state       *codec.Cluster
-	index, term uint64 // of the last command
-	handed      uint64 // the last index that raft has handed over; tasks up to it may be under way
-	tasks       tasks  // what is executed beside the log
-	failed      error  // why a snapshot could not be restored
+	index, term uint64 // Raft log index and term of the last command
+	handed      uint64 // last index delivered by Raft; tasks up to it may still be pending
+	tasks       tasks  // commands being applied asynchronously
+	failed      error  // error from the last failed Restore
 
 	catalog  atomic.Pointer[engine.Catalog]
 	contents atomic.Pointer[engine.Contents]
@@ -65,7 +70,7 @@ type FSM struct {
 	applied  progress
 }
 
-// New returns the state machine of a fresh cluster.
+// New returns the state machine of a new cluster with the given ID.
 func New(cluster string) *FSM {
 	f := &FSM{cluster: cluster, store: engine.NewStore(), state: &codec.Cluster{}}
 	f.publish()
@@ -73,14 +78,14 @@ func New(cluster string) *FSM {
 	return f
 }
 
-// Observe sets the Observer. Call it before raft is started.
+// Observe sets the Observer. It must be called before Raft is started.
 func (f *FSM) Observe(o Observer) { f.observer = o }
 
-// Simulate sets what a simulation changes. Call it before raft is started.
+// Simulate installs the hooks used by the cluster simulation. It must be called before Raft is started.
 func (f *FSM) Simulate(s seams.Node) { f.seams = s }
 
-// Apply implements raft.FSM. An entry that can't be understood stops the process. If the node went
-// on without it, its state would differ from the others' for ever.
+// Apply implements raft.FSM. It panics on an entry that it cannot decode, because skipping the entry would make
+// this node's state diverge permanently from the other nodes.
 func (f *FSM) Apply(l *raft.Log) any {
 	e, err := codec.DecodeEntry(l.Data)
 	if err != nil {
@@ -110,7 +115,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	return r
 }
 
-// execute changes the state by one entry.
+// execute applies one entry to the state and fills in r. The caller must hold f.mu.
 func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	if e.Lease != nil {
 		f.state.Lease = e.Lease.Record
@@ -140,19 +145,19 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	}
 }
 
-// StoreConfiguration implements raft.ConfigurationStore, so that a cluster whose
-// last change is one of membership can still compact its log.
+// StoreConfiguration implements raft.ConfigurationStore. Without it, Raft could not compact a log whose last entry
+// is a membership change.
 func (f *FSM) StoreConfiguration(index uint64, _ raft.Configuration) { f.advance(index) }
 
-// State returns a copy of the replicated state after the last command. It takes constant time,
-// unless a large transaction is under way.
+// State returns a copy of the replicated state as of the last command. It takes constant time, unless a large
+// transaction is still being applied asynchronously.
 func (f *FSM) State() (codec.Header, *engine.Store, *codec.Cluster) {
 	s := f.capture()
 	catchUp(s.store, s.state, s.under)
 	return s.header, s.store, s.state
 }
 
-// Snapshot implements raft.FSM: it captures the state in constant time.
+// Snapshot implements raft.FSM. It captures the state in constant time.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) { return f.capture(), nil }
 
 func (f *FSM) capture() *snapshot {
@@ -171,14 +176,14 @@ type snapshot struct {
 	header codec.Header
 	store  *engine.Store
 	state  *codec.Cluster
-	under  []*task // tasks that belong to the state, but had not been executed when it was captured
+	under  []*task // tasks that header.Index includes but that store does not reflect yet
 }
 
-// Persist implements raft.FSMSnapshot; commands are applied meanwhile.
+// Persist implements raft.FSMSnapshot. It runs concurrently with Apply.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	catchUp(s.store, s.state, s.under)
 	if err := codec.WriteSnapshot(sink, s.header, s.store, s.state); err != nil {
-		_ = sink.Cancel() // the error that counts is the first one
+		_ = sink.Cancel() // the write error is the one to report
 		return err
 	}
 	return sink.Close()
@@ -187,8 +192,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *snapshot) Release() {}
 
-// Restore implements raft.FSM. The old state stays unless all of the new one was
-// read.
+// Restore implements raft.FSM. If the snapshot cannot be read completely, the old state is kept.
 func (f *FSM) Restore(in io.ReadCloser) error {
 	defer in.Close()
 	h, store, state, err := codec.ReadSnapshot(in)
@@ -219,15 +223,15 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-// RestoreError returns why a snapshot could not be restored, nil if none failed. The node asks for
-// it at the start, because raft would quietly go on with an older snapshot.
+// RestoreError returns the error from the last failed Restore, or nil if none has failed. The node checks it at
+// startup, because Raft would otherwise silently fall back to an older snapshot.
 func (f *FSM) RestoreError() error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.failed
 }
 
-// publish shows readers the newest catalog and rows.
+// publish makes the current catalog and rows visible to lock-free readers.
 func (f *FSM) publish() {
 	if catalog := f.store.Catalog(); catalog != f.catalog.Load() {
 		f.catalog.Store(catalog)
@@ -237,21 +241,20 @@ func (f *FSM) publish() {
 	}
 }
 
-// Catalog returns the newest applied catalog.
+// Catalog returns the most recently applied catalog.
 func (f *FSM) Catalog() *engine.Catalog { return f.catalog.Load() }
 
-// Contents returns the newest applied catalog with the rows of its tables.
+// Contents returns the most recently applied catalog together with the table rows.
 func (f *FSM) Contents() *engine.Contents { return f.contents.Load() }
 
-// LastIndex returns the log index of the last command in the state.
+// LastIndex returns the Raft log index of the last command that Apply has processed.
 func (f *FSM) LastIndex() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.index
 }
 
-// Sequence returns a sequence's definition and replicated position, both of one
-// moment.
+// Sequence returns the definition and replicated position of a sequence, read atomically.
 func (f *FSM) Sequence(id engine.SequenceID) (*engine.Sequence, engine.Position, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// progress is the index of the last applied entry, and wakes those who wait for a later one.
-// raft's own AppliedIndex counts what was handed to the FSM, not what the FSM has done.
+// progress tracks the index of the last applied entry and wakes goroutines that wait for it to advance. Raft's own
+// AppliedIndex is not sufficient, because it counts entries that were passed to the FSM but may not have been
+// applied yet.
 type progress struct {
 	index   atomic.Uint64
 	waiting atomic.Int32
 	mu      sync.Mutex
-	moved   chan struct{} // closed at the next advance that somebody waits for
+	moved   chan struct{} // closed and replaced when index advances while there are waiters; guarded by mu
 }
 
 func (p *progress) init() { p.moved = make(chan struct{}) }
@@ -28,17 +29,17 @@ func (p *progress) advance(index uint64) {
 	p.mu.Unlock()
 }
 
-// Applied is the index of the last entry that the FSM has executed.
+// Applied returns the Raft log index up to which all entries have been applied.
 func (f *FSM) Applied() uint64 { return f.applied.index.Load() }
 
-// WaitApplied waits until the entry at index has been executed.
+// WaitApplied waits until all entries up to index have been applied, or until ctx is done.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	p := &f.applied
 	if p.index.Load() >= index {
 		return nil
 	}
-	// The waiter registers before it reads the index again. So either advance sees the waiter, or
-	// the waiter sees the new index.
+	// Register as a waiter before reading the index again. Then either advance sees the waiter or the waiter sees
+	// the new index, so no wakeup is lost.
 	p.waiting.Add(1)
 	defer p.waiting.Add(-1)
 	for {

@@ -6,12 +6,12 @@ import (
 	"seqd/engine"
 )
 
-// Some changes must be visible on every node before they are acknowledged: DDL, and changes that
-// invalidate cached values. The leader waits until each node has applied such a change or has lost its
-// grant (see lease.Grants).
+// DDL, and changes that invalidate cached values, must be visible on every node before they are acknowledged to the
+// client. The leader waits until each node has applied such a change or its cache lease has expired (see
+// raftfsm/lease).
 
-// ChangesCatalog reports whether a command that has succeeded is DDL. Worker IDs and audit records are
-// stored in the catalog as well, but they do not count, because sessions ask the leader for them.
+// ChangesCatalog reports whether c counts as DDL if it succeeds. Worker IDs and allocation records are also stored
+// in the catalog, but changing them does not count, because sessions read them through the leader.
 func ChangesCatalog(c engine.Command) bool {
 	switch c := c.(type) {
 	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll:
@@ -22,8 +22,8 @@ func ChangesCatalog(c engine.Command) bool {
 	return false
 }
 
-// voids reports whether the leader must wait for the other nodes after a command. before is the catalog
-// to which the command was applied.
+// invalidates reports whether the leader must wait for the other nodes to apply a command before acknowledging it.
+// before is the catalog to which the command was applied.
 func voids(before *engine.Catalog, index uint64, c engine.Command, r engine.Result) bool {
 	if r.Err == nil && ChangesCatalog(c) {
 		return true

@@ -1,9 +1,9 @@
-// Package acl implements PostgreSQL's access control lists. It knows which privileges there
-// are, how GRANT and REVOKE change a list, who may grant, and who has a privilege. It only
-// computes with lists: the roles, and the objects that have these lists, are in engine.
+// Package acl implements PostgreSQL's access control lists. It defines the privileges, applies GRANT and REVOKE to
+// a list, and determines which privileges a role holds and can grant. It operates only on lists. The roles and the
+// objects that own the lists are in package engine.
 //
-// A nil ACL stands for the default of the object's kind (Default). An empty ACL is something
-// else: nobody has a privilege, and only the owner may still grant some.
+// A nil ACL means the default privileges for the object's kind (see Default). An empty ACL is different: no role
+// has any privilege, although the owner can still grant them.
 package acl
 
 import (
@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// OID identifies an object of the catalog (engine.OID is this type).
+// OID identifies a catalog object. engine.OID is an alias of this type.
 type OID uint32
 
 // Public is the grantee PUBLIC.
@@ -22,7 +22,7 @@ const Public OID = 0
 // Privileges is a set of privileges, in PostgreSQL's bit order (AclMode).
 type Privileges uint16
 
-// Privileges.
+// Individual privileges.
 const (
 	Insert Privileges = 1 << iota
 	Select
@@ -42,17 +42,17 @@ const (
 	None Privileges = 0
 )
 
-// letters has the privileges' letters in an aclitem, in bit order.
+// letters holds the letter that represents each privilege in an aclitem, in bit order.
 const letters = "arwdDxtXUCTcsA"
 
-// names has the privileges' names in SQL, in bit order.
+// names holds the SQL name of each privilege, in bit order.
 var names = [...]string{"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER",
 	"EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT", "SET", "ALTER SYSTEM"}
 
 // Count returns the number of privileges in the set.
 func (p Privileges) Count() int { return bits.OnesCount16(uint16(p)) }
 
-// Name returns the SQL name of a privilege. The set must have one member.
+// Name returns the SQL name of a privilege. p must contain exactly one privilege.
 func (p Privileges) Name() string {
 	if p == 0 || int(p) >= 1<<len(names) {
 		return "?"
@@ -60,7 +60,7 @@ func (p Privileges) Name() string {
 	return names[bits.TrailingZeros16(uint16(p))]
 }
 
-// Each yields the members of a set in bit order, each as a set of one.
+// Each yields the individual privileges in the set, in bit order.
 func (p Privileges) Each(yield func(Privileges) bool) {
 	for rest := p; rest != 0; rest &= rest - 1 {
 		if !yield(rest & -rest) {
@@ -69,8 +69,7 @@ func (p Privileges) Each(yield func(Privileges) bool) {
 	}
 }
 
-// ParsePrivilege returns the privilege with a name, which must be in upper case. It accepts TEMP
-// for TEMPORARY.
+// ParsePrivilege returns the privilege with the given uppercase name. It accepts TEMP as an alias of TEMPORARY.
 func ParsePrivilege(name string) (Privileges, bool) {
 	if name == "TEMP" {
 		name = "TEMPORARY"
@@ -85,11 +84,11 @@ func ParsePrivilege(name string) (Privileges, bool) {
 // Kind is a kind of object that has an ACL. Its value is the letter that acldefault() uses.
 type Kind byte
 
-// Kinds.
+// Kinds of objects that have an ACL.
 const (
 	Column   Kind = 'c'
 	Relation Kind = 'r'
-	Sequence Kind = 's' // pg_default_acl writes it 'S'
+	Sequence Kind = 's' // pg_default_acl uses 'S' instead
 	Database Kind = 'd'
 	Function Kind = 'f'
 	Language Kind = 'l'
@@ -102,8 +101,7 @@ const (
 	Type     Kind = 'T'
 )
 
-// kinds has, for each kind of object, all privileges that can be granted, and those that PUBLIC
-// has by default.
+// kinds maps each kind of object to the privileges that apply to it and the privileges that PUBLIC has by default.
 var kinds = map[Kind]struct{ all, public Privileges }{
 	Column:   {all: Insert | Select | Update | References},
 	Relation: {all: Insert | Select | Update | Delete | Truncate | References | Trigger},
@@ -120,23 +118,25 @@ var kinds = map[Kind]struct{ all, public Privileges }{
 	Type:     {all: Usage, public: Usage},
 }
 
-// All returns what ALL PRIVILEGES means for a kind of object.
+// All returns the privileges that ALL PRIVILEGES includes for a kind of object.
 func All(k Kind) Privileges { return kinds[k].all }
 
 // Item holds the privileges that one role granted to another.
 type Item struct {
 	Grantee OID // may be Public
 	Grantor OID
-	// Held has the granted privileges, Option those of them with the grant option.
+	// Held is the set of granted privileges. Option is the subset that was granted WITH GRANT OPTION.
 	Held, Option Privileges
 }
 
-// ACL is the access control list of an object. For nil see the package comment. Objects of the
-// catalog share their lists, so a list is never changed: functions return a new one.
+// ACL is the access control list of an object. A nil ACL means the default privileges (see the package comment).
+//
+// Invariant: an ACL is never modified in place, because catalog objects share it. Functions return a new list
+// instead.
 type ACL []Item
 
-// Default returns the list that nil stands for (acldefault). It has no grant options for the
-// owner, who has them without a grant.
+// Default returns the default ACL that a nil list represents, like PostgreSQL's acldefault. It does not list the
+// owner's grant options, which are implicit.
 func Default(k Kind, owner OID) ACL {
 	a := ACL{}
 	if public := kinds[k].public; public != None {
@@ -156,7 +156,7 @@ func (a ACL) Or(k Kind, owner OID) ACL {
 	return a
 }
 
-// Roles yields the roles that the list mentions, some more than once. It leaves out PUBLIC.
+// Roles yields the grantees and grantors in the list, except PUBLIC. A role can be yielded more than once.
 func (a ACL) Roles(yield func(OID) bool) {
 	for _, i := range a {
 		if i.Grantee != Public && !yield(i.Grantee) || i.Grantor != i.Grantee && !yield(i.Grantor) {
@@ -165,7 +165,7 @@ func (a ACL) Roles(yield func(OID) bool) {
 	}
 }
 
-// Sorted returns the list sorted by grantee and grantor. PostgreSQL sorts default privileges so.
+// Sorted returns a copy sorted by grantee and then by grantor, which is how PostgreSQL stores default privileges.
 func (a ACL) Sorted() ACL {
 	next := slices.Clone(a)
 	slices.SortStableFunc(next, func(x, y Item) int {
@@ -174,13 +174,13 @@ func (a ACL) Sorted() ACL {
 	return next
 }
 
-// Equal tells whether two lists have the same items in the same order.
+// Equal reports whether two lists have the same items in the same order. A nil list is not equal to an empty one.
 func (a ACL) Equal(b ACL) bool {
 	return (a == nil) == (b == nil) && slices.Equal(a, b)
 }
 
-// Format returns the item as aclitemout does: grantee=privileges/grantor. It asks name for the
-// names of the roles.
+// Format formats the item as grantee=privileges/grantor, like PostgreSQL's aclitemout. It calls name to get the
+// name of each role.
 func (i Item) Format(name func(OID) string) string {
 	var b strings.Builder
 	if i.Grantee != Public {
@@ -200,7 +200,7 @@ func (i Item) Format(name func(OID) string) string {
 	return b.String()
 }
 
-// quote puts a role's name in double quotes where aclitem's input needs them.
+// quote double-quotes a role name if the aclitem syntax requires it.
 func quote(name string) string {
 	for _, c := range []byte(name) {
 		if c == '_' || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' {

@@ -6,35 +6,36 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Roles answers this package's questions about roles. engine.Access implements it.
+// Roles provides the role membership information that this package needs. engine.Access implements it.
 type Roles interface {
-	// Inherits tells whether member has the privileges of role: it is role itself, a
-	// superuser, or a member through roles that all have INHERIT.
+	// Inherits reports whether member has the privileges of role. It does if it is the same role, is a superuser,
+	// or is a member of role through a chain of roles that all have INHERIT.
 	Inherits(member, role OID) bool
 	Superuser(role OID) bool
 	// Inherited returns the roles whose privileges member has: member first, then the others
 	// in breadth-first order.
 	Inherited(member OID) []OID
-	// Everywhere returns the privileges that a role has on every object of a kind, whatever
-	// the object's list says, through pg_read_all_data and pg_write_all_data.
+	// Everywhere returns the privileges that role holds on every object of a kind, regardless of the object's ACL,
+	// through pg_read_all_data or pg_write_all_data.
 	Everywhere(role OID, kind Kind) Privileges
 }
 
-// Change is the part of a GRANT or REVOKE that is about one grantee.
+// Change is the part of a GRANT or REVOKE statement that applies to one grantee.
 type Change struct {
 	Grantee, Grantor OID
 	Privileges       Privileges
-	// Revoke takes away instead of giving.
+	// Revoke is set for REVOKE and unset for GRANT.
 	Revoke bool
-	// Option is set for GRANT … WITH GRANT OPTION and for REVOKE GRANT OPTION FOR. The latter
-	// leaves the privilege itself. (Revoking a privilege revokes its grant option, too.)
+	// Option is set for GRANT … WITH GRANT OPTION and for REVOKE GRANT OPTION FOR, which keeps the privilege
+	// itself. Revoking a privilege always revokes its grant option too.
 	Option bool
-	// Cascade also revokes the privileges from those to whom the grantee has granted them.
-	// Without it, such grants make the REVOKE fail.
+	// Cascade also revokes the privileges from the roles to which the grantee has granted them. Without Cascade,
+	// such dependent grants make the REVOKE fail.
 	Cascade bool
 }
 
-// Apply returns the list after a change. The receiver must not be nil, see Or.
+// Apply returns the list that results from applying c. The receiver must not be nil; use Or to substitute the
+// default.
 func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	item := Item{Grantee: c.Grantee, Grantor: c.Grantor}
 	if !c.Revoke || !c.Option {
@@ -46,8 +47,8 @@ func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	return a.update(roles, owner, item, c.Revoke, c.Cascade)
 }
 
-// update does what PostgreSQL's aclupdate does. It changes the item of mod's grantee and grantor
-// in its place, or appends a new one. It removes an item that has no privileges left.
+// update corresponds to PostgreSQL's aclupdate. It returns a copy of the list in which the item for mod's grantee
+// and grantor is updated, or appended if there was none. An item with no privileges left is removed.
 func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL, error) {
 	if !revoke && mod.Option != None {
 		if err := a.refuseCircle(roles, owner, mod); err != nil {
@@ -78,8 +79,8 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 	return next.abandon(roles, owner, mod.Grantee, lost, cascade)
 }
 
-// abandon revokes what a role has granted with a grant option that it has lost
-// (recursive_revoke).
+// revokeDependent revokes the privileges that a role granted using grant options that it has now lost. It
+// corresponds to PostgreSQL's recursive_revoke.
 func (a ACL) abandon(roles Roles, owner, grantee OID, lost Privileges, cascade bool) (ACL, error) {
 	if grantee == owner {
 		return a, nil // the owner always keeps its grant options
@@ -103,13 +104,14 @@ func (a ACL) abandon(roles Roles, owner, grantee OID, lost Privileges, cascade b
 	return a, nil
 }
 
-// refuseCircle refuses a grant option for a role from which the grantor itself has it. Such a
-// circle would stay alive after the grant that began it was revoked.
+// checkCircularity rejects granting a grant option back to the role from which the grantor received it. Such a
+// cycle would keep itself alive after the original grant was revoked.
 func (a ACL) refuseCircle(roles Roles, owner OID, mod Item) error {
 	if mod.Grantor == owner {
 		return nil
 	}
-	// Would the grantor still have the option if all that comes from the grantee were gone?
+	// Check whether the grantor would still have the option if the grantee's grant options were revoked with
+	// CASCADE.
 	without := slices.Clone(a)
 	for {
 		i := slices.IndexFunc(without, func(x Item) bool { return x.Grantee == mod.Grantee && x.Option != None })
@@ -127,8 +129,8 @@ func (a ACL) refuseCircle(roles Roles, owner OID, mod Item) error {
 	return nil
 }
 
-// NewOwner returns the list after a change of the owner (aclnewowner). The new owner replaces
-// the old one as grantee and grantor.
+// NewOwner returns the list after a change of ownership, like PostgreSQL's aclnewowner. The new owner replaces the
+// old one as both grantee and grantor.
 func (a ACL) NewOwner(old, owner OID) ACL {
 	if a == nil {
 		return nil
@@ -152,7 +154,7 @@ func (a ACL) NewOwner(old, owner OID) ACL {
 	return next
 }
 
-// Without returns the list without all grants by a role or to it, for DROP OWNED.
+// Without returns the list with all grants made by or to role removed, for DROP OWNED.
 func (a ACL) Without(roles Roles, owner, role OID) (ACL, error) {
 	for a != nil {
 		i := slices.IndexFunc(a, func(x Item) bool { return x.Grantee == role || x.Grantor == role })

@@ -1,8 +1,8 @@
 package acl
 
-// Has returns those of the wanted privileges that the list gives to a role (aclmask). They may
-// be granted to the role, to PUBLIC, or to a role whose privileges it has. The caller must
-// know that superusers have all privileges.
+// Has returns the subset of want that the list grants to role, like PostgreSQL's aclmask. It includes privileges
+// granted to PUBLIC and to roles that role inherits from. The caller must handle superusers, who have all
+// privileges.
 func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	for _, i := range a {
 		if i.Grantee == Public || i.Grantee == role {
@@ -17,21 +17,21 @@ func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	return have
 }
 
-// Options returns those of the wanted privileges for which a role has the grant option.
+// Options returns the subset of want for which role has the grant option.
 func (a ACL) Options(roles Roles, owner, role OID, want Privileges) Privileges {
 	return a.options(roles, owner, role, want)
 }
 
 type inheritance interface{ Inherits(member, role OID) bool }
 
-// direct is an inheritance that ignores memberships.
+// direct implements inheritance but ignores memberships, so a role has only its own privileges.
 type direct struct{}
 
 func (direct) Inherits(member, role OID) bool { return member == role }
 
 func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have Privileges) {
 	if roles.Inherits(role, owner) {
-		return want // the owner has them without a grant
+		return want // the owner implicitly has all grant options
 	}
 	for _, i := range a {
 		if i.Option&want&^have != 0 && i.Grantee != Public && roles.Inherits(role, i.Grantee) {
@@ -41,10 +41,10 @@ func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have 
 	return have
 }
 
-// BestGrantor returns the role in whose name role grants privileges, and those of the wanted
-// ones that it can grant (select_best_grantor). That is the owner if role has the owner's
-// privileges. Otherwise it is the one that can grant the most, among the roles whose
-// privileges role has.
+// BestGrantor returns the role to record as the grantor when role grants privileges, and the subset of want that
+// this grantor can grant. It corresponds to PostgreSQL's select_best_grantor. The grantor is the owner if role has
+// the owner's privileges. Otherwise it is the role with the most matching grant options among role and the roles
+// that it inherits from.
 func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor OID, can Privileges) {
 	if role == owner || roles.Superuser(role) {
 		return owner, want

@@ -2,30 +2,30 @@ package acl
 
 import "seqd/protocol/sqlstate"
 
-// Grant is a GRANT or REVOKE as it was written.
+// Grant holds the arguments of a GRANT or REVOKE statement.
 type Grant struct {
 	Grantees   []OID
 	Privileges Privileges
-	// All is set for ALL PRIVILEGES: then there is no warning if some can't be granted.
+	// All is set for ALL PRIVILEGES. It suppresses the warning that only some of the privileges could be granted.
 	All     bool
 	Revoke  bool
-	Option  bool // WITH GRANT OPTION, GRANT OPTION FOR
+	Option  bool // WITH GRANT OPTION or GRANT OPTION FOR
 	Cascade bool
 }
 
-// Outcome tells how much of a Grant could be done.
+// Outcome describes how much of a GRANT or REVOKE took effect.
 type Outcome byte
 
-// Outcomes.
+// Values of Outcome.
 const (
 	Whole   Outcome = iota
 	Part            // PostgreSQL warns that not all privileges were granted
 	Nothing         // PostgreSQL warns that no privileges were granted
-	Denied          // the statement fails with 42501
+	Denied          // the statement fails with 42501 (insufficient_privilege)
 )
 
-// Execute returns an object's list after a GRANT or REVOKE by actor. The receiver is the
-// object's list, and may be nil. So may the result, but only with an error or if it is Denied.
+// Execute returns an object's ACL after actor runs the GRANT or REVOKE g. The receiver is the object's current ACL
+// and can be nil. The result can be nil only if there is an error or the outcome is Denied.
 func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	list := a.Or(kind, owner)
 	next, outcome, err := list.execute(roles, kind, list, owner, actor, g)
@@ -35,11 +35,11 @@ func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Ou
 	return next, outcome, err
 }
 
-// ExecuteOnColumn is Execute for a column of a relation. Grant options on the relation count,
-// too. The result is nil if no grants are left.
+// ExecuteOnColumn is like Execute, but for a column. Grant options on the whole relation also apply. The result is
+// nil if no grants remain.
 func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	rights := append(append(ACL{}, relation.Or(kind, owner)...), a...)
-	g.All = g.Privileges == All(Column) // as in PostgreSQL, even if all were written one by one
+	g.All = g.Privileges == All(Column) // as in PostgreSQL, even if the privileges were listed individually
 	next, outcome, err := a.execute(roles, Column, rights, owner, actor, g)
 	if len(next) == 0 {
 		next = nil
@@ -47,8 +47,8 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 	return next, outcome, err
 }
 
-// execute returns the list after a GRANT or REVOKE. rights is the list that decides who may
-// grant what.
+// execute returns the list after a GRANT or REVOKE. The list effective determines which privileges actor is allowed
+// to grant.
 func (a ACL) execute(roles Roles, kind Kind, rights ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := rights.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&
@@ -77,8 +77,8 @@ func (a ACL) execute(roles Roles, kind Kind, rights ACL, owner, actor OID, g Gra
 	return list, outcome, nil
 }
 
-// Warning returns PostgreSQL's warning about a Grant that was done in part or not at all, nil
-// for other outcomes. about names the object, in quotes.
+// Warning returns PostgreSQL's warning for the outcomes Part and Nothing, and nil for other outcomes. about is the
+// quoted name of the object.
 func (o Outcome) Warning(g Grant, about string) *sqlstate.Error {
 	code, verb := sqlstate.PrivilegeNotGranted, "were granted"
 	if g.Revoke {

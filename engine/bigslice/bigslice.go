@@ -1,12 +1,12 @@
-// Package bigslice appends to and clones slices that may have a million entries. Go copies a slice
-// in one step that nothing can interrupt. The garbage collector and other goroutines would
-// wait for it, up to a tenth of a second. This package copies in small steps.
+// Package bigslice appends to and clones slices that can have millions of elements. The Go runtime cannot preempt a
+// goroutine during a slice copy, so one large copy can stall the garbage collector and other goroutines for up to
+// 100 ms. This package copies in small chunks instead.
 package bigslice
 
-// step is how many entries are copied without a chance to interrupt.
+// step is the number of elements copied between preemption points.
 const step = 1024
 
-// Append does what append does for one entry.
+// Append is like the built-in append for a single element.
 func Append[T any](list []T, entry T) []T {
 	if len(list) == cap(list) && len(list) >= step {
 		list = copied(list, len(list)+len(list)/2)
@@ -14,7 +14,7 @@ func Append[T any](list []T, entry T) []T {
 	return append(list, entry)
 }
 
-// Clone does what slices.Clone does.
+// Clone is like slices.Clone.
 func Clone[T any](list []T) []T {
 	if list == nil {
 		return nil
@@ -30,9 +30,8 @@ func copied[T any](list []T, capacity int) []T {
 	return to
 }
 
-// copyStep copies one step. It must not be inlined, because a goroutine can be interrupted where
-// it enters a function. It can't be within copy, and a loop around copy alone spends hardly any
-// time outside of it.
+// copyStep copies one chunk. It must not be inlined, because function entry is a preemption point. A goroutine
+// cannot be preempted inside copy, and a plain loop around copy would spend almost all of its time there.
 //
 //go:noinline
 func copyStep[T any](to, from []T) { copy(to, from) }

@@ -1,7 +1,7 @@
-// Package sequence is the arithmetic of a sequence: which values nextval takes, and where the
-// position is afterwards. It consists of pure functions, uses the standard library only, and
-// no sum can overflow. It follows PostgreSQL's nextval_internal (commands/sequence.c), but
-// takes constant time for any CACHE.
+// Package sequence implements sequence arithmetic: which values nextval returns, and the position of the sequence
+// afterward. It consists of pure functions that use only the standard library and give exact results over the whole
+// int64 range. It follows PostgreSQL's nextval_internal (commands/sequence.c), but takes constant time for any
+// CACHE.
 package sequence
 
 import (
@@ -9,21 +9,21 @@ import (
 	"math"
 )
 
-// LogVals is PostgreSQL's SEQ_LOG_VALS. It is how many values one write-ahead record covers
-// beyond those that are fetched.
+// LogVals is PostgreSQL's SEQ_LOG_VALS: the number of values that a WAL record pre-logs in addition to the values
+// being fetched.
 const LogVals = 32
 
-// Type is the integer type that a sequence counts in.
+// Type is the integer data type of a sequence.
 type Type byte
 
-// Types of sequences.
+// Sequence data types.
 const (
 	SmallInt Type = iota + 1
 	Integer
 	BigInt
 )
 
-// Min is the least value of the type.
+// Min returns the minimum value of the type.
 func (t Type) Min() int64 {
 	switch t {
 	case SmallInt:
@@ -35,7 +35,7 @@ func (t Type) Min() int64 {
 	}
 }
 
-// Max is the greatest value of the type.
+// Max returns the maximum value of the type.
 func (t Type) Max() int64 {
 	switch t {
 	case SmallInt:
@@ -47,7 +47,7 @@ func (t Type) Max() int64 {
 	}
 }
 
-// String is the type's SQL name, as format_type gives it.
+// String returns the type's SQL name, like PostgreSQL's format_type.
 func (t Type) String() string {
 	switch t {
 	case SmallInt:
@@ -59,9 +59,10 @@ func (t Type) String() string {
 	}
 }
 
-// Params is the definition of a sequence: the columns of pg_sequence. The functions here rely
-// on these invariants, which engine.CreateOptions and engine.AlterOptions check:
-// Increment ≠ 0, Min < Max, both within Type, Min ≤ Start ≤ Max, Cache ≥ 1.
+// Params holds the parameters of a sequence, as in pg_sequence.
+//
+// Invariant: Increment ≠ 0, Min < Max, Min and Max fit in Type, Min ≤ Start ≤ Max, and Cache ≥ 1. The
+// functions in this package rely on this, and engine.CreateOptions and engine.AlterOptions enforce it.
 type Params struct {
 	Type      Type
 	Cycle     bool
@@ -72,28 +73,30 @@ type Params struct {
 	Cache     int64
 }
 
-// State is the position of a sequence: the row that SELECT * FROM seq shows. LastValue is
-// always within Min and Max.
+// State is the position of a sequence, as shown by SELECT * FROM seq.
+//
+// Invariant: Params.Min ≤ LastValue ≤ Params.Max.
 type State struct {
 	LastValue int64
-	// LogCount is log_cnt: how many values after LastValue the last write-ahead record covers.
+	// LogCount is PostgreSQL's log_cnt: the number of values after LastValue that the last WAL record has
+	// pre-logged.
 	LogCount int64
-	// IsCalled tells whether LastValue was handed out, or setval has set it as if it were. If
-	// not, LastValue itself is the next value.
+	// IsCalled is set if LastValue has been allocated, or setval has marked it as allocated. Otherwise LastValue
+	// itself is the next value.
 	IsCalled bool
 }
 
-// Block is a run of values First, First+Increment, …, Last. It lies on one lap: a sequence with
-// CYCLE begins a new lap when it starts over at the other limit.
+// Block is the contiguous range of values First, First+Increment, …, Last. A block never spans the point where a
+// CYCLE sequence wraps around.
 type Block struct {
 	First, Last, Increment int64
 }
 
-// Count returns the number of values in the block. It is at least 1. A block of all 2^64 values
-// of int8 would give 0, but none can be that long.
+// Count returns the number of values in the block, which is at least 1. The result would overflow to 0 for a block
+// of all 2^64 bigint values, but no block can be that long.
 func (b Block) Count() uint64 { return distance(b.First, b.Last)/magnitude(b.Increment) + 1 }
 
-// LimitError says that a sequence without CYCLE has no next value.
+// LimitError reports that a sequence without CYCLE is exhausted.
 type LimitError struct {
 	Descending bool
 	Limit      int64
@@ -112,19 +115,21 @@ func (e *LimitError) Which() string {
 	return "maximum"
 }
 
-// Fetch holds the values that one nextval takes from the sequence. There are up to CACHE of them.
+// Fetch is the result of one fetch from a sequence. A fetch allocates up to CACHE values for a session.
 type Fetch struct {
 	Block Block
-	State State // the sequence's position afterwards
-	// Covered is how many values, counted from Block.First, the write-ahead record covers that
-	// PostgreSQL would write now. It is 0 if an earlier record covers the Block.
+	State State // position of the sequence after the fetch
+	// Covered is the number of values, starting at Block.First, that PostgreSQL would write to its WAL for this
+	// fetch. It is 0 if an earlier WAL record already covers the Block.
 	Covered uint64
 }
 
-// Next computes the next fetch from position s, of up to p.Cache values. A fetch never crosses
-// the limit: it stops there, and only the next one begins a new lap. logVals is how many values
-// to log ahead: LogVals, or fewer if fewer may be lost in a crash. force asks for a new log
-// record even if an earlier one covers enough, as after a checkpoint.
+// Next computes the next fetch of up to p.Cache values from position s. A fetch stops at the sequence's limit, and
+// only the following fetch wraps around.
+//
+// logVals is the number of values to pre-log. It is normally LogVals, and can be lower to reduce the gap after a
+// crash. force requests a new log record even if an earlier one covers the fetch, as PostgreSQL does after a
+// checkpoint.
 func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 	want := uint64(p.Cache)
 	logged := uint64(s.LogCount)
@@ -163,12 +168,12 @@ func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 	return f, nil
 }
 
-// Repeat computes up to n fetches at once, with the same result as n calls of Next. It stops
-// before the limit, where log records get shorter. fetches is how many it has computed, and may
-// be 0. block has the values of all of them, state is the position afterwards.
+// Repeat computes up to n consecutive fetches in constant time, with the same result as calling Next repeatedly. It
+// stops early near the sequence's limit, where fewer values are pre-logged. It returns the values of all fetches as
+// one block, the resulting position, and the number of fetches computed, which can be 0.
 func Repeat(p Params, s State, logVals, n uint64) (block Block, state State, fetches uint64) {
 	size, logged, left := uint64(p.Cache), uint64(s.LogCount), stepsLeft(p, s.LastValue)
-	covered := logged / size // fetches that need no record
+	covered := logged / size // number of fetches that need no new log record
 	fetches = min(n, covered, left/size)
 	if left > logVals {
 		fetches = max(fetches, min(n, (left-logVals)/size))
@@ -182,17 +187,16 @@ func Repeat(p Params, s State, logVals, n uint64) (block Block, state State, fet
 	s.LastValue = block.Last
 	if fetches <= covered {
 		s.LogCount -= int64(fetches * size)
-	} else { // a new record leaves logVals, which last for logVals/size more fetches
+	} else { // Each new log record pre-logs logVals values, enough for logVals/size further fetches.
 		since := (fetches - covered - 1) % (1 + logVals/size)
 		s.LogCount = int64(logVals - since*size)
 	}
 	return block, s, fetches
 }
 
-// Reserve computes the reservation of n ≥ 1 values from the replicated position s. It reserves
-// fewer if the lap of the next value ends before. The returned state is the new replicated
-// position: a sequence goes on from there after a crash, as PostgreSQL's goes on from its last
-// log record.
+// Reserve computes a reservation of n ≥ 1 values from the replicated position s. It reserves fewer values if it
+// reaches the sequence's limit. The returned state is the new replicated position. The sequence resumes from there
+// after a crash, just as a PostgreSQL sequence resumes from its last WAL record.
 func Reserve(p Params, s State, n uint64) (Block, State, error) {
 	first := s.LastValue
 	switch {
@@ -208,16 +212,16 @@ func Reserve(p Params, s State, n uint64) (Block, State, error) {
 	return Block{First: first, Last: last, Increment: p.Increment}, State{LastValue: last, IsCalled: true}, nil
 }
 
-// Skip returns the position after the next n values, as if they had been handed out. Without
-// CYCLE it stops at the limit, where no value is left. With CYCLE it goes on in the next lap,
-// as nextval does. There values may come again anyway.
+// Skip returns the position after n more values, as if they had been allocated. Without CYCLE it stops at the
+// limit, leaving the sequence exhausted. With CYCLE it wraps around like nextval; such a sequence does not
+// guarantee unique values anyway.
 func Skip(p Params, s State, n uint64) State {
 	if n == 0 {
 		return State{LastValue: s.LastValue, IsCalled: s.IsCalled}
 	}
 	at := s.LastValue
 	if !s.IsCalled {
-		n-- // the first one is LastValue itself
+		n-- // the first skipped value is LastValue itself
 	}
 	switch left := stepsLeft(p, at); {
 	case n <= left:
@@ -226,15 +230,15 @@ func Skip(p Params, s State, n uint64) State {
 	default:
 		n -= left + 1
 		at = lapStart(p)
-		if lap := stepsLeft(p, at) + 1; lap != 0 { // 0 means 2^64 values, and n is less than that
+		if lap := stepsLeft(p, at) + 1; lap != 0 { // A cycle length of 0 has overflowed from 2^64, which is greater than any n.
 			n %= lap
 		}
 	}
 	return State{LastValue: advance(at, p.Increment, n), IsCalled: true}
 }
 
-// Skipped returns how many values nextval will not give because the position was set from one state
-// to another. It is 0 if the sequence went back: then values come again.
+// Skipped returns the number of values that are skipped when the position jumps from one state to another. It
+// returns 0 if the position moves backward.
 func Skipped(p Params, from, to State) uint64 {
 	if (to.LastValue < from.LastValue) == (p.Increment > 0) && to.LastValue != from.LastValue {
 		return 0
@@ -250,7 +254,7 @@ func Skipped(p Params, from, to State) uint64 {
 	return n
 }
 
-// SkippedBlock returns the n values that Skipped has counted.
+// SkippedBlock returns the block of the n values that follow position from, where n is a result of Skipped.
 func SkippedBlock(p Params, from State, n uint64) Block {
 	first := from.LastValue
 	if from.IsCalled {
@@ -259,23 +263,23 @@ func SkippedBlock(p Params, from State, n uint64) Block {
 	return Block{First: first, Last: advance(first, p.Increment, n-1), Increment: p.Increment}
 }
 
-// InBounds tells whether v is between the sequence's limits.
+// InBounds reports whether v is between Min and Max, inclusive.
 func (p Params) InBounds(v int64) bool { return p.Min <= v && v <= p.Max }
 
-// StepsLeft returns how many values the lap has after v.
+// StepsLeft returns the number of values after v before the sequence reaches its limit.
 func (p Params) StepsLeft(v int64) uint64 { return stepsLeft(p, v) }
 
-// Follows tells whether block b continues exactly where block a ends.
+// Follows reports whether block b starts with the value that immediately follows block a.
 func Follows(a, b Block) bool {
 	return a.Increment == b.Increment && b.First == a.Last+a.Increment &&
-		(b.First > a.Last) == (a.Increment > 0) // no wrap-around of int64
+		(b.First > a.Last) == (a.Increment > 0) // rule out int64 overflow
 }
 
-// Apart tells whether two values are a multiple of the increment apart.
+// Apart reports whether the difference between a and b is a multiple of increment.
 func Apart(a, b, increment int64) bool { return distance(a, b)%magnitude(increment) == 0 }
 
-// Cut splits off the first n values of b. n must be between 1 and Count. ok is false if there
-// is no rest.
+// Cut splits b into its first n values and the rest. n must be between 1 and b.Count(). ok is false if the rest is
+// empty.
 func (b Block) Cut(n uint64) (head, rest Block, ok bool) {
 	last := advance(b.First, b.Increment, n-1)
 	head = Block{First: b.First, Last: last, Increment: b.Increment}
@@ -307,8 +311,8 @@ func stepsLeft(p Params, v int64) uint64 {
 	return distance(v, p.Min) / magnitude(p.Increment)
 }
 
-// advance returns v + steps × increment. The caller must know that the result is in bounds. Then
-// arithmetic modulo 2^64 gives it exactly, even if the product overflows.
+// advance returns v + steps × increment. The caller must ensure that the result fits in an int64. Arithmetic
+// modulo 2^64 then gives the exact result, even if the product overflows.
 func advance(v, increment int64, steps uint64) int64 {
 	return int64(uint64(v) + steps*uint64(increment))
 }
@@ -321,7 +325,7 @@ func distance(a, b int64) uint64 {
 	return uint64(b) - uint64(a)
 }
 
-// magnitude returns |v|. It is right for the least int64, too.
+// magnitude returns |v|. The result is correct even for math.MinInt64.
 func magnitude(v int64) uint64 {
 	if v < 0 {
 		return -uint64(v)

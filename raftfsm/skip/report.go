@@ -26,13 +26,13 @@ type Report struct {
 	lists  [noConcern + 1]list
 }
 
-// list counts the sequences that have the same concern, and keeps those with the largest estimates.
+// list counts the sequences that have the same concern, and keeps the ones with the largest estimates for printing.
 type list struct {
 	count int
 	top   []choice
 }
 
-// concerns has the keyword of each concern in the checklist, and the heading of its printed list.
+// concerns holds, for each concern, its keyword in the checklist and its heading in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK: exhausted, or past the limit of a column; use setval or ALTER SEQUENCE"},
 	capped:        {"capped", "CHECK: close to the limit, so the skip was capped and may be too small"},
@@ -59,7 +59,7 @@ func (r *Report) add(c choice) {
 	}
 }
 
-// String returns the report for a terminal.
+// String formats the report for display in a terminal.
 func (r *Report) String() string {
 	b := &strings.Builder{}
 	r.printSummary(b)
@@ -122,8 +122,8 @@ func printList(b *strings.Builder, heading string, count int, lines []string) {
 	}
 }
 
-// tables yields all tables, those with rows first. Any table can hold a counter: a number can be stored
-// as text, and the first row of a table can have been inserted after the data was written.
+// tables yields all tables, starting with the non-empty ones. Any table might hold an application's counter,
+// because a number can be stored as text and an empty table may have received rows after the data was written.
 func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
 	contents := r.before.Contents()
 	for _, empty := range []bool{false, true} {

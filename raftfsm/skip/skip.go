@@ -1,10 +1,10 @@
-// Package skip decides how far a restore or a recovery advances each sequence, and reports what the
-// operator must check.
+// Package skip decides how far a restore or a recovery advances each sequence, and reports what the operator must
+// check.
 //
-// The old cluster may have allocated values after the data was written. Their number is unknown, so it is
-// estimated from each sequence's rate and the age of the data. An estimate that is too low causes
-// duplicates, and one that is too high only causes a gap, so every choice here errs on the high side.
-// The one exception is that an estimate never exhausts a sequence.
+// The old cluster may have allocated more values after the restored data was written. Their number is unknown, so
+// it is estimated from each sequence's rate and the age of the data. An estimate that is too low causes duplicates,
+// whereas one that is too high only causes a gap, so the estimates err on the high side. The only exception is that
+// an estimate never exhausts a sequence.
 package skip
 
 import (
@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// least is the smallest default skip of a sequence that has room for it.
+	// minSkip is the minimum number of values to skip by default, provided that the sequence has enough values
+	// left.
 	least = 4096
-	// margin is the factor by which the use of a sequence may have exceeded its recorded rate.
+	// margin is a safety factor, in case a sequence was used faster than its recorded rate.
 	margin = 2
-	// reservations is how many log entries with reservations a surviving node is assumed to lack.
+	// reservations is the number of reservations that are assumed to be missing from a surviving node's Raft log.
 	reservations = 4
 	// usualReservation is the largest reservation that nextval makes with the default settings.
 	usualReservation = 1 << 17
@@ -28,8 +29,8 @@ const (
 	day = 24 * time.Hour
 )
 
-// ByReservation returns a skip that depends only on the size of the cluster's largest reservation, which
-// is 0 if it is unknown.
+// ByReservation returns the number of values to skip, based only on the size of the cluster's largest reservation.
+// Pass 0 if that size is unknown.
 func ByReservation(largest uint64) uint64 {
 	if largest == 0 {
 		largest = usualReservation
@@ -40,16 +41,16 @@ func ByReservation(largest uint64) uint64 {
 	return max(least, reservations*largest)
 }
 
-// Plan has the inputs of the decision.
+// Plan holds the inputs that determine how far each sequence is advanced.
 type Plan struct {
-	Steps   *uint64 // the value of --skip; nil selects the estimates
+	Steps   *uint64 // value of --skip, or nil to use the estimates
 	Rates   []engine.SequenceRate
 	Largest uint64    // size of the old cluster's largest reservation; 0 if unknown
-	Written time.Time // when the data was current; zero if unknown
+	Written time.Time // time at which the restored data was written; zero if unknown
 	Now     time.Time
 }
 
-// age returns the age of the data. If the clocks cannot tell, it assumes a day.
+// age returns the age of the data. If the write time is unknown or in the future, it returns one day and false.
 func (p Plan) age() (age time.Duration, known bool) {
 	if p.Written.IsZero() || p.Now.Before(p.Written) {
 		return day, false
@@ -57,7 +58,7 @@ func (p Plan) age() (age time.Duration, known bool) {
 	return p.Now.Sub(p.Written), true
 }
 
-// Apply advances all sequences in s, as if by the log entry at index.
+// Apply advances all sequences in s and records index as the Raft log index of the change.
 func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	r := &Report{plan: p, before: s.Snapshot(), rates: make(map[engine.SequenceID]engine.SequenceRate, len(p.Rates))}
 	for _, rate := range p.Rates {
@@ -71,7 +72,7 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	return r
 }
 
-// concern is the reason why the operator must check a sequence. The most urgent one comes first.
+// concern is a reason why the operator must check a sequence. The constants are ordered from most to least urgent.
 type concern int
 
 const (
@@ -84,12 +85,12 @@ const (
 	noConcern
 )
 
-// choice is the decision for one sequence.
+// choice records how far one sequence is advanced, and why.
 type choice struct {
 	db       *engine.Database
 	seq      *engine.Sequence
-	estimate uint64         // values that may have been allocated since the data was written
-	steps    uint64         // values to skip
+	estimate uint64         // number of values that may have been allocated since the data was written
+	steps    uint64         // number of values to skip
 	after    sequence.State // position after the skip
 	concern  concern
 }
@@ -103,7 +104,8 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
 		c.estimate = max(least, uint64(min(math.Ceil(values), 1<<63)))
 	} else {
-		// A large range can have come from this sequence only if the sequence has advanced that far.
+		// Limit the estimate by how far this sequence has advanced, because the cluster's largest reservation
+		// cannot have belonged to a sequence that has used fewer values.
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
@@ -136,13 +138,13 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	return c
 }
 
-// room returns how many values a sequence has left before its own limit or the limit of a column that
-// it fills. For a sequence that cycles, it returns the length of a cycle, and ends is false.
+// room returns how many values a sequence has left before it reaches its own limit or the limit of a column that
+// uses it. For a sequence that cycles, it returns the length of one cycle, and ends is false.
 func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left uint64, ends bool) {
 	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
 		return r.Left, true
 	}
-	// A sequence that is already past a column's limit can still serve other clients.
+	// Ignore column limits here, because a sequence that is already past one can still serve other clients.
 	p := seq.Params
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false

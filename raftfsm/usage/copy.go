@@ -7,29 +7,30 @@ import (
 	"seqd/engine"
 )
 
-// Copy has rows for another node's table. It is sent as JSON, so that members of other releases can leave
-// out what they don't know.
+// Copy holds changed rows of the statistics, for replication to another node. It is sent as JSON, so that nodes of
+// other releases can ignore unknown fields.
 type Copy struct {
 	Cluster string
-	Life    uint64 // of the table that it comes from
-	Serial  uint64 // the copy has all changes up to this one
-	More    bool   // and there are others
+	Life    uint64 // random ID of the source Table, which changes on every restart
+	Serial  uint64 // the copy includes all changes up to this Table.serial
+	More    bool   // further changes did not fit in this copy
 	Rows    []*row
-	// Queued holds the audit records that a leader could not commit before its leadership ended.
+	// Queued holds the allocation records that a leader could not commit before its leadership ended.
 	Queued []Taken `json:",omitempty"`
 }
 
-// copyMost is how many rows are in one Copy.
+// maxCopyRows is the maximum number of rows in one Copy.
 const copyMost = 2000
 
-// Since returns what has changed since an earlier Copy.
+// Since returns the rows that have changed since the Copy with the given Life and Serial. If that Copy came from a
+// different Table, it starts from the beginning.
 func (t *Table) Since(life, serial uint64) Copy {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if life != t.life {
 		serial = 0
 	}
-	var first *list.Element // the oldest change that is new
+	var first *list.Element // oldest change that the caller has not seen
 	for e := t.order.Front(); e != nil && e.Value.(*row).Serial > serial; e = e.Next() {
 		first = e
 	}
@@ -48,12 +49,12 @@ func (t *Table) Since(life, serial uint64) Copy {
 	return c
 }
 
-// Merge takes over a Copy of the leader's table.
+// Merge applies a Copy received from the leader to this node's table.
 func (t *Table) Merge(c Copy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leads || c.Life == t.life {
-		return // it is from before this node led
+		return // the copy is stale or came from this table
 	}
 	if t.cluster != "" && t.cluster != c.Cluster {
 		t.forget()
@@ -73,44 +74,46 @@ func (t *Table) put(r *row) {
 	t.changed(e)
 }
 
-// Report is what a node tells the leader of its sessions.
+// Report holds the statistics that a node sends to the leader about its own sessions. It is sent as JSON.
 type Report struct {
-	Number uint64 // grows with each report; the leader counts one that comes again once
-	// Names says who the sessions are that the leader has asked for.
+	Number uint64 // increases with each report, so that the leader can detect retries
+	// Names describes the sessions that the leader has asked about, keyed by process ID.
 	Names map[uint32]engine.Holder `json:",omitempty"`
-	// Skips are values that were taken, and will not be given.
+	// Skips counts values that were allocated to the node or its sessions and then discarded.
 	Skips []Skip `json:",omitempty"`
-	// Held is how many values the node has taken ahead, and not given yet.
+	// Held counts the unused values in the node cache, per sequence.
 	Held []Skip `json:",omitempty"`
-	// Taken are the runs of sequences whose runs are kept.
+	// Taken holds the allocation records of audited sequences.
 	Taken []Taken `json:",omitempty"`
-	// Life and Serial are those of the last Copy.
+	// Life and Serial identify the last Copy that the node received.
 	Life, Serial uint64
-	Last         bool `json:",omitempty"` // answer at once: the node is stopping, or has more to report
+	Last         bool `json:",omitempty"` // requests an immediate reply, because the node is stopping or has more to report
 }
 
-// Taken are runs of a sequence.
+// Taken holds allocation records of one sequence.
 type Taken struct {
 	ID   engine.SequenceID
 	Runs []engine.Run
 }
 
-// Skip is a number of values of a sequence that were discarded, and the reason.
+// Skip holds the number of discarded values of a sequence and the reason for discarding them.
 type Skip struct {
 	ID     engine.SequenceID
 	Count  uint64
 	Reason engine.SkipReason
 }
 
-// Knows reports whether Told has accepted a report with this number, or a later one, from a gateway.
+// HasReport reports whether AcceptReport has accepted a report with this number or a later one from the gateway (a
+// node's process).
 func (t *Table) Knows(gateway, number uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.reports[gateway] >= number
 }
 
-// Told counts the skips of a node's report, unless it has counted them before. It counts nothing, and
-// returns false, if this node is not the leader. The report must then go to the next leader.
+// AcceptReport adds a node's report to the statistics. The skipped values in a retried report are counted only
+// once. If this node is not the leader, AcceptReport does nothing and returns false, and the report must be sent to
+// the next leader.
 func (t *Table) Told(gateway uint64, r *Report) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,7 +130,7 @@ func (t *Table) Told(gateway uint64, r *Report) bool {
 	return true
 }
 
-// Add adds skips to those of a report. Those of one sequence are added up.
+// Add adds s to the report, combining it with any existing entry for the same sequence and reason.
 func (r *Report) Add(s Skip) {
 	i := slices.IndexFunc(r.Skips, func(o Skip) bool { return o.ID == s.ID && o.Reason == s.Reason })
 	if i < 0 {

@@ -11,34 +11,37 @@ import (
 	"time"
 )
 
-// FileName is the name of the file in the data directory. Deleting it resets the statistics, and loses
-// the audit records that the node could not deliver before it stopped.
+// FileName is the name of the statistics file in the data directory. Deleting the file resets the statistics and
+// loses any allocation records that the node could not deliver before it stopped.
 const FileName = "usage"
 
-// fileFormat is the version of the file. One that can't be read is as good as none.
+// fileFormat is the format version of the statistics file. A file that cannot be read is ignored.
 const fileFormat = 1
 
-// file is where the table is written.
+// file holds the state of the statistics file.
 type file struct {
-	path  string        // "": nowhere
-	saved uint64        // Table.serial when it was written last
-	rest  time.Duration // how long to wait before the next time
-	at    time.Time     // when it was written last
+	path  string        // empty if the table is not saved
+	saved uint64        // Table.serial at the last save
+	rest  time.Duration // minimum delay between the last save and the next
+	at    time.Time     // time of the last save
 	open  *os.File
 }
 
-// restFor bounds the share of time that writing takes, to 1 in restFor.
+// saveDelayFactor limits the time spent saving to about 1%. After each save, the next is delayed by this multiple
+// of the time that the save took.
 const restFor = 100
 
-// content is what is in the file, behind a line with the format and a checksum.
+// content is the JSON body of the statistics file. It follows a header line with the format version, length and
+// checksum.
 type content struct {
 	Cluster  string
 	Rows     []*row
-	Queued   []Taken `json:",omitempty"` // the outbox
+	Queued   []Taken `json:",omitempty"` // contents of the outbox
 	Deferred []Skip  `json:",omitempty"`
 }
 
-// Open reads the file, and has Save write it. Call it before anything else.
+// Open loads the statistics file at path, if it is valid, and makes Save write to that path. It must be called
+// before any other method.
 func (t *Table) Open(path string) {
 	t.file.path = path
 	all, err := os.ReadFile(path)
@@ -69,9 +72,10 @@ func (t *Table) Open(path string) {
 
 const headLine = "seqd usage %d %d %d"
 
-// Save writes the file if something has changed. It is written in place, without a wait for the disk: it
-// has to outlive the process, not the machine, and must not slow the log down. now says not to wait until
-// the next time is due.
+// Save writes the statistics file if the table has changed. Saves are rate limited unless now is set.
+//
+// The file is overwritten in place, without fsync. It needs to survive a process crash but not a machine crash, and
+// saving must not slow down writes to the Raft log.
 func (t *Table) Save(now bool) error {
 	f := &t.file
 	begun := time.Now()
@@ -106,7 +110,7 @@ func (t *Table) Save(now bool) error {
 	return err
 }
 
-// Close writes what has changed, and closes the file.
+// Close saves any changes and closes the statistics file.
 func (t *Table) Close() error {
 	err := t.Save(true)
 	if t.file.open != nil {

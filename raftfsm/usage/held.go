@@ -6,18 +6,20 @@ import (
 	"seqd/engine"
 )
 
-// stock is how many values of a sequence with order "node" a node has taken ahead. The allocator has counted
-// them, but nobody was given them yet. It is a part of the row, so that the next leader knows of it.
+// nodeCache is the number of unused values of an order=node sequence in one node's cache. The allocator has counted
+// these values as allocated, but no client has received them yet. The count is stored in the row so that it is
+// copied to the next leader. The field names are part of a JSON format.
 type stock struct {
 	Gateway uint64
 	Count   int64
-	Lost    bool `json:",omitempty"` // the node does not report, and they count as skipped until it does
+	Lost    bool `json:",omitempty"` // the node has stopped reporting; the values count as skipped until it reports again
 }
 
-// mostLost is how many lost stocks a row remembers. Most are of processes that have ended.
+// maxLostCaches is the maximum number of lost node caches that a row keeps. Most of them belong to processes that
+// have exited.
 const mostLost = 8
 
-// held returns how many values the nodes that report have taken ahead.
+// held returns the total number of unused values in the caches of nodes that are still reporting.
 func (r *row) held() (n int64) {
 	for _, s := range r.Stocks {
 		if !s.Lost {
@@ -36,7 +38,7 @@ func (r *row) stockOf(gateway uint64) stock {
 	return stock{Gateway: gateway}
 }
 
-// setStock replaces what a node has of a sequence. mu is held.
+// setNodeCache updates one node's cached value count for a sequence. The caller must hold t.mu.
 func (t *Table) setStock(id engine.SequenceID, now stock) {
 	e := t.rows[id]
 	if e == nil {
@@ -47,14 +49,15 @@ func (t *Table) setStock(id engine.SequenceID, now stock) {
 	if before == now {
 		return
 	}
-	if before.Lost { // it was only cut off
+	if before.Lost { // The node was only unreachable, so its values were not skipped after all.
 		t.unused(id, -before.Count, engine.SkippedByNode)
 	}
 	if now.Lost {
 		t.unused(id, now.Count, engine.SkippedByNode)
 	}
 	lost := 0
-	r.Stocks = slices.DeleteFunc(append([]stock{now}, r.Stocks...), func(s stock) bool { // copies of the row share the old list
+	// Build a new slice, because copies of the row share the old one.
+	r.Stocks = slices.DeleteFunc(append([]stock{now}, r.Stocks...), func(s stock) bool {
 		if s.Lost {
 			lost++
 		}
@@ -63,8 +66,8 @@ func (t *Table) setStock(id engine.SequenceID, now stock) {
 	t.changed(e)
 }
 
-// inherit counts what nodes had under the leader before as lost, since none of them has reported to this one.
-// mu is held.
+// inherit marks the node caches recorded by the previous leader as lost, because no node has reported to this
+// leader yet. The caller must hold t.mu.
 func (t *Table) inherit(r *row) {
 	for _, s := range r.Stocks {
 		t.stocked[s.Gateway] = append(t.stocked[s.Gateway], r.ID)
@@ -74,7 +77,7 @@ func (t *Table) inherit(r *row) {
 	}
 }
 
-// hold notes what a node has now. mu is held.
+// setNodeCaches replaces all cached value counts of one node with list. The caller must hold t.mu.
 func (t *Table) hold(gateway uint64, list []Skip) {
 	if !t.leads {
 		return
@@ -93,15 +96,16 @@ func (t *Table) hold(gateway uint64, list []Skip) {
 	}
 }
 
-// Hold notes what the node that leads has itself, from before it led.
+// SetOwnCaches records the values that remain in the leader's own node cache from when it was a follower.
 func (t *Table) Hold(gateway uint64, list []Skip) {
 	t.mu.Lock()
 	t.hold(gateway, list)
 	t.mu.Unlock()
 }
 
-// Abandon counts as skipped what nodes had that do not report any more. Such a node may have discarded
-// cached values without reporting them, so the counts of all sequences with caches become estimates.
+// ExpireSilentNodes counts the cached values of nodes that have stopped reporting as skipped. Such a node may also
+// have discarded cached values without reporting it, so the counts of all sequences that use caching are marked as
+// estimated.
 func (t *Table) Abandon() {
 	late := t.visits.late()
 	t.mu.Lock()

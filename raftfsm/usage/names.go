@@ -6,9 +6,11 @@ import (
 	"seqd/engine"
 )
 
-// The allocator knows sessions by a number, its owner. Who that is their own node knows.
+// The allocator identifies a session only by a number, called its owner. The session's role, application and
+// address are known only to its own node, so the leader has to ask for them.
 
-// Unnamed returns the owners that have drawn, and of whom nobody has said who they are.
+// Unnamed returns, in ascending order, the owners that have allocated values but have not been identified with
+// Name. It includes only owners for which ask returns true.
 func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -22,7 +24,7 @@ func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	return list
 }
 
-// Name says who an owner is. The zero Holder means that nobody knows.
+// Name records the identity of an owner. A zero Holder means that the identity is unknown.
 func (t *Table) Name(owner uint64, h engine.Holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

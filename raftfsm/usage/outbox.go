@@ -6,33 +6,35 @@ import (
 	"seqd/engine"
 )
 
-// outbox queues the audit records that are not known to be in the Raft log. A record leaves the queue
-// only after the commit that contains it has succeeded, on this node or on the leader. The queue is
-// saved with the statistics, so it survives a clean stop even if the cluster has no quorum.
+// outbox queues the allocation records that are not yet known to be in the Raft log. A record is removed only after
+// the commit that contains it has succeeded, on this node or on the leader. The queue is saved with the statistics,
+// so it survives a clean shutdown even if the cluster has no quorum.
 //
-// A commit with an unknown outcome is repeated, so the log may contain a record twice.
-// engine.History ignores the second copy.
+// A commit with an unknown outcome is retried, so the Raft log can contain a record twice. engine.History ignores
+// the duplicate.
 type outbox struct {
 	list  []Taken
-	first uint64 // number of entries that were ever removed, which is the position of list[0]
-	runs  int    // number of runs in list
+	first uint64 // total number of entries removed so far, which is the absolute position of list[0]
+	runs  int    // total number of records in list
 }
 
 const (
-	// maxQueuedRuns limits the outbox. Further runs are dropped, and their values are reported as not known.
+	// maxQueuedRecords limits the size of the outbox. Further records are dropped, and the audit reports their
+	// values as unknown.
 	maxQueuedRuns = 100_000
-	// maxBatchRuns limits the runs in one report or commit, apart from those of its last entry.
+	// maxBatchRecords limits the number of records in one report or commit. The last entry of a batch can exceed
+	// the limit.
 	maxBatchRuns = 20_000
 )
 
-// Queue adds audit records to the outbox.
+// Queue adds allocation records to the outbox.
 func (t *Table) Queue(list ...Taken) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queue(list...)
 }
 
-// queue is Queue with mu held.
+// queue is like Queue, but the caller must hold t.mu.
 func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
@@ -43,15 +45,16 @@ func (t *Table) queue(list ...Taken) {
 	}
 }
 
-// queueSkipped queues a run that the leader skipped, if the sequence is audited. mu is held.
+// queueSkipped queues a record of values that the leader skipped, if the sequence is audited. The caller must hold
+// t.mu.
 func (t *Table) queueSkipped(id engine.SequenceID, run engine.Run) {
 	if db, ok := t.state.Catalog().DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
 		t.queue(Taken{id, []engine.Run{run}})
 	}
 }
 
-// Queued returns the oldest audit records of the outbox, and reports whether there are more. Pass end
-// to Dequeue once the records are in the Raft log.
+// Queued returns a batch of the oldest records in the outbox, and reports whether there are more. Pass end to
+// Dequeue once the records are in the Raft log.
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,7 +82,8 @@ func (t *Table) Dequeue(end uint64) {
 	}
 }
 
-// Defer keeps skips that a stopping node could not report. They are saved in the file.
+// Defer stores skipped-value counts that a stopping node could not report to the leader. They are saved in the
+// statistics file for the next start.
 func (t *Table) Defer(skips []Skip) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,7 +91,7 @@ func (t *Table) Defer(skips []Skip) {
 	t.serial++
 }
 
-// TakeDeferred returns and forgets the skips that the previous process passed to Defer.
+// TakeDeferred returns and removes the counts that were passed to Defer before the last restart.
 func (t *Table) TakeDeferred() []Skip {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,14 +1,16 @@
-// Package usage keeps statistics of how sequences are used: how many values they gave and skipped, how
-// fast, and to whom.
+// Package usage collects usage statistics for sequences: how many values were allocated and skipped, at what rate,
+// and by which session.
 //
-// The leader counts, since it hands out the values. Every second it looks at the sequences that somebody
-// has used since (allocator.Uses), so a sequence that nobody uses costs nothing. The other nodes copy what
-// has changed (raftfsm/forward/use.go), and one of them goes on from there when it becomes the leader.
-// Each node writes its table to a file, so that the numbers outlive a restart.
+// The leader collects the statistics, because it allocates the values. Every second it polls the sequences that
+// were used since the last poll (allocator.Uses), so an idle sequence costs nothing. The other nodes copy the
+// changes (see raftfsm/forward), and a new leader continues from its copy. Each node saves its table to a file, so
+// that the statistics survive a restart. The statistics are not part of the replicated state.
 //
-// A leader that stops or transfers its leadership passes its final table to the nodes that are waiting for
-// a copy. If a new leader finds that a replicated position differs from the one in its table, it cannot know
-// what happened in between, and marks the counts of that sequence as estimated.
+// A leader that stops or transfers leadership sends its final table to the nodes that are waiting for a copy. If a
+// new leader finds that a replicated position differs from the one in its table, it cannot know what happened in
+// between, and marks the counts of that sequence as estimated.
+//
+// In this package, a gateway is the ID of one node's process. It changes when the node restarts.
 package usage
 
 import (
@@ -24,46 +26,46 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// most is how many sequences the table has at most. Those that were quiet for the longest time go first.
+// maxRows is the maximum number of sequences in the table. The least recently updated sequence is evicted first.
 const most = 50_000
 
-// Table has the statistics of all sequences in use.
+// Table holds the statistics of all recently used sequences, one row per sequence.
 type Table struct {
 	date func() time.Time
-	life uint64 // tells this table from any other
+	life uint64 // random ID that distinguishes this table from those of other processes
 
-	counting sync.Mutex // held by Count
+	counting sync.Mutex // serializes calls to Count; acquired before mu
 
 	mu         sync.Mutex
 	leads      bool
 	cluster    string
-	rows       map[engine.SequenceID]*list.Element // of *row
-	order      list.List                           // the row that changed last is the first
-	serial     uint64                              // of the last change
-	unnamed    map[uint64][]*row                   // by owner, those who have drawn and are not known yet
-	reports    map[uint64]uint64                   // the last report of each gateway
+	rows       map[engine.SequenceID]*list.Element // the elements of order, each holding a *row
+	order      list.List                           // all rows, most recently changed first
+	serial     uint64                              // change counter, incremented on every change
+	unnamed    map[uint64][]*row                   // rows whose last user has not been identified yet, keyed by session (owner)
+	reports    map[uint64]uint64                   // Report.Number of the last report from each gateway
 	file       file
 	outbox     outbox
-	handedOver []Taken                        // the outbox of the previous leader, from its final Copy
+	handedOver []Taken                        // the previous leader's outbox, from its final Copy
 	deferred   []Skip                         // see Defer
-	stocked    map[uint64][]engine.SequenceID // by gateway, the rows that have a stock of it
-	state      Source                         // see Begin
+	stocked    map[uint64][]engine.SequenceID // the sequences for which each gateway has a node cache
+	state      Source                         // the replicated state; set by Begin
 
 	visits visits
 }
 
-// row is what is known of one sequence.
+// row holds the statistics of one sequence. The exported fields are part of a JSON format.
 type row struct {
 	engine.SequenceUse
-	At     int64               // when Sums were right, in microseconds since 1970
-	Sums   [len(spans)]float64 // values, of which older ones count less and less
-	Serial uint64              // Table.serial when it changed last
-	Stocks []stock             `json:",omitempty"` // the one that changed last is the first
-	owner  uint64              // who drew last
-	stored bool                // it comes from the file, and nobody has used the sequence since
+	At     int64               // time to which Sums has been decayed, in Unix microseconds
+	Sums   [len(spans)]float64 // exponentially decaying counts of allocated values, one per span
+	Serial uint64              // Table.serial at the row's last change
+	Stocks []stock             `json:",omitempty"` // most recently changed first
+	owner  uint64              // the session that allocated the last value
+	stored bool                // the row was loaded from the file and has not been updated since
 }
 
-// spans are the times over which rates are taken, in seconds.
+// spans are the periods over which rates are averaged, in seconds: a minute, an hour and a day.
 var spans = [...]float64{60, 3600, 24 * 3600}
 
 // New returns an empty table.
@@ -72,20 +74,20 @@ func New() *Table {
 		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, stocked: map[uint64][]engine.SequenceID{}}
 }
 
-// Source is the replicated state.
+// Source provides read access to the replicated state.
 type Source interface {
 	Catalog() *engine.Catalog
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
-// Begin is called when this node begins to lead, before it hands out values. All sequences go on from
-// their replicated positions then: see reconcile. released reports whether the previous leader
-// committed its exact positions.
+// Begin must be called when this node becomes the leader, before it allocates any values. All sequences then resume
+// from their replicated positions, and Begin accounts for the difference (see reconcile). released reports whether
+// the previous leader committed its exact positions.
 func (t *Table) Begin(cluster string, state Source, released bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cluster != "" && t.cluster != cluster {
-		t.forget() // the file was of another cluster
+		t.forget() // the statistics belong to another cluster
 	}
 	t.leads, t.cluster, t.state = true, cluster, state
 	t.queue(t.handedOver...)
@@ -110,9 +112,10 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 	}
 }
 
-// reconcile accounts for the values between the position in a row and the replicated one, and reports
-// whether the two differ. If the previous leader committed its exact positions, it had allocated these
-// values. Otherwise it had reserved them, and may have allocated some in its last second. mu is held.
+// reconcile accounts for the values between the position in r and the replicated position pos, and reports whether
+// the two differ. If the previous leader committed its exact positions, these values count as allocated. Otherwise
+// they were reserved and count as skipped, although some may have been allocated in that leader's last second. The
+// caller must hold t.mu.
 func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool) bool {
 	known := r.Position
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
@@ -136,16 +139,16 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 	return true
 }
 
-// forget discards what the file of another cluster contained.
+// reset discards all rows and queued records. It is called when they turn out to belong to another cluster.
 func (t *Table) forget() {
 	t.outbox = outbox{first: t.outbox.first + uint64(len(t.outbox.list))}
 	clear(t.rows)
 	t.order.Init()
 }
 
-// Count takes over what the leader's allocator has counted since the last time.
+// Count calls uses to get the allocator's counts since the previous call, and adds them to the table.
 func (t *Table) Count(uses func() []allocator.Use) {
-	t.counting.Lock() // or older positions could come after newer ones
+	t.counting.Lock() // otherwise an older position could overwrite a newer one
 	defer t.counting.Unlock()
 	t.count(uses())
 }
@@ -194,7 +197,8 @@ func (r *row) addSkipped(why engine.SkipReason, n uint64) {
 	r.Skipped[why] = engine.AddCounts(r.Skipped[why], int64(min(n, math.MaxInt64)))
 }
 
-// Watch gives a row to a sequence that nobody has drawn from, and tells whether it is a new one.
+// Track adds a row for a sequence even though no values have been allocated from it, and reports whether it added
+// one. It does nothing if the row exists or this node is not the leader.
 func (t *Table) Watch(id engine.SequenceID, at engine.Position) bool {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
@@ -206,8 +210,9 @@ func (t *Table) Watch(id engine.SequenceID, at engine.Position) bool {
 	return true
 }
 
-// catchUp takes over the positions that were set without a word from the allocator. It knows only the sequences
-// that were used under this leader, and `seqd cluster skip` moves the others, too. mu is held.
+// catchUp updates the rows of sequences whose position was reset without the allocator reporting it. The allocator
+// reports only sequences used under the current leader, but `seqd cluster skip` moves all sequences. The caller
+// must hold t.mu.
 func (t *Table) catchUp(database engine.OID) {
 	for id, e := range t.rows {
 		if database != 0 && id.Database != database {
@@ -221,14 +226,14 @@ func (t *Table) catchUp(database engine.OID) {
 	}
 }
 
-// End is called when this node does not lead any more, after the last Count.
+// End must be called when this node stops being the leader, after the last call to Count.
 func (t *Table) End() {
 	t.mu.Lock()
 	t.leads = false
 	t.mu.Unlock()
 }
 
-// add makes room for a row, and adds it.
+// add inserts a row. If the table is full, it first evicts the least recently changed row.
 func (t *Table) add(r *row) *list.Element {
 	if len(t.rows) >= most {
 		oldest := t.order.Back()
@@ -274,7 +279,7 @@ func (t *Table) unused(id engine.SequenceID, n int64, why engine.SkipReason) {
 	t.changed(e)
 }
 
-// Warned remembers how many values were left when it was warned that the sequence ends.
+// Warned sets SequenceUse.Warned for a sequence, to record that an exhaustion warning was logged.
 func (t *Table) Warned(id engine.SequenceID, left uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -284,7 +289,7 @@ func (t *Table) Warned(id engine.SequenceID, left uint64) {
 	}
 }
 
-// fade makes the sums right for a later time.
+// decay applies exponential decay to r.Sums for the time between r.At and now.
 func (r *row) fade(now int64) {
 	if passed := float64(now-r.At) / 1e6; passed > 0 {
 		for i, span := range spans {
@@ -294,13 +299,14 @@ func (r *row) fade(now int64) {
 	}
 }
 
-// rates sets the values per second, over about each of the spans.
+// rates computes the row's Minute, Hour and Day rates, in values per second.
 func (r *row) rates(now int64) {
 	r.fade(now)
 	known := float64(now-r.Since) / 1e6
 	rate := func(i int) float64 { return r.Sums[i] / (spans[i] * -math.Expm1(-known/spans[i])) }
 	all := float64(max(r.Values, 0))
-	// Who has taken values since a moment may go on, or not: until a span is over, none are added to them.
+	// A sequence that has only just come into use may not keep its pace. Until a full span has passed, divide by
+	// the whole span rather than extrapolating.
 	if r.Minute = all / spans[0]; known >= spans[0] {
 		r.Minute = rate(0)
 	}
@@ -309,11 +315,12 @@ func (r *row) rates(now int64) {
 		r.Hour, r.Day = rate(1), rate(2)
 	}
 	if known < spans[2] {
-		r.Day = min(r.Day, r.Hour) // nobody knows yet whether a burst comes every day
+		r.Day = min(r.Day, r.Hour) // with less than a day of data, do not assume that a burst repeats daily
 	}
 }
 
-// List returns the sequences of a database, or all if it is 0. Those that were used last come first.
+// List returns the statistics of the sequences in a database, or in all databases if database is 0. The most
+// recently updated sequences come first.
 func (t *Table) List(database engine.OID) []engine.SequenceUse {
 	now := t.date().UnixMicro()
 	t.mu.Lock()

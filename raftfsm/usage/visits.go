@@ -6,33 +6,35 @@ import (
 	"time"
 )
 
-// The other nodes report to the leader about once a second, and the leader keeps each report waiting for
-// that long. So it can end the wait when somebody looks at the statistics, and gets new reports at once.
+// Followers report to the leader by long polling: the leader delays its reply to each report by about a second, and
+// the follower then sends the next one. When a client queries the statistics, the leader replies early and so
+// receives fresh reports immediately.
 
 const (
-	// visitEvery is how long a report waits at the leader.
+	// pollInterval is how long the leader delays its reply to a report.
 	visitEvery = time.Second
-	// A node that has not reported for visitLate is not waited for, and others are for visitMost.
+	// Gather does not wait for a node that has not reported for silentAfter. It waits for the other nodes for at
+	// most gatherTimeout.
 	visitLate = 3 * visitEvery
 	visitMost = 300 * time.Millisecond
 )
 
 type visits struct {
 	mu    sync.Mutex
-	asked uint64           // counts the looks
-	wake  chan struct{}    // closed by the next look; nil: nobody waits for it
-	came  chan struct{}    // closed when a report arrives; nil: nobody waits for it
-	last  map[uint64]visit // of each gateway
+	asked uint64           // number of calls to Gather so far
+	wake  chan struct{}    // closed by the next call to Gather; nil if there is no waiter
+	came  chan struct{}    // closed when the next report arrives; nil if there is no waiter
+	last  map[uint64]visit // most recent poll of each gateway
 }
 
 type visit struct {
-	asked    uint64 // the report was built after this many calls of Gather
-	answered uint64 // visits.asked when the report was answered
+	asked    uint64 // number of Gather calls that preceded the creation of the report
+	answered uint64 // value of longPolls.asked when the leader replied
 	at       time.Time
 }
 
-// Visit keeps a gateway's report waiting. It returns when somebody looks, when over is closed, or after a
-// second.
+// LongPoll delays the reply to a gateway's report. It returns when Gather is called, over is closed, ctx is done,
+// or pollInterval has passed.
 func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{}) {
 	v := &t.visits
 	v.mu.Lock()
@@ -45,7 +47,7 @@ func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{})
 	}
 	v.last[gateway] = visit{built, built, time.Now()}
 	defer v.answer(gateway)
-	if built < v.asked { // the report may be older than the last Gather, so ask for another one
+	if built < v.asked { // The report may predate the last Gather, so reply immediately to get a new one.
 		v.mu.Unlock()
 		return
 	}
@@ -68,7 +70,8 @@ func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{})
 	}
 }
 
-// answer notes that a gateway will build its next report after all calls of Gather so far.
+// answer records that the leader is replying to a gateway. The gateway's next report will therefore be newer than
+// all calls to Gather so far.
 func (v *visits) answer(gateway uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -78,8 +81,8 @@ func (v *visits) answer(gateway uint64) {
 	}
 }
 
-// Gather returns when all nodes that report have reported again, or after a moment. It reports whether
-// all of them did.
+// Gather requests a fresh report from every active node and waits up to gatherTimeout for the reports. It reports
+// whether all of them arrived.
 func (t *Table) Gather(ctx context.Context) bool {
 	v := &t.visits
 	v.mu.Lock()
@@ -114,8 +117,8 @@ func (t *Table) Gather(ctx context.Context) bool {
 	return true
 }
 
-// Leave is called instead of Visit for a report that needs an immediate answer. Gather does not wait for
-// the gateway until it visits again.
+// SkipPoll is called instead of LongPoll for a report that needs an immediate reply. Gather does not wait for the
+// gateway until it polls again.
 func (t *Table) Leave(gateway uint64) {
 	v := &t.visits
 	v.mu.Lock()
@@ -136,14 +139,14 @@ func (v *visits) complete(asked uint64) bool {
 	return true
 }
 
-// reset forgets the visits of an earlier leadership.
+// reset discards the polls recorded during an earlier term as leader.
 func (v *visits) reset() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	clear(v.last)
 }
 
-// late returns the gateways that do not report any more, once.
+// late removes and returns the gateways that have not reported for silentAfter.
 func (v *visits) late() (list []uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
