@@ -54,7 +54,8 @@ func (l *lineage) mark(p Part, d *Database) {
 		return
 	}
 	met := l.last[p] != nil
-	if l.last[p] = d; met {
+	l.last[p] = d
+	if met {
 		return
 	}
 	for i := range p.children() {

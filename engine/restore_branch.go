@@ -103,7 +103,8 @@ func (v *draft) become(base, next *Database) error {
 	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
 	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
 	v.d.types = next.types
-	if base.differs(next, func(Object) {}, link); failed != nil {
+	base.differs(next, func(Object) {}, link)
+	if failed != nil {
 		return failed
 	}
 	base.differs(next, func(was Object) {

@@ -120,7 +120,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		p.Min = r.Limit
 	}
 	if last := at.LastValue; p.Increment > 0 && last <= p.Max || p.Increment < 0 && last >= p.Min {
-		if r.Left = p.StepsLeft(last); !at.IsCalled {
+		r.Left = p.StepsLeft(last)
+		if !at.IsCalled {
 			r.Left++
 		}
 	}
@@ -148,7 +149,8 @@ func (r Room) By(d *Database, s *Sequence) string {
 // TimeLeft returns the number of seconds until the sequence is exhausted at its daily average rate. ends is false
 // if it will not be exhausted within 10,000 years.
 func (r Room) Lasts(u *SequenceUse) (seconds float64, ends bool) {
-	if seconds = float64(r.Left) / u.Day; r.Left == 0 {
+	seconds = float64(r.Left) / u.Day
+	if r.Left == 0 {
 		seconds = 0
 	}
 	return seconds, r.Ends && (r.Left == 0 || u.Day > 0) && seconds < 10_000*365*86400

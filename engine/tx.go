@@ -66,7 +66,8 @@ const privateEpoch = 1 << 63
 
 // Advance updates the position after the transaction has allocated values. to is the position after the allocation.
 func (p *PrivatePosition) Draw(behind sequence.State) {
-	if p.State = behind; p.move == MoveNone {
+	p.State = behind
+	if p.move == MoveNone {
 		p.move = MoveOn
 	}
 }

@@ -27,7 +27,8 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
 		return committed, true
 	}
-	if r.written = false; committed.root() == r.seen.root() {
+	r.written = false
+	if committed.root() == r.seen.root() {
 		return r.now, true
 	}
 	rows, ok = r.now.fork(table), true
@@ -267,7 +268,8 @@ func (t *Temp) keepRows(changed map[OID]*txRows) {
 		if t.rows == nil {
 			t.rows = map[OID]*Rows{}
 		}
-		if r.written = false; r.now != r.seen {
+		r.written = false
+		if r.now != r.seen {
 			r.now.settled()
 		}
 		t.rows[table] = r.now

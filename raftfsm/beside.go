@@ -227,7 +227,8 @@ func (f *FSM) finish() bool {
 		return true
 	}
 	f.applied.advance(f.handed)
-	if f.tasks.list = nil; f.tasks.idle != nil {
+	f.tasks.list = nil
+	if f.tasks.idle != nil {
 		close(f.tasks.idle)
 		f.tasks.idle = nil
 	}
@@ -240,7 +241,8 @@ func (f *FSM) finish() bool {
 func (f *FSM) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.handed = index; len(f.tasks.list) == 0 {
+	f.handed = index
+	if len(f.tasks.list) == 0 {
 		f.applied.advance(index)
 	}
 }

@@ -17,7 +17,8 @@ func TestLists(t *testing.T) {
 		t.Fatal("the list differs from what was appended")
 	}
 	clone := Clone(list)
-	if clone[0] = nil; list[0] == nil {
+	clone[0] = nil
+	if list[0] == nil {
 		t.Error("a clone shares its entries with the list")
 	}
 	if Clone[int](nil) != nil {

@@ -149,7 +149,8 @@ func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left ui
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false
 	}
-	if left = p.StepsLeft(at.LastValue); !at.IsCalled && left < math.MaxUint64 {
+	left = p.StepsLeft(at.LastValue)
+	if !at.IsCalled && left < math.MaxUint64 {
 		left++
 	}
 	return left, true

@@ -184,7 +184,8 @@ func (t *Table) count(uses []allocator.Use) {
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Drawn))
 		}
-		if r.Last = now; u.By != r.owner || u.By == 0 {
+		r.Last = now
+		if u.By != r.owner || u.By == 0 {
 			r.owner, r.By = u.By, engine.Holder{}
 			if u.By != 0 {
 				t.unnamed[u.By] = append(t.unnamed[u.By], r)
@@ -307,7 +308,8 @@ func (r *row) rates(now int64) {
 	all := float64(max(r.Values, 0))
 	// A sequence that has only just come into use may not keep its pace. Until a full span has passed, divide by
 	// the whole span rather than extrapolating.
-	if r.Minute = all / spans[0]; known >= spans[0] {
+	r.Minute = all / spans[0]
+	if known >= spans[0] {
 		r.Minute = rate(0)
 	}
 	r.Hour, r.Day = all/spans[1], 0
