@@ -106,7 +106,7 @@ func (r *Restore) Shared(o Object) error {
 		}
 	}
 	if !o.Key().Class.Shared() {
-		return fmt.Errorf("a record of class %d in no database", o.Key().Class)
+		return fmt.Errorf("record of class %d must belong to a database", o.Key().Class)
 	}
 	return r.add(&draft{c, &Database{}}, o, false)
 }
@@ -115,10 +115,10 @@ func (r *Restore) Shared(o Object) error {
 func (r *Restore) In(database OID, o Object) error {
 	v := r.open[database]
 	if v == nil {
-		return fmt.Errorf("database with OID %d is not there", database)
+		return fmt.Errorf("database with OID %d does not exist", database)
 	}
 	if o.Key().Class.Shared() {
-		return fmt.Errorf("a record of class %d in a database", o.Key().Class)
+		return fmt.Errorf("shared record of class %d must not belong to a database", o.Key().Class)
 	}
 	if _, schema := o.(*Schema); r.bare && schema && ownOID(o) < FirstNormalObjectID {
 		return nil
@@ -129,10 +129,10 @@ func (r *Restore) In(database OID, o Object) error {
 func (r *Restore) add(v *draft, o Object, fresh bool) error {
 	k, oid := o.Key(), ownOID(o)
 	if !fresh && v.get(k) != nil {
-		return fmt.Errorf("object %+v is there twice", k)
+		return fmt.Errorf("duplicate object %+v", k)
 	}
 	if oid >= r.store.catalog.nextOID {
-		return fmt.Errorf("OID %d lies beyond the counter %d", oid, r.store.catalog.nextOID)
+		return fmt.Errorf("OID %d is not below the next unassigned OID %d", oid, r.store.catalog.nextOID)
 	}
 	if err := v.admit(o); err != nil {
 		return fmt.Errorf("object %+v: %w", k, reason(err))
@@ -143,7 +143,7 @@ func (r *Restore) add(v *draft, o Object, fresh bool) error {
 
 func reason(err *sqlstate.Error) error {
 	if err.Code == sqlstate.SerializationFailure {
-		return fmt.Errorf("what it lies in is not there")
+		return fmt.Errorf("its schema or database does not exist")
 	}
 	return err
 }
@@ -152,16 +152,16 @@ func reason(err *sqlstate.Error) error {
 func (r *Restore) Position(id SequenceID, p Position) error {
 	seq, ok := r.store.sequence(id)
 	if !ok {
-		return fmt.Errorf("position of sequence %d, which is not there", id.Sequence)
+		return fmt.Errorf("position refers to nonexistent sequence %d", id.Sequence)
 	}
 	if _, set := r.store.Position(id); set {
-		return fmt.Errorf("position of sequence %d is there twice", id.Sequence)
+		return fmt.Errorf("duplicate position for sequence %d", id.Sequence)
 	}
 	if !seq.Params.InBounds(p.State.LastValue) {
 		return fmt.Errorf("position %d of sequence %q is out of bounds", p.State.LastValue, seq.Name)
 	}
 	if p.Epoch > maxIndex {
-		return fmt.Errorf("epoch %d of sequence %q is impossible", p.Epoch, seq.Name)
+		return fmt.Errorf("epoch %d of sequence %q is out of range", p.Epoch, seq.Name)
 	}
 	r.store.setPosition(id, p)
 	return nil
@@ -184,14 +184,14 @@ func (r *Restore) Store() (*Store, error) {
 		}
 		for o := range d.Objects {
 			if err := v.sound(o); err != nil {
-				return nil, fmt.Errorf("object %+v of database %q refers to what is not there: %w", o.Key(), d.Name, err)
+				return nil, fmt.Errorf("object %+v of database %q has an invalid reference: %w", o.Key(), d.Name, err)
 			}
 		}
 	}
 	v := &draft{c, &Database{}}
 	for o := range c.Shared {
 		if err := v.sound(o); err != nil {
-			return nil, fmt.Errorf("object %+v refers to what is not there: %w", o.Key(), err)
+			return nil, fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
 	return r.store, nil

@@ -14,7 +14,7 @@ import (
 func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
 	if v == nil || r.held[database] {
-		return fmt.Errorf("database with OID %d is not there, or held something before", database)
+		return fmt.Errorf("database with OID %d does not exist or has already been restored", database)
 	}
 	r.held[database] = true
 	info := v.d.DatabaseInfo
@@ -71,7 +71,7 @@ func (r *Restore) hold(d *Database, number int) error {
 		return ok
 	})
 	if lost {
-		return errors.New("there are rows of a table that is not there")
+		return errors.New("rows belong to a table that does not exist")
 	}
 	r.store.rows.put(d.OID, tables)
 	return nil
@@ -96,7 +96,7 @@ func (v *draft) become(base, next *Database) error {
 		}
 	}, func(o Object) {
 		if err := v.sound(o); failed == nil && err != nil {
-			failed = fmt.Errorf("object %+v refers to what is not there: %w", o.Key(), err)
+			failed = fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
 	base.differs(next, unlink, func(Object) {})
@@ -109,7 +109,7 @@ func (v *draft) become(base, next *Database) error {
 	}
 	base.differs(next, func(was Object) {
 		if failed == nil && v.dangles(was) {
-			failed = fmt.Errorf("something refers to object %+v, which is not there", was.Key())
+			failed = fmt.Errorf("dangling reference to object %+v", was.Key())
 		}
 	}, settle)
 	return failed
@@ -158,7 +158,7 @@ func (v *draft) linkNew(o Object) error {
 		_, twice = v.d.defaultKeys.get(defaultKey(o.Key()))
 	}
 	if twice {
-		return fmt.Errorf("object %+v is there twice", o.Key())
+		return fmt.Errorf("duplicate object %+v", o.Key())
 	}
 	if err := v.admit(o); err != nil {
 		return fmt.Errorf("object %+v: %w", o.Key(), reason(err))
@@ -191,7 +191,7 @@ func (v *draft) dangles(was Object) (dangles bool) {
 	return dangles
 }
 
-var errPositions = errors.New("sequences and positions are not the same ones")
+var errPositions = errors.New("the stored positions do not match the sequences")
 
 // matches checks that every sequence has a position within its bounds and that every position has a sequence.
 // Branches share most nodes, so each pair of nodes is checked only once.

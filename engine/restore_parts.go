@@ -35,8 +35,8 @@ type NewRows struct {
 }
 
 var (
-	errPartRange = errors.New("a part holds what does not belong to its range")
-	errPartBase  = errors.New("a part refers to another that is not there, or of another kind")
+	errPartRange = errors.New("snapshot part has contents that do not match its OID range")
+	errPartBase  = errors.New("snapshot part refers to a part that is missing or of the wrong kind")
 )
 
 // Part adds a tree node. Later nodes and Fill refer to it by its 1-based number. A node's OID range fixes its place
@@ -66,7 +66,7 @@ func (r *Restore) Part(p *NewPart) error {
 	case HeapParts:
 		n, err = partOfTables(r, p)
 	default:
-		err = fmt.Errorf("a part of unknown kind %d", p.Kind)
+		err = fmt.Errorf("snapshot part has unknown kind %d", p.Kind)
 	}
 	r.parts = append(r.parts, n)
 	return err
@@ -77,10 +77,10 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 	for i, o := range p.Objects {
 		v, ok := o.(V)
 		if !ok {
-			return nil, fmt.Errorf("object %+v is in a part of kind %d", o.Key(), p.Kind)
+			return nil, fmt.Errorf("object %+v does not belong in a snapshot part of kind %d", o.Key(), p.Kind)
 		}
 		if oid := ownOID(o); oid >= r.store.catalog.nextOID {
-			return nil, fmt.Errorf("OID %d lies beyond the counter %d", oid, r.store.catalog.nextOID)
+			return nil, fmt.Errorf("OID %d is not below the next unassigned OID %d", oid, r.store.catalog.nextOID)
 		}
 		list[i] = v
 	}
@@ -110,7 +110,7 @@ func partOfPositions(r *Restore, p *NewPart) (Part, error) {
 	list := make([]packed, len(p.Positions))
 	for i, pos := range p.Positions {
 		if pos.Epoch > maxIndex {
-			return nil, fmt.Errorf("epoch %d is impossible", pos.Epoch)
+			return nil, fmt.Errorf("epoch %d is out of range", pos.Epoch)
 		}
 		list[i] = pack(pos)
 	}

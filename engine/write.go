@@ -215,7 +215,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 // checkObject rejects an object that is temporary, has a dangling reference, or creates a circular role membership.
 func (v *draft) sound(o Object) *sqlstate.Error {
 	if ownOID(o) >= FirstTemporaryOID {
-		return sqlstate.New(sqlstate.InternalError, "a temporary object can't be committed")
+		return sqlstate.New(sqlstate.InternalError, "a temporary object cannot be committed")
 	}
 	for _, role := range rolesOf(o) {
 		if _, ok := v.c.roles.get(role); !ok {

@@ -89,7 +89,7 @@ func (f *FSM) Simulate(s seams.Node) { f.seams = s }
 func (f *FSM) Apply(l *raft.Log) any {
 	e, err := codec.DecodeEntry(l.Data)
 	if err != nil {
-		panic(fmt.Sprintf("raftfsm: log entry %d can't be applied: %v", l.Index, err))
+		panic(fmt.Sprintf("raftfsm: log entry %d cannot be applied: %v", l.Index, err))
 	}
 	f.seams.Apply(l)
 	r := Response{Index: l.Index, Fenced: e.Term != l.Term && !f.seams.Mistakes.NoFence}

@@ -216,7 +216,7 @@ func TestFence(t *testing.T) {
 
 func TestUnreadableEntryStops(t *testing.T) {
 	defer func() {
-		if p := recover(); p == nil || !strings.Contains(p.(string), "log entry 9 can't be applied") {
+		if p := recover(); p == nil || !strings.Contains(p.(string), "log entry 9 cannot be applied") {
 			t.Errorf("panic %v", p)
 		}
 	}()
