@@ -117,11 +117,11 @@ func (n *notes) add(o Object) {
 }
 
 func (n *notes) remove(k Key) {
-	n.keep(k.OID, func(o Object) bool { return compareNotes(o, k) != 0 })
+	n.filter(k.OID, func(o Object) bool { return compareNotes(o, k) != 0 })
 }
 
 // filter removes the notes on oid for which keep returns false.
-func (n *notes) keep(oid OID, keep func(Object) bool) {
+func (n *notes) filter(oid OID, keep func(Object) bool) {
 	var kept []Object
 	list, _ := n.get(oid)
 	for _, o := range list {
@@ -139,8 +139,8 @@ func (n *notes) keep(oid OID, keep func(Object) bool) {
 }
 
 // removeAbout removes all notes on an object. If column > 0, it removes only the notes on that column.
-func (n *notes) forget(class Class, oid OID, column int32) {
-	n.keep(oid, func(o Object) bool { return !isAbout(o, class, column) })
+func (n *notes) removeAbout(class Class, oid OID, column int32) {
+	n.filter(oid, func(o Object) bool { return !isAbout(o, class, column) })
 }
 
 func isAbout(o Object, class Class, column int32) bool {

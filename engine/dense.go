@@ -25,9 +25,9 @@ type owner struct{ _ byte }
 
 // Each level of the tree uses slotBits bits of the OID to select one of fanout slots.
 const (
-	slotBits  = 6
-	runLength = 1 << slotBits
-	maxLevel  = 32 / slotBits
+	slotBits = 6
+	fanout   = 1 << slotBits
+	maxLevel = 32 / slotBits
 )
 
 // node holds the entries for a range of OIDs, in 64 slots. In a leaf (level 0), each slot is one OID. In an inner
@@ -36,13 +36,13 @@ const (
 // Invariant: an inner node has at least two children. Levels that would have a single child are omitted (path
 // compression).
 type node[V any] struct {
-	owner *owner
-	first OID        // first OID of the range
-	level uint8      // the range covers 64^(level+1) OIDs
-	there uint64     // bit i is set if slot i has an entry or a child
-	count int        // number of entries in the subtree
-	items []V        // entries of a leaf, in OID order
-	below []*node[V] // children of an inner node, in OID order
+	owner    *owner
+	first    OID        // first OID of the range
+	level    uint8      // the range covers 64^(level+1) OIDs
+	occupied uint64     // bit i is set if slot i has an entry or a child
+	count    int        // number of entries in the subtree
+	items    []V        // entries of a leaf, in OID order
+	children []*node[V] // children of an inner node, in OID order
 }
 
 // covers reports whether oid is in the node's range.
@@ -54,8 +54,8 @@ func (n *node[V]) covers(oid OID) bool {
 // at returns the index of the entry or child for oid, and the bit of its slot in n.occupied. If the slot is empty,
 // found is false and i is the insertion point.
 func (n *node[V]) at(oid OID) (i int, bit uint64, found bool) {
-	bit = 1 << (oid >> (slotBits * uint(n.level)) % runLength)
-	return bits.OnesCount64(n.there & (bit - 1)), bit, n.there&bit != 0
+	bit = 1 << (oid >> (slotBits * uint(n.level)) % fanout)
+	return bits.OnesCount64(n.occupied & (bit - 1)), bit, n.occupied&bit != 0
 }
 
 func (t *dense[V]) fork() dense[V] { return dense[V]{root: t.root} }
@@ -69,7 +69,7 @@ func (t *dense[V]) get(oid OID) (v V, ok bool) {
 		if n.level == 0 {
 			return n.items[i], true
 		}
-		n = n.below[i]
+		n = n.children[i]
 	}
 	return v, false
 }
@@ -87,14 +87,14 @@ func (t *dense[V]) own(n *node[V]) *node[V] {
 		return n
 	}
 	next := *n
-	next.owner, next.items, next.below = t.owner, slices.Clone(n.items), slices.Clone(n.below)
+	next.owner, next.items, next.children = t.owner, slices.Clone(n.items), slices.Clone(n.children)
 	return &next
 }
 
 // set adds or replaces an entry in the subtree n and returns the subtree's new root.
 func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
 	if n == nil || !n.covers(oid) {
-		run := &node[V]{owner: t.owner, first: oid &^ (runLength - 1), there: 1 << (oid % runLength), count: 1, items: []V{v}}
+		run := &node[V]{owner: t.owner, first: oid &^ (fanout - 1), occupied: 1 << (oid % fanout), count: 1, items: []V{v}}
 		if n == nil {
 			return run
 		}
@@ -104,18 +104,18 @@ func (t *dense[V]) set(n *node[V], oid OID, v V) *node[V] {
 	i, bit, found := n.at(oid)
 	switch {
 	case n.level > 0 && found:
-		before := n.below[i].count
-		n.below[i] = t.set(n.below[i], oid, v)
-		n.count += n.below[i].count - before
+		before := n.children[i].count
+		n.children[i] = t.set(n.children[i], oid, v)
+		n.count += n.children[i].count - before
 	case n.level > 0:
-		n.below = slices.Insert(n.below, i, t.set(nil, oid, v))
-		n.there |= bit
+		n.children = slices.Insert(n.children, i, t.set(nil, oid, v))
+		n.occupied |= bit
 		n.count++
 	case found:
 		n.items[i] = v
 	default:
 		n.items = slices.Insert(n.items, i, v)
-		n.there |= bit
+		n.occupied |= bit
 		n.count++
 	}
 	return n
@@ -126,14 +126,14 @@ func (t *dense[V]) join(a, b *node[V]) *node[V] {
 	if a.first > b.first {
 		a, b = b, a
 	}
-	p := &node[V]{owner: t.owner, first: a.first, level: max(a.level, b.level), count: a.count + b.count, below: []*node[V]{a, b}}
+	p := &node[V]{owner: t.owner, first: a.first, level: max(a.level, b.level), count: a.count + b.count, children: []*node[V]{a, b}}
 	for !p.covers(b.first) {
 		p.level++
 	}
 	p.first = firstOf(a.first, p.level)
-	for _, c := range p.below {
+	for _, c := range p.children {
 		_, bit, _ := p.at(c.first)
-		p.there |= bit
+		p.occupied |= bit
 	}
 	return p
 }
@@ -160,20 +160,20 @@ func (t *dense[V]) unset(n *node[V], oid OID) *node[V] {
 		return nil
 	}
 	i, bit, _ := n.at(oid)
-	if n.level > 0 && len(n.below) == 2 && n.below[i].count == 1 {
-		return n.below[1-i]
+	if n.level > 0 && len(n.children) == 2 && n.children[i].count == 1 {
+		return n.children[1-i]
 	}
 	n = t.own(n)
 	n.count--
 	switch {
 	case n.level == 0:
 		n.items = slices.Delete(n.items, i, i+1)
-		n.there &^= bit
-	case n.below[i].count == 1:
-		n.below = slices.Delete(n.below, i, i+1)
-		n.there &^= bit
+		n.occupied &^= bit
+	case n.children[i].count == 1:
+		n.children = slices.Delete(n.children, i, i+1)
+		n.occupied &^= bit
 	default:
-		n.below[i] = t.unset(n.below[i], oid)
+		n.children[i] = t.unset(n.children[i], oid)
 	}
 	return n
 }
@@ -193,7 +193,7 @@ func (t *dense[V]) all(yield func(OID, V) bool) {
 }
 
 func (n *node[V]) all(yield func(OID, V) bool) bool {
-	for _, c := range n.below {
+	for _, c := range n.children {
 		if !c.all(yield) {
 			return false
 		}
@@ -201,7 +201,7 @@ func (n *node[V]) all(yield func(OID, V) bool) bool {
 	if n.level > 0 {
 		return true
 	}
-	for rest, i := n.there, 0; rest != 0; rest, i = rest&(rest-1), i+1 {
+	for rest, i := n.occupied, 0; rest != 0; rest, i = rest&(rest-1), i+1 {
 		if !yield(n.first+OID(bits.TrailingZeros64(rest)), n.items[i]) {
 			return false
 		}
@@ -223,11 +223,11 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	case b == nil:
 		a.all(func(_ OID, v V) bool { before(v); return true })
 	case a.first == b.first && a.level == b.level:
-		sameRange(a, b, same, before, now)
+		diffSameRange(a, b, same, before, now)
 	case a.level > b.level && a.covers(b.first):
-		apart(a, b, func(x, y *node[V]) { differences(x, y, same, before, now) })
+		diffNested(a, b, func(x, y *node[V]) { differences(x, y, same, before, now) })
 	case b.level > a.level && b.covers(a.first):
-		apart(b, a, func(y, x *node[V]) { differences(x, y, same, before, now) })
+		diffNested(b, a, func(y, x *node[V]) { differences(x, y, same, before, now) })
 	default:
 		differences(a, nil, same, before, now)
 		differences(nil, b, same, before, now)
@@ -235,37 +235,37 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 }
 
 // diffSameRange implements differences for two nodes that cover the same range.
-func sameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
-	for rest := a.there | b.there; rest != 0; rest &= rest - 1 {
+func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
+	for rest := a.occupied | b.occupied; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
-		i, j := bits.OnesCount64(a.there&(bit-1)), bits.OnesCount64(b.there&(bit-1))
+		i, j := bits.OnesCount64(a.occupied&(bit-1)), bits.OnesCount64(b.occupied&(bit-1))
 		if a.level > 0 {
 			var x, y *node[V]
-			if a.there&bit != 0 {
-				x = a.below[i]
+			if a.occupied&bit != 0 {
+				x = a.children[i]
 			}
-			if b.there&bit != 0 {
-				y = b.below[j]
+			if b.occupied&bit != 0 {
+				y = b.children[j]
 			}
 			differences(x, y, same, before, now)
 			continue
 		}
-		if a.there&b.there&bit != 0 && same != nil && same(a.items[i], b.items[j]) {
+		if a.occupied&b.occupied&bit != 0 && same != nil && same(a.items[i], b.items[j]) {
 			continue
 		}
-		if a.there&bit != 0 {
+		if a.occupied&bit != 0 {
 			before(a.items[i])
 		}
-		if b.there&bit != 0 {
+		if b.occupied&bit != 0 {
 			now(b.items[j])
 		}
 	}
 }
 
 // diffNested implements differences for the case that the range of outer contains the range of inner.
-func apart[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
+func diffNested[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
 	at, _, found := outer.at(inner.first)
-	for i, c := range outer.below {
+	for i, c := range outer.children {
 		if found && i == at {
 			compare(c, inner)
 		} else {

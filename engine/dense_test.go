@@ -187,8 +187,8 @@ func sameNodes(a, b *node[int]) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.first == b.first && a.level == b.level && a.there == b.there && a.count == b.count &&
-		slices.Equal(a.items, b.items) && slices.EqualFunc(a.below, b.below, sameNodes)
+	return a.first == b.first && a.level == b.level && a.occupied == b.occupied && a.count == b.count &&
+		slices.Equal(a.items, b.items) && slices.EqualFunc(a.children, b.children, sameNodes)
 }
 
 // The form of a table depends on what it holds, and the differences of two are what only one

@@ -50,7 +50,7 @@ type dependent struct {
 
 // counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. It
 // orders objects by creation time.
-func (r Ref) made() OID {
+func (r Ref) counterOID() OID {
 	if r.Class == ClassType {
 		return r.OID & typeNumbers
 	}
@@ -58,7 +58,7 @@ func (r Ref) made() OID {
 }
 
 // appendIfUses appends x to list if x's declared type is the type r or its array type.
-func onType(list []dependent, r Ref, x Ref, declared OID) []dependent {
+func appendIfUses(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	if DefinedType(declared) != r.OID {
 		return list
 	}
@@ -75,7 +75,7 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	}
 	for _, r := range roots {
 		owner, ok := d.ownerOf(r)
-		if ok && !p.goes(owner) {
+		if ok && !p.isRoot(owner) {
 			return nil, &Required{Part: r, Owner: owner}
 		}
 		p.visit(dependent{Ref: r, silent: true}, Ref{})
@@ -97,7 +97,7 @@ type dropPlan struct {
 }
 
 // isRoot reports whether the statement names r itself or, if r is a column, its table.
-func (p *dropPlan) goes(r Ref) bool {
+func (p *dropPlan) isRoot(r Ref) bool {
 	return p.named[r] || p.named[Ref{Class: r.Class, OID: r.OID}]
 }
 
@@ -112,7 +112,7 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	children := append(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref)...)
 	// PostgreSQL deletes the newest objects first and reports them in reverse order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
-		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.made(), a.made())) // PostgreSQL assigns the array type's OID first
+		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.counterOID(), a.counterOID())) // PostgreSQL assigns the array type's OID first
 	})
 	for _, c := range children {
 		because := x.Ref
@@ -231,7 +231,7 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	d.Types(func(t *Type) bool {
 		if t.Domain != nil {
-			list = onType(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
+			list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
 		}
 		return true
 	})
@@ -239,10 +239,10 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 		for i := range t.Columns {
 			// A view's columns are skipped: the whole view is dropped through its own dependencies.
 			if c := &t.Columns[i]; !c.Dropped && t.View == nil {
-				list = onType(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
+				list = appendIfUses(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
 			}
 		}
-		for _, x := range d.namingType(t, r.OID) {
+		for _, x := range d.refsNamingType(t, r.OID) {
 			if !slices.ContainsFunc(list, func(known dependent) bool { return known.Ref == x }) {
 				list = append(list, dependent{Ref: x})
 			}

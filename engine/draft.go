@@ -255,7 +255,7 @@ func (v *draft) detach(k Key) {
 			v.c.Settings(func(s *Setting) bool { return s.Database != k.OID || yield(s) })
 		})
 	}
-	v.notes(k).forget(k.Class, k.OID, 0)
+	v.notes(k).removeAbout(k.Class, k.OID, 0)
 }
 
 func (v *draft) detachRole(role OID) {
@@ -284,13 +284,13 @@ func (v *draft) detachParts(old, now *Table) {
 	}
 	for i := range old.Columns {
 		if number := int16(i + 1); old.ColumnAt(number) != nil && now.ColumnAt(number) == nil {
-			v.d.notes.forget(ClassRelation, old.OID, int32(number))
+			v.d.notes.removeAbout(ClassRelation, old.OID, int32(number))
 		}
 	}
 	for i := range old.Constraints {
 		c := &old.Constraints[i]
 		if now.ConstraintByOID(c.OID) == nil {
-			v.d.notes.forget(ClassConstraint, c.OID, 0)
+			v.d.notes.removeAbout(ClassConstraint, c.OID, 0)
 		}
 	}
 }
@@ -303,7 +303,7 @@ func (v *draft) detachChecks(old, now *Type) {
 	}
 	for _, c := range old.Domain.Checks {
 		if now == nil || !slices.ContainsFunc(now.Domain.Checks, func(k Constraint) bool { return k.OID == c.OID }) {
-			v.d.notes.forget(ClassConstraint, c.OID, 0)
+			v.d.notes.removeAbout(ClassConstraint, c.OID, 0)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func namesType(text string, typ OID) bool {
 
 // refsNamingType returns the defaults, generated columns, check constraints and indexes of t whose expressions
 // refer to typ. They depend on the type even if no column has it.
-func (d *Database) namingType(t *Table, typ OID) (list []Ref) {
+func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		switch {

@@ -36,7 +36,7 @@ func (l *lineage) known(p Part, yield func(Part)) {
 		yield(p)
 		return
 	}
-	for i := range p.children() {
+	for i := range p.childCount() {
 		l.known(p.Child(i), yield)
 	}
 }
@@ -58,7 +58,7 @@ func (l *lineage) mark(p Part, d *Database) {
 	if met {
 		return
 	}
-	for i := range p.children() {
+	for i := range p.childCount() {
 		l.mark(p.Child(i), d)
 	}
 }

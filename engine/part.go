@@ -45,8 +45,8 @@ type Part interface {
 	// no rows.
 	Rows(i int) (*Rows, Part)
 
-	size() int     // number of entries in the subtree
-	children() int // number of children
+	size() int       // number of entries in the subtree
+	childCount() int // number of children
 }
 
 // Parts returns the roots of a database's trees, indexed by kind. The root of an empty tree is nil.
@@ -78,13 +78,13 @@ func partOf[V any](n *node[V]) Part {
 func (n *node[V]) Range() (OID, int) { return n.first, int(n.level) }
 
 // Occupied implements Part.
-func (n *node[V]) There() uint64 { return n.there }
+func (n *node[V]) There() uint64 { return n.occupied }
 
 // Child implements Part.
-func (n *node[V]) Child(i int) Part { return n.below[i] }
+func (n *node[V]) Child(i int) Part { return n.children[i] }
 
-func (n *node[V]) size() int     { return n.count }
-func (n *node[V]) children() int { return len(n.below) }
+func (n *node[V]) size() int       { return n.count }
+func (n *node[V]) childCount() int { return len(n.children) }
 
 // Objects implements Part.
 func (n *node[V]) Objects(i int, yield func(Object)) {

@@ -75,10 +75,10 @@ func changed(was, now *node[packed], yield func(OID, packed)) {
 		return
 	}
 	before := dense[packed]{root: was}
-	for i, c := range now.below {
+	for i, c := range now.children {
 		var old *node[packed]
 		if was != nil && was.first == now.first && was.level == now.level {
-			old = was.below[i]
+			old = was.children[i]
 		}
 		changed(old, c, yield)
 	}

@@ -65,7 +65,7 @@ type Restore struct {
 
 	// The remaining fields are for snapshots that store databases as Parts. See Fill.
 	parts   []Part
-	held    map[OID]bool     // databases that Fill has populated and validated
+	filled  map[OID]bool     // databases that Fill has populated and validated
 	matched map[[2]Part]bool // pairs of nodes that the matches method has already validated
 	lineage
 }
@@ -73,7 +73,7 @@ type Restore struct {
 // NewRestore returns a Restore that starts from an empty Store with the given next OID.
 func NewRestore(nextOID OID) *Restore {
 	return &Restore{store: &Store{catalog: &Catalog{nextOID: nextOID}}, open: map[OID]*draft{},
-		held: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
+		filled: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
 }
 
 // NewRestoreBare is like NewRestore, but for a snapshot from a release that had no template databases or predefined
@@ -134,14 +134,14 @@ func (r *Restore) add(v *draft, o Object, fresh bool) error {
 	if oid >= r.store.catalog.nextOID {
 		return fmt.Errorf("OID %d is not below the next unassigned OID %d", oid, r.store.catalog.nextOID)
 	}
-	if err := v.admit(o); err != nil {
-		return fmt.Errorf("object %+v: %w", k, reason(err))
+	if err := v.checkInsert(o); err != nil {
+		return fmt.Errorf("object %+v: %w", k, restoreError(err))
 	}
 	v.put(o)
 	return nil
 }
 
-func reason(err *sqlstate.Error) error {
+func restoreError(err *sqlstate.Error) error {
 	if err.Code == sqlstate.SerializationFailure {
 		return fmt.Errorf("its schema or database does not exist")
 	}
@@ -172,10 +172,10 @@ func (r *Restore) Store() (*Store, error) {
 	c := r.store.catalog
 	for d := range c.Databases {
 		v := &draft{c, d}
-		if err := v.sound(&d.DatabaseInfo); err != nil {
+		if err := v.checkObject(&d.DatabaseInfo); err != nil {
 			return nil, fmt.Errorf("database %q: %w", d.Name, err)
 		}
-		if r.held[d.OID] {
+		if r.filled[d.OID] {
 			continue
 		}
 		t, _ := r.store.positions.get(d.OID)
@@ -183,14 +183,14 @@ func (r *Restore) Store() (*Store, error) {
 			return nil, fmt.Errorf("database %q has %d sequences and %d positions", d.Name, d.SequenceCount(), t.len())
 		}
 		for o := range d.Objects {
-			if err := v.sound(o); err != nil {
+			if err := v.checkObject(o); err != nil {
 				return nil, fmt.Errorf("object %+v of database %q has an invalid reference: %w", o.Key(), d.Name, err)
 			}
 		}
 	}
 	v := &draft{c, &Database{}}
 	for o := range c.Shared {
-		if err := v.sound(o); err != nil {
+		if err := v.checkObject(o); err != nil {
 			return nil, fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}

@@ -13,10 +13,10 @@ import (
 // only for their differences.
 func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
-	if v == nil || r.held[database] {
+	if v == nil || r.filled[database] {
 		return fmt.Errorf("database with OID %d does not exist or has already been restored", database)
 	}
-	r.held[database] = true
+	r.filled[database] = true
 	info := v.d.DatabaseInfo
 	next, positions, err := r.tables(roots)
 	if err != nil {
@@ -25,14 +25,14 @@ func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
 	base := r.nearest(next)
 	*v.d = *base.fork()
 	v.d.DatabaseInfo = info
-	if err := v.become(base, next); err != nil {
+	if err := v.switchTo(base, next); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
 	if err := r.matches(next.sequences.root, positions.root); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
 	r.store.positions.put(database, positions)
-	if err := r.hold(v.d, roots[HeapParts]); err != nil {
+	if err := r.attachRows(v.d, roots[HeapParts]); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
 	r.remember(v.d)
@@ -56,7 +56,7 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 }
 
 // attachRows sets the table rows of a database. number is the number of the root Part of kind HeapParts.
-func (r *Restore) hold(d *Database, number int) error {
+func (r *Restore) attachRows(d *Database, number int) error {
 	var tables dense[*Rows]
 	if !root(r, number, &tables) {
 		return errPartBase
@@ -88,42 +88,42 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 // switchTo replaces the objects of v's database, which is a fork of base, with the objects of next. It updates the
 // lookup indexes and checks references only for objects that differ from base. The others were checked when base
 // was restored.
-func (v *draft) become(base, next *Database) error {
+func (v *draft) switchTo(base, next *Database) error {
 	var failed error
-	unlink, link, settle := v.unlink, func(o Object) {
+	unlink, link, check := v.unlink, func(o Object) {
 		if failed == nil {
 			failed = v.linkNew(o)
 		}
 	}, func(o Object) {
-		if err := v.sound(o); failed == nil && err != nil {
+		if err := v.checkObject(o); failed == nil && err != nil {
 			failed = fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
-	base.differs(next, unlink, func(Object) {})
+	base.diff(next, unlink, func(Object) {})
 	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
 	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
 	v.d.types = next.types
-	base.differs(next, func(Object) {}, link)
+	base.diff(next, func(Object) {}, link)
 	if failed != nil {
 		return failed
 	}
-	base.differs(next, func(was Object) {
-		if failed == nil && v.dangles(was) {
+	base.diff(next, func(was Object) {
+		if failed == nil && v.hasDanglingRefs(was) {
 			failed = fmt.Errorf("dangling reference to object %+v", was.Key())
 		}
-	}, settle)
+	}, check)
 	return failed
 }
 
 // diff compares the objects of two databases. It calls before for each object that is only in d, and now for each
 // object that is only in next. Schemas are reported before the relations that they contain.
-func (d *Database) differs(next *Database, before, now func(Object)) {
-	tableDiffers(&d.schemas, &next.schemas, before, now)
-	tableDiffers(&d.types, &next.types, before, now)
-	tableDiffers(&d.defaultACLs, &next.defaultACLs, before, now)
-	tableDiffers(&d.tables, &next.tables, before, now)
-	tableDiffers(&d.indexes, &next.indexes, before, now)
-	tableDiffers(&d.sequences, &next.sequences, before, now)
+func (d *Database) diff(next *Database, before, now func(Object)) {
+	diffTable(&d.schemas, &next.schemas, before, now)
+	diffTable(&d.types, &next.types, before, now)
+	diffTable(&d.defaultACLs, &next.defaultACLs, before, now)
+	diffTable(&d.tables, &next.tables, before, now)
+	diffTable(&d.indexes, &next.indexes, before, now)
+	diffTable(&d.sequences, &next.sequences, before, now)
 	all := func(yield func(Object)) func([]Object) {
 		return func(list []Object) {
 			for _, o := range list {
@@ -134,7 +134,7 @@ func (d *Database) differs(next *Database, before, now func(Object)) {
 	differences(d.notes.root, next.notes.root, nil, all(before), all(now))
 }
 
-func tableDiffers[V interface {
+func diffTable[V interface {
 	comparable
 	Object
 }](a, b *dense[V], before, now func(Object)) {
@@ -160,8 +160,8 @@ func (v *draft) linkNew(o Object) error {
 	if twice {
 		return fmt.Errorf("duplicate object %+v", o.Key())
 	}
-	if err := v.admit(o); err != nil {
-		return fmt.Errorf("object %+v: %w", o.Key(), reason(err))
+	if err := v.checkInsert(o); err != nil {
+		return fmt.Errorf("object %+v: %w", o.Key(), restoreError(err))
 	}
 	v.link(o)
 	return nil
@@ -174,7 +174,7 @@ func has[V any](t *dense[V], r Relation) bool {
 
 // hasDanglingRefs reports whether removing or replacing the object was has left a reference to it, or to one of its
 // parts, that no longer resolves.
-func (v *draft) dangles(was Object) (dangles bool) {
+func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	k := was.Key()
 	if v.get(k) == nil && v.used(k, was) {
 		return true
@@ -185,7 +185,7 @@ func (v *draft) dangles(was Object) (dangles bool) {
 	if k.Class == ClassSchema || k.Class == ClassRelation {
 		notes, _ := v.d.notes.get(k.OID)
 		for _, o := range notes {
-			dangles = dangles || v.sound(o) != nil
+			dangles = dangles || v.checkObject(o) != nil
 		}
 	}
 	return dangles
@@ -199,11 +199,11 @@ func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
 		return nil
 	}
-	if s == nil || p == nil || s.first != p.first || s.level != p.level || s.there != p.there {
+	if s == nil || p == nil || s.first != p.first || s.level != p.level || s.occupied != p.occupied {
 		return errPositions
 	}
-	for i, c := range s.below {
-		if err := r.matches(c, p.below[i]); err != nil {
+	for i, c := range s.children {
+		if err := r.matches(c, p.children[i]); err != nil {
 			return err
 		}
 	}

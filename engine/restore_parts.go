@@ -84,11 +84,11 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 		}
 		list[i] = v
 	}
-	return newNode(r, p, list, placeOf)
+	return newNode(r, p, list, storageOID)
 }
 
 // storageOID returns the OID under which an object is stored in its tree.
-func placeOf[V Object](o V) OID {
+func storageOID[V Object](o V) OID {
 	if d, ok := any(o).(*DefaultACL); ok {
 		return d.OID
 	}
@@ -165,7 +165,7 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 // newNode builds the node that p describes. It rejects a node that dense.put could not have produced. place returns
 // the OID of an entry. It is nil for positions, which do not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
-	n := &node[V]{first: p.First, level: uint8(p.Level), there: p.There}
+	n := &node[V]{first: p.First, level: uint8(p.Level), occupied: p.There}
 	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.There == 0 || p.Fresh&^p.There != 0 {
 		return nil, errPartRange
 	}
@@ -176,7 +176,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 			return nil, errPartBase
 		}
 	}
-	if p.Fresh|base.there&p.There != p.There {
+	if p.Fresh|base.occupied&p.There != p.There {
 		return nil, errPartBase
 	}
 	if p.Level > 0 {
@@ -190,7 +190,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	for rest := p.There; rest != 0; rest &= rest - 1 {
 		slot := bits.TrailingZeros64(rest)
 		if p.Fresh>>slot&1 == 0 {
-			n.items = append(n.items, base.items[bits.OnesCount64(base.there&(1<<slot-1))])
+			n.items = append(n.items, base.items[bits.OnesCount64(base.occupied&(1<<slot-1))])
 			continue
 		}
 		if place != nil && place(items[0]) != n.first+OID(slot) {
@@ -212,7 +212,7 @@ func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 		bit := rest & -rest
 		var c *node[V]
 		if p.Fresh&bit == 0 {
-			c = base.below[bits.OnesCount64(base.there&(bit-1))]
+			c = base.children[bits.OnesCount64(base.occupied&(bit-1))]
 		} else {
 			var ok bool
 			if c, ok = r.part(fresh[0]).(*node[V]); !ok {
@@ -223,7 +223,7 @@ func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 		if _, place, _ := n.at(c.first); c.level >= n.level || !n.covers(c.first) || place != bit {
 			return errPartRange
 		}
-		n.below = append(n.below, c)
+		n.children = append(n.children, c)
 		n.count += c.count
 	}
 	return nil

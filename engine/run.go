@@ -47,8 +47,8 @@ func Skipped(why SkipReason) Fate { return Fate(why) + 1 }
 // These are the provider names of the internal security labels for the allocation audit. A label with auditProvider
 // enables auditing for its sequence. Labels with a numbered pageProvider store the pages of records.
 const (
-	runsProvider = "seqd blocks"
-	pageProvider = runsProvider + " %08d"
+	auditProvider = "seqd blocks"
+	pageProvider  = auditProvider + " %08d"
 )
 
 // pageSize is the size in bytes at which an audit page is full and a new one is started.
@@ -56,11 +56,11 @@ const pageSize = 16 << 10
 
 // AuditLabel returns the security label that enables the allocation audit for a sequence.
 func AuditLabel(seq OID) *SecurityLabel {
-	return &SecurityLabel{Class: ClassRelation, OID: seq, Provider: runsProvider, Label: "audit=blocks"}
+	return &SecurityLabel{Class: ClassRelation, OID: seq, Provider: auditProvider, Label: "audit=blocks"}
 }
 
 // Audits reports whether l is an AuditLabel.
-func (l *SecurityLabel) Audits() bool { return l.Class == ClassRelation && l.Provider == runsProvider }
+func (l *SecurityLabel) Audits() bool { return l.Class == ClassRelation && l.Provider == auditProvider }
 
 // Audited reports whether the allocation audit is enabled for a sequence.
 func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).Key()) != nil }
@@ -69,7 +69,7 @@ func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).K
 func (d *Database) RunPages(seq OID) (pages []*SecurityLabel) {
 	list, _ := d.notes.get(seq)
 	for _, o := range list {
-		if l, ok := o.(*SecurityLabel); ok && strings.HasPrefix(l.Provider, runsProvider+" ") {
+		if l, ok := o.(*SecurityLabel); ok && strings.HasPrefix(l.Provider, auditProvider+" ") {
 			pages = append(pages, l)
 		}
 	}
@@ -79,7 +79,7 @@ func (d *Database) RunPages(seq OID) (pages []*SecurityLabel) {
 // auditPage is the JSON body of a page, which follows the PageHead line. Each element of Runs is one allocation
 // record: index into Takers, fate, first value, last value, increment, start time and duration. The field names are
 // part of the stored format.
-type runPage struct {
+type auditPage struct {
 	Takers []Taker
 	Runs   [][7]int64
 }
@@ -100,7 +100,7 @@ func RunPageHead(l *SecurityLabel) (h PageHead) {
 // ReadRecords returns the allocation records stored in an audit page.
 func Runs(l *SecurityLabel) (runs []Run) {
 	_, body, _ := strings.Cut(l.Label, "\n")
-	var p runPage
+	var p auditPage
 	if json.Unmarshal([]byte(body), &p) != nil {
 		return nil
 	}
@@ -139,7 +139,7 @@ func AddRuns(seq OID, last *SecurityLabel, runs []Run) (pages []*SecurityLabel) 
 // writePage encodes as many records as fit in one page. It returns the page's text and the number of records
 // encoded.
 func writePage(runs []Run) (text string, n int) {
-	var p runPage
+	var p auditPage
 	known, size := map[Taker]int64{}, 0
 	h := PageHead{Least: runs[0].Block.First, Most: runs[0].Block.First, From: runs[0].From, Until: runs[0].Until}
 	for _, r := range runs {

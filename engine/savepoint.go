@@ -64,8 +64,8 @@ func (t *Tx) RollbackTo(s *Savepoint) {
 // add appends w to the pending writes. There must be no pending write for the same object.
 func (t *Tx) add(w Write) {
 	k := w.key()
-	for _, o := range wholes(k) {
-		if o != (whole{}) {
+	for _, o := range parentsOf(k) {
+		if o != (parent{}) {
 			t.attached[o] = append(t.attached[o], len(t.writes))
 		}
 	}

@@ -146,7 +146,7 @@ func TestDropLooksAtItsOwn(t *testing.T) {
 		oids = append(oids, oid)
 	}
 	for _, oid := range oids {
-		if n := len(tx.attached[whole{ClassRelation, oid}]); n != 1 {
+		if n := len(tx.attached[parent{ClassRelation, oid}]); n != 1 {
 			t.Fatalf("%d writes are looked at, want 1", n)
 		}
 		if err := tx.Drop(RelationKey(oid)); err != nil {

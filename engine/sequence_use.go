@@ -81,7 +81,7 @@ func (c *Column) precision() (precision, scale int32) {
 
 // integerRange returns the range of integers that the column can hold. narrow is false if the column's type is not
 // known to be narrower than bigint.
-func (c *Column) wholeNumbers() (least, most int64, narrow bool) {
+func (c *Column) integerRange() (least, most int64, narrow bool) {
 	switch precision, scale := c.precision(); {
 	case c.Type == int2OID:
 		return math.MinInt16, math.MaxInt16, true
@@ -103,7 +103,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		r.Limit = p.Min
 	}
 	d.fedBy(s, func(t *Table, number int) {
-		least, most, narrow := t.Columns[number-1].wholeNumbers()
+		least, most, narrow := t.Columns[number-1].integerRange()
 		if !narrow {
 			return
 		}
@@ -125,7 +125,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 			r.Left++
 		}
 	}
-	r.Used = max(0, 1-float64(r.Left)/all(p)) // setval may have moved the sequence to before START
+	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // setval may have moved the sequence to before START
 	return r
 }
 
@@ -158,7 +158,7 @@ func (r Room) Lasts(u *SequenceUse) (seconds float64, ends bool) {
 
 // totalValues returns the number of values from START to the limit. If START is out of bounds, it returns the
 // number of values in the whole range.
-func all(p sequence.Params) float64 {
+func totalValues(p sequence.Params) float64 {
 	from := p.Min
 	if p.Increment < 0 {
 		from = p.Max

@@ -23,9 +23,9 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	var skip func(db *Database, p *node[packed]) *node[packed]
 	skip = func(db *Database, p *node[packed]) *node[packed] {
 		next := *p
-		next.owner, next.below, next.items = nil, make([]*node[packed], len(p.below)), make([]packed, 0, len(p.items))
-		for i, c := range p.below {
-			next.below[i] = skip(db, c)
+		next.owner, next.children, next.items = nil, make([]*node[packed], len(p.children)), make([]packed, 0, len(p.items))
+		for i, c := range p.children {
+			next.children[i] = skip(db, c)
 		}
 		if p.level == 0 {
 			p.all(func(oid OID, pos packed) bool {
@@ -37,7 +37,7 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 				return true
 			})
 		}
-		if same := latest[p]; same == nil || !slices.Equal(same.items, next.items) || !slices.Equal(same.below, next.below) {
+		if same := latest[p]; same == nil || !slices.Equal(same.items, next.items) || !slices.Equal(same.children, next.children) {
 			latest[p] = &next
 		}
 		return latest[p]
@@ -52,7 +52,7 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 // applySkipAll rebuilds the position trees node by node, which is much faster than setting each position
 // separately. A node that several databases share is processed only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
-	done := skipper{index: index, steps: c.Steps, nodes: map[skipped]*node[packed]{}}
+	done := skipper{index: index, steps: c.Steps, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {
 		old, _ := s.positions.get(db.OID)
 		if old.root != nil {
@@ -64,12 +64,12 @@ func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 
 type skipper struct {
 	index, steps uint64
-	nodes        map[skipped]*node[packed]
+	nodes        map[skipKey]*node[packed]
 }
 
 // skipKey is the memoization key of a skipper: a node of positions and the node of sequence definitions that covers
 // it. The result depends on both, because a branch may have changed only the definitions.
-type skipped struct {
+type skipKey struct {
 	positions *node[packed]
 	sequences *node[*Sequence]
 }
@@ -81,16 +81,16 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 			s = nil
 			break
 		}
-		s = s.below[i]
+		s = s.children[i]
 	}
-	if next := k.nodes[skipped{p, s}]; next != nil {
+	if next := k.nodes[skipKey{p, s}]; next != nil {
 		return next
 	}
 	next := *p
 	next.owner = nil
-	next.below, next.items = make([]*node[packed], len(p.below)), make([]packed, 0, len(p.items))
-	for i, c := range p.below {
-		next.below[i] = k.skip(c, s)
+	next.children, next.items = make([]*node[packed], len(p.children)), make([]packed, 0, len(p.items))
+	for i, c := range p.children {
+		next.children[i] = k.skip(c, s)
 	}
 	if p.level == 0 {
 		table := dense[*Sequence]{root: s}
@@ -103,6 +103,6 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 			return true
 		})
 	}
-	k.nodes[skipped{p, s}] = &next
+	k.nodes[skipKey{p, s}] = &next
 	return &next
 }

@@ -195,7 +195,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	}
 	before, err := v.apply(index, c.Writes...)
 	if err == nil {
-		err = v.settled(c.Writes, before)
+		err = v.checkReferences(c.Writes, before)
 	}
 	if err == nil {
 		err = v.checkTables(c)
@@ -308,7 +308,7 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	db.DatabaseInfo = info
 	v.c.databases.put(info.OID, db)
 	v.put(&info)
-	if err := v.sound(&info); err != nil {
+	if err := v.checkObject(&info); err != nil {
 		return Result{Err: err}
 	}
 	s.catalog = v.c

@@ -150,7 +150,7 @@ func (t *Temp) drop(gone Key) {
 	delete(t.rows, gone.OID)
 	kept := t.objects[:0:0]
 	for _, o := range t.objects {
-		if k := o.Key(); k != gone && !goesWith(k, gone) {
+		if k := o.Key(); k != gone && !attachedTo(k, gone) {
 			kept = append(kept, o)
 		}
 	}

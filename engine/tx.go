@@ -27,7 +27,7 @@ type Tx struct {
 	Interrupted func() error
 	// attached maps an object to the indexes in writes of the objects that are dropped together with it, such as
 	// its comments. An index can be stale if the write was discarded or rolled back.
-	attached map[whole][]int
+	attached map[parent][]int
 }
 
 // PrivatePosition is the position of a sequence that only one session can currently use, either because the
@@ -46,7 +46,7 @@ type PrivatePosition struct {
 }
 
 // maxTaken is the maximum number of blocks that a PrivatePosition records.
-const mostTaken = 1000
+const maxTaken = 1000
 
 // Took records, for the allocation audit, that the transaction allocated the values in b.
 func (p *PrivatePosition) Took(b sequence.Block) {
@@ -54,7 +54,7 @@ func (p *PrivatePosition) Took(b sequence.Block) {
 	switch {
 	case last >= 0 && sequence.Follows(p.taken[last], b):
 		p.taken[last].Last = b.Last
-	case last+1 < mostTaken:
+	case last+1 < maxTaken:
 		p.taken = append(p.taken, b)
 	}
 }
@@ -65,8 +65,8 @@ func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 const privateEpoch = 1 << 63
 
 // Advance updates the position after the transaction has allocated values. to is the position after the allocation.
-func (p *PrivatePosition) Draw(behind sequence.State) {
-	p.State = behind
+func (p *PrivatePosition) Draw(to sequence.State) {
+	p.State = to
 	if p.move == MoveNone {
 		p.move = MoveOn
 	}
@@ -78,7 +78,7 @@ func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to,
 // Begin starts a transaction in a database. temp holds the temporary objects of the session,
 // and may be nil.
 func Begin(c *Catalog, database OID, temp *Temp) *Tx {
-	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[whole][]int{}}
+	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
 }
 
 // Catalog returns the catalog as the transaction sees it. The pointer changes whenever the transaction changes an
@@ -172,7 +172,7 @@ func (t *Tx) Commit() *Commit {
 		if put, ok := w.(*PutSequence); ok {
 			final := *put
 			if p, ok := t.private[put.Sequence.OID]; ok {
-				final.place(p)
+				final.setPosition(p)
 			}
 			w = &final
 		}
@@ -187,7 +187,7 @@ func (t *Tx) Commit() *Commit {
 
 // setPosition copies the transaction's private position into w. It sets Position for every Move, because older log
 // formats require it. codec.Fit later removes the fields that the cluster's format does not need.
-func (w *PutSequence) place(p *PrivatePosition) {
+func (w *PutSequence) setPosition(p *PrivatePosition) {
 	state := p.State
 	w.Position = &state
 	if w.Expect != 0 {
@@ -296,7 +296,7 @@ func (t *Tx) Drop(k Key) error {
 	if old == nil {
 		return nil
 	}
-	t.forget(k)
+	t.discardAttached(k)
 	if r := t.rows[k.OID]; r != nil && k.Class == ClassRelation {
 		r.dropped = true
 	}
@@ -338,14 +338,14 @@ func (t *Tx) put(writes ...Write) error {
 		return err
 	}
 	for _, w := range writes {
-		t.note(w)
+		t.record(w)
 	}
 	t.view = v.c
 	return nil
 }
 
 // record adds w to the pending writes. If there already is a write for the same object, the two are combined.
-func (t *Tx) note(w Write) {
+func (t *Tx) record(w Write) {
 	k := w.key()
 	if i, ok := t.at[k]; ok {
 		folded := fold(t.writes[i], w)

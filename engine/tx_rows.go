@@ -11,10 +11,10 @@ type txRows struct {
 	now  *Rows // the rows including the transaction's changes
 	// unshared is set if now has not been returned to a caller or saved since it was forked, so that it can be
 	// modified in place.
-	written bool
+	unshared bool
 	// exclusive is set if the transaction has locked the whole table (see RelyOn). Otherwise Follow updates seen as
 	// other transactions commit.
-	whole bool
+	exclusive bool
 	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
 	rewritten bool
 	// dropped is set if the transaction itself has dropped the table.
@@ -27,7 +27,7 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
 		return committed, true
 	}
-	r.written = false
+	r.unshared = false
 	if committed.root() == r.seen.root() {
 		return r.now, true
 	}
@@ -48,7 +48,7 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 // changed them nor depends on them. The caller must then use the committed rows.
 func (t *Tx) Rows(table OID) (*Rows, bool) {
 	if r := t.rows[table]; r != nil {
-		r.written = false
+		r.unshared = false
 		return r.now, true
 	}
 	return t.temp.Rows(table)
@@ -65,7 +65,7 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 			t.rows = map[OID]*txRows{}
 		}
 		t.rows[table] = &txRows{seen: newest, now: newest}
-	case !r.whole && r.seen != newest:
+	case !r.exclusive && r.seen != newest:
 		now, ok := r.over(table, newest)
 		if !ok {
 			return errConcurrentUpdate()
@@ -82,14 +82,14 @@ func (t *Tx) RelyOn(table OID, newest *Rows) error {
 		newest, _ = t.temp.Rows(table)
 	}
 	err := t.Follow(table, newest)
-	t.rows[table].whole = true
+	t.rows[table].exclusive = true
 	return err
 }
 
 // Has reports whether Follow or RelyOn was called for a table. exclusive reports whether RelyOn was called.
-func (t *Tx) Has(table OID) (has, whole bool) {
+func (t *Tx) Has(table OID) (has, exclusive bool) {
 	r := t.rows[table]
-	return r != nil, r != nil && r.whole
+	return r != nil, r != nil && r.exclusive
 }
 
 // Rewritten reports whether the transaction has truncated or rewritten a table.
@@ -113,8 +113,8 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 // for the table.
 func (t *Tx) writable(table OID) *Rows {
 	r := t.rows[table]
-	if !r.written {
-		r.now, r.written = r.now.fork(table), true
+	if !r.unshared {
+		r.now, r.unshared = r.now.fork(table), true
 	}
 	return r.now
 }
@@ -132,8 +132,8 @@ func (t *Tx) Insert(table OID, values string) Row {
 // that number. After RelyOn, Add assigns the next free number itself.
 func (t *Tx) Add(table OID, row Row) (Row, bool) {
 	r, x := t.writable(table), t.rows[table]
-	if x.whole {
-		row.Number = r.free()
+	if x.exclusive {
+		row.Number = r.freeNumber()
 	} else {
 		_, own := r.Get(row.Number)
 		if _, committed := x.seen.Get(row.Number); own || committed || !isNumber(row.Number) {
@@ -183,11 +183,11 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}
-		c := ChangeRows{Table: table, Touch: t.redefines(table), Locked: !r.whole}
+		c := ChangeRows{Table: table, Touch: t.redefines(table), Locked: !r.exclusive}
 		if r.seen != nil {
 			c.Expect = r.seen.Version
 		}
-		if c.Clear = r.whole && r.seen.Len() > 0 && r.now.Len() == 0; !c.Clear {
+		if c.Clear = r.exclusive && r.seen.Len() > 0 && r.now.Len() == 0; !c.Clear {
 			r.seen.Changes(r.now,
 				func(row Row) { c.Delete = append(c.Delete, row.Number) },
 				func(row Row) { c.Put = append(c.Put, row) })
@@ -234,7 +234,7 @@ func (t *Tx) redefines(table OID) bool {
 func (t *Tx) savedRows() map[OID]txRows {
 	saved := make(map[OID]txRows, len(t.rows))
 	for table, r := range t.rows {
-		r.written = false
+		r.unshared = false
 		saved[table] = *r
 	}
 	return saved
@@ -268,9 +268,9 @@ func (t *Temp) keepRows(changed map[OID]*txRows) {
 		if t.rows == nil {
 			t.rows = map[OID]*Rows{}
 		}
-		r.written = false
+		r.unshared = false
 		if r.now != r.seen {
-			r.now.settled()
+			r.now.markCommitted()
 		}
 		t.rows[table] = r.now
 	}

@@ -114,7 +114,7 @@ func (d *Database) HasAll(v *View) bool {
 func (d *Database) has(u Use) (ok bool) {
 	switch {
 	case u.Class == ClassType:
-		return d.typesThere(u.OID)
+		return d.typesExist(u.OID)
 	case u.Class == ClassExtension:
 		_, ok = d.ExtensionByOID(u.OID)
 	case u.Class == ClassConstraint:
@@ -131,7 +131,7 @@ func (d *Database) has(u Use) (ok bool) {
 
 // viewRefsExist reports whether all dependencies still exist for every view that depends on t, and for t itself if
 // it is a view.
-func (d *Database) viewsSound(t *Table) bool {
+func (d *Database) viewRefsExist(t *Table) bool {
 	ok := t.View == nil || d.HasAll(t.View)
 	d.ViewsOn(t.OID, func(above *Table) bool {
 		ok = ok && d.HasAll(above.View)

@@ -96,13 +96,13 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 // Internal reports whether the label stores seqd's own data: an extension, a worker ID or allocation audit data.
 // Such labels are hidden from users.
 func (l *SecurityLabel) Internal() bool {
-	return l.Class == ClassExtension || l.Class == ClassWorkerID || strings.HasPrefix(l.Provider, runsProvider)
+	return l.Class == ClassExtension || l.Class == ClassWorkerID || strings.HasPrefix(l.Provider, auditProvider)
 }
 
 // Bookkeeping reports whether k is the key of a worker ID or of allocation audit data. seqd writes these objects
 // itself, and they play no part in name resolution.
 func (k Key) Bookkeeping() bool {
-	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, runsProvider))
+	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, auditProvider))
 }
 
 // WorkerIDs yields the worker IDs of all pools, including the LastToken record. Each is yielded with the Version of

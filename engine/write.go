@@ -71,7 +71,7 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 	before := make([]Object, len(writes))
 	for i, w := range writes {
 		k, o, _ := write(w)
-		if before[i] = v.get(k); before[i] != nil && !keepsPlace(before[i], o) {
+		if before[i] = v.get(k); before[i] != nil && !keepsIndexKeys(before[i], o) {
 			v.remove(before[i])
 		}
 		if o == nil {
@@ -94,11 +94,11 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			if o == nil || inSchema(o) != within {
 				continue
 			}
-			if keepsPlace(before[i], o) {
+			if keepsIndexKeys(before[i], o) {
 				v.replace(before[i].(*Sequence), o.at(version).(*Sequence))
 				continue
 			}
-			if err := v.admit(o); err != nil {
+			if err := v.checkInsert(o); err != nil {
 				return nil, err
 			}
 			v.put(o.at(version))
@@ -119,7 +119,7 @@ func inSchema(o Object) bool {
 // keepsIndexKeys reports whether two objects are versions of a sequence with the same schema, name and owning
 // column. apply then skips updating the lookup indexes, which matters because one statement can change a million
 // sequences. It returns false for an oversized definition, so that checkInsert rejects it.
-func keepsPlace(was, is Object) bool {
+func keepsIndexKeys(was, is Object) bool {
 	old, ok := was.(*Sequence)
 	if !ok {
 		return false
@@ -130,7 +130,7 @@ func keepsPlace(was, is Object) bool {
 
 // checkInsert rejects an object if its name is already in use, its schema or database no longer exists, or it is
 // too large.
-func (v *draft) admit(o Object) *sqlstate.Error {
+func (v *draft) checkInsert(o Object) *sqlstate.Error {
 	taken, name := false, ""
 	switch o := o.(type) {
 	case *Role:
@@ -172,12 +172,12 @@ func (v *draft) admit(o Object) *sqlstate.Error {
 // checkReferences checks referential integrity after all writes have been applied. It rejects the transaction if a
 // written object refers to a missing object, or if a dropped object is still referenced. Either can happen when a
 // concurrent transaction commits first. before is the result of apply.
-func (v *draft) settled(writes []Write, before []Object) *sqlstate.Error {
+func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error {
 	for i, w := range writes {
 		k, o, _ := write(w)
 		switch {
 		case o != nil:
-			if err := v.sound(o); err != nil {
+			if err := v.checkObject(o); err != nil {
 				return err
 			}
 		case v.used(k, before[i]):
@@ -213,7 +213,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 }
 
 // checkObject rejects an object that is temporary, has a dangling reference, or creates a circular role membership.
-func (v *draft) sound(o Object) *sqlstate.Error {
+func (v *draft) checkObject(o Object) *sqlstate.Error {
 	if ownOID(o) >= FirstTemporaryOID {
 		return sqlstate.New(sqlstate.InternalError, "a temporary object cannot be committed")
 	}
@@ -222,7 +222,7 @@ func (v *draft) sound(o Object) *sqlstate.Error {
 			return sqlstate.Errorf(sqlstate.UndefinedObject, "role %d was concurrently dropped", role)
 		}
 	}
-	if !v.refersToWhatIs(o) {
+	if !v.refsExist(o) {
 		return errConcurrentUpdate()
 	}
 	// Two concurrent transactions can each grant one half of a membership cycle.
@@ -244,7 +244,7 @@ func (c *Catalog) ErrCircle(role, member OID) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", name(role), name(member))
 }
 
-func (v *draft) refersToWhatIs(o Object) bool {
+func (v *draft) refsExist(o Object) bool {
 	role := func(oid OID) bool { _, ok := v.c.roles.get(oid); return ok }
 	switch o := o.(type) {
 	case *Membership:
@@ -265,17 +265,17 @@ func (v *draft) refersToWhatIs(o Object) bool {
 		_, ok := v.d.tables.get(o.Table)
 		return ok
 	case *Type:
-		return o.Domain == nil || v.d.typesThere(o.Domain.Type, o.Domain.Over)
+		return o.Domain == nil || v.d.typesExist(o.Domain.Type, o.Domain.Over)
 	case *Table:
-		return v.tableSound(o)
+		return v.tableRefsExist(o)
 	}
 	return true
 }
 
 // tableRefsExist reports whether all objects that t refers to exist, and whether t still has every column that owns
 // a sequence.
-func (v *draft) tableSound(t *Table) bool {
-	ok := v.d.viewsSound(t)
+func (v *draft) tableRefsExist(t *Table) bool {
+	ok := v.d.viewRefsExist(t)
 	t.uses(func(seq OID) {
 		_, found := v.d.sequences.get(seq)
 		ok = ok && found
@@ -284,7 +284,7 @@ func (v *draft) tableSound(t *Table) bool {
 		ok = ok && found
 	})
 	for i := range t.Columns {
-		ok = ok && v.d.typesThere(t.Columns[i].Type, t.Columns[i].Domain)
+		ok = ok && v.d.typesExist(t.Columns[i].Type, t.Columns[i].Domain)
 	}
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index != 0 {

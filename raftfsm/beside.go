@@ -23,7 +23,7 @@ type task struct {
 	request     codec.Request
 	command     engine.Command
 	writes      map[engine.OID]engine.Write // the writes of a Commit, keyed by relation OID
-	joined      bool                        // the command was assembled from chunks
+	chunked     bool                        // the command was assembled from chunks
 	done        bool                        // the changes have been merged into FSM.store
 	result      chan Response
 }
@@ -43,10 +43,10 @@ const keptEffects = 10_000
 
 // addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
 // transaction.
-func (f *FSM) piece(p *codec.Piece) {
+func (f *FSM) addChunk(p *codec.Piece) {
 	s := f.state
 	if len(s.Pieces) > 0 && s.Pieces[0].ID != p.ID {
-		f.forgetPieces()
+		f.discardChunks()
 	}
 	s.Pieces = append(slices.Clip(s.Pieces), *p) // Clip forces a copy, because a snapshot may share the slice
 	if f.tasks.next == nil {
@@ -55,7 +55,7 @@ func (f *FSM) piece(p *codec.Piece) {
 	bySequence(f.tasks.next, p.Writes)
 }
 
-func (f *FSM) forgetPieces() { f.state.Pieces, f.tasks.next = nil, nil }
+func (f *FSM) discardChunks() { f.state.Pieces, f.tasks.next = nil, nil }
 
 // bySequence adds the writes of sequences and other relations to a map keyed by OID.
 func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
@@ -69,7 +69,7 @@ func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 // assemble combines the stored chunks of transaction id with its final Commit. It returns the complete Commit and
 // its writes keyed by relation OID. It returns nil if the chunks have been discarded, which happens if the
 // transaction was started in an earlier term. Chunks are always discarded all together.
-func (f *FSM) join(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
+func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
 	if len(f.state.Pieces) == 0 || f.state.Pieces[0].ID != id {
 		return nil, nil
 	}
@@ -90,7 +90,7 @@ func (f *FSM) join(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]
 	whole.Rows = append(whole.Rows, c.Rows...)
 	writes := f.tasks.next
 	bySequence(writes, c.Writes)
-	f.forgetPieces()
+	f.discardChunks()
 	return &whole, writes
 }
 
@@ -99,7 +99,7 @@ func (f *FSM) join(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]
 // pending tasks if the command must not overtake them.
 //
 // The caller must hold f.mu, which is released while waiting.
-func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
+func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	if e.Command == nil || e.Join == 0 && len(f.tasks.list) == 0 {
 		return false
 	}
@@ -107,18 +107,18 @@ func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 		if _, known := remembered(f.state, e.Request); known {
 			f.await()
 			if e.Join != 0 {
-				f.forgetPieces()
+				f.discardChunks()
 			}
 			return false
 		}
 	}
-	t := &task{index: index, term: term, request: e.Request, command: e.Command, joined: e.Join != 0, result: make(chan Response, 1)}
+	t := &task{index: index, term: term, request: e.Request, command: e.Command, chunked: e.Join != 0, result: make(chan Response, 1)}
 	switch c := e.Command.(type) {
 	case *engine.Commit:
-		if !t.joined {
+		if !t.chunked {
 			t.writes = map[engine.OID]engine.Write{}
 			bySequence(t.writes, c.Writes)
-		} else if c, t.writes = f.join(e.Join, c); c != nil {
+		} else if c, t.writes = f.assemble(e.Join, c); c != nil {
 			t.command = c
 		} else {
 			r.Fenced = true
@@ -126,7 +126,7 @@ func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 		}
 	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll:
 	default:
-		if f.concerned(e.Command) {
+		if f.conflictsWithTasks(e.Command) {
 			f.await()
 		}
 		return false
@@ -135,7 +135,7 @@ func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 		remember(f.state, index, t.request, engine.Result{})
 	}
 	if f.tasks.list = append(f.tasks.list, t); len(f.tasks.list) == 1 {
-		go f.work()
+		go f.runTasks()
 	}
 	r.Late = t.result
 	return true
@@ -143,7 +143,7 @@ func (f *FSM) beside(index, term uint64, e *codec.Entry, r *Response) bool {
 
 // conflictsWithTasks reports whether a command that changes positions must wait for a pending task that affects the
 // same sequences.
-func (f *FSM) concerned(c engine.Command) bool {
+func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 	var ids []engine.SequenceID
 	switch c := c.(type) {
 	case *engine.Reserve:
@@ -189,7 +189,7 @@ func (f *FSM) Settle() {
 }
 
 // runTasks applies the pending tasks in order until the queue is empty.
-func (f *FSM) work() {
+func (f *FSM) runTasks() {
 	for more := true; more; {
 		f.mu.Lock()
 		t := f.tasks.list[0]
@@ -198,15 +198,15 @@ func (f *FSM) work() {
 		next := start.Snapshot()
 		r := Response{Index: t.index}
 		r.Result = next.Apply(t.index, t.command)
-		r.Voids = voids(start.Catalog(), t.index, t.command, r.Result)
+		r.Voids = invalidates(start.Catalog(), t.index, t.command, r.Result)
 		f.mu.Lock()
 		f.store.Rejoin(start, next)
 		f.publish()
 		t.done = true
 		effects := r.Result
-		r.Result = t.told(r.Result)
+		r.Result = t.trimResult(r.Result)
 		if t.request.Counter != 0 {
-			settle(f.state, t.request, r.Result)
+			updateResult(f.state, t.request, r.Result)
 		}
 		f.mu.Unlock()
 		if f.observer != nil {
@@ -226,7 +226,7 @@ func (f *FSM) finish() bool {
 		f.applied.advance(f.tasks.list[0].index - 1)
 		return true
 	}
-	f.applied.advance(f.handed)
+	f.applied.advance(f.delivered)
 	f.tasks.list = nil
 	if f.tasks.idle != nil {
 		close(f.tasks.idle)
@@ -241,7 +241,7 @@ func (f *FSM) finish() bool {
 func (f *FSM) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.handed = index
+	f.delivered = index
 	if len(f.tasks.list) == 0 {
 		f.applied.advance(index)
 	}
@@ -250,8 +250,8 @@ func (f *FSM) advance(index uint64) {
 // trimResult returns the part of a result that is sent to the proposer and stored for retries. A chunked
 // transaction can have a million effects, so it keeps only resets with IsCalled set, such as for sequences that the
 // transaction created and allocated from.
-func (t *task) told(r engine.Result) engine.Result {
-	if !t.joined {
+func (t *task) trimResult(r engine.Result) engine.Result {
+	if !t.chunked {
 		return r
 	}
 	few := engine.Result{Err: r.Err}
@@ -264,11 +264,11 @@ func (t *task) told(r engine.Result) engine.Result {
 }
 
 // catchUp applies to a copy of the state the tasks that were still pending when the copy was made.
-func catchUp(store *engine.Store, state *codec.Cluster, under []*task) {
-	for _, t := range under {
-		r := t.told(store.Apply(t.index, t.command))
+func catchUp(store *engine.Store, state *codec.Cluster, pending []*task) {
+	for _, t := range pending {
+		r := t.trimResult(store.Apply(t.index, t.command))
 		if t.request.Counter != 0 {
-			settle(state, t.request, r)
+			updateResult(state, t.request, r)
 		}
 	}
 }

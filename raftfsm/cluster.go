@@ -76,7 +76,7 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result)
 
 // updateResult replaces the placeholder result that was stored when an asynchronous request was queued. It modifies
 // a copy of the slice, because a snapshot may share the original.
-func settle(c *codec.Cluster, id codec.Request, r engine.Result) {
+func updateResult(c *codec.Cluster, id codec.Request, r engine.Result) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
 		return // the gateway has been evicted in the meantime

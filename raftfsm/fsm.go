@@ -59,7 +59,7 @@ type FSM struct {
 	store       *engine.Store
 	state       *codec.Cluster
 	index, term uint64 // Raft log index and term of the last command
-	handed      uint64 // last index delivered by Raft; tasks up to it may still be pending
+	delivered   uint64 // last index delivered by Raft; tasks up to it may still be pending
 	tasks       tasks  // commands being applied asynchronously
 	failed      error  // error from the last failed Restore
 
@@ -95,7 +95,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	r := Response{Index: l.Index, Fenced: e.Term != l.Term && !f.seams.Mistakes.NoFence}
 	f.mu.Lock()
 	if p := f.state.Pieces; len(p) > 0 && p[0].Term() != l.Term {
-		f.forgetPieces()
+		f.discardChunks()
 	}
 	if !r.Fenced {
 		f.execute(l.Index, l.Term, &e, &r)
@@ -125,9 +125,9 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	}
 	f.state.Format = max(f.state.Format, e.Format)
 	if e.Piece != nil {
-		f.piece(e.Piece)
+		f.addChunk(e.Piece)
 	}
-	if f.beside(index, term, e, r) || r.Fenced || e.Command == nil {
+	if f.applyAsync(index, term, e, r) || r.Fenced || e.Command == nil {
 		return
 	}
 	repeatable := e.Request.Counter != 0
@@ -139,7 +139,7 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	before := f.store.Catalog()
 	r.Result = f.store.Apply(index, e.Command)
 	noteReservations(f.state, r.Result)
-	r.Voids = voids(before, index, e.Command, r.Result)
+	r.Voids = invalidates(before, index, e.Command, r.Result)
 	if repeatable {
 		remember(f.state, index, e.Request, r.Result)
 	}
@@ -153,7 +153,7 @@ func (f *FSM) StoreConfiguration(index uint64, _ raft.Configuration) { f.advance
 // transaction is still being applied asynchronously.
 func (f *FSM) State() (codec.Header, *engine.Store, *codec.Cluster) {
 	s := f.capture()
-	catchUp(s.store, s.state, s.under)
+	catchUp(s.store, s.state, s.pending)
 	return s.header, s.store, s.state
 }
 
@@ -166,22 +166,22 @@ func (f *FSM) capture() *snapshot {
 	s := &snapshot{codec.Header{Index: f.index, Term: f.term, Cluster: f.cluster}, f.store.Snapshot(), forkCluster(f.state), nil}
 	for _, t := range f.tasks.list {
 		if !t.done {
-			s.under = append(s.under, t)
+			s.pending = append(s.pending, t)
 		}
 	}
 	return s
 }
 
 type snapshot struct {
-	header codec.Header
-	store  *engine.Store
-	state  *codec.Cluster
-	under  []*task // tasks that header.Index includes but that store does not reflect yet
+	header  codec.Header
+	store   *engine.Store
+	state   *codec.Cluster
+	pending []*task // tasks that header.Index includes but that store does not reflect yet
 }
 
 // Persist implements raft.FSMSnapshot. It runs concurrently with Apply.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	catchUp(s.store, s.state, s.under)
+	catchUp(s.store, s.state, s.pending)
 	if err := codec.WriteSnapshot(sink, s.header, s.store, s.state); err != nil {
 		_ = sink.Cancel() // the write error is the one to report
 		return err

@@ -51,7 +51,7 @@ func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 // and grantor is updated, or appended if there was none. An item with no privileges left is removed.
 func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL, error) {
 	if !revoke && mod.Option != None {
-		if err := a.refuseCircle(roles, owner, mod); err != nil {
+		if err := a.checkCircularity(roles, owner, mod); err != nil {
 			return nil, err
 		}
 	}
@@ -76,12 +76,12 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 	if lost == None {
 		return next, nil
 	}
-	return next.abandon(roles, owner, mod.Grantee, lost, cascade)
+	return next.revokeDependent(roles, owner, mod.Grantee, lost, cascade)
 }
 
 // revokeDependent revokes the privileges that a role granted using grant options that it has now lost. It
 // corresponds to PostgreSQL's recursive_revoke.
-func (a ACL) abandon(roles Roles, owner, grantee OID, lost Privileges, cascade bool) (ACL, error) {
+func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, cascade bool) (ACL, error) {
 	if grantee == owner {
 		return a, nil // the owner always keeps its grant options
 	}
@@ -106,7 +106,7 @@ func (a ACL) abandon(roles Roles, owner, grantee OID, lost Privileges, cascade b
 
 // checkCircularity rejects granting a grant option back to the role from which the grantor received it. Such a
 // cycle would keep itself alive after the original grant was revoked.
-func (a ACL) refuseCircle(roles Roles, owner OID, mod Item) error {
+func (a ACL) checkCircularity(roles Roles, owner OID, mod Item) error {
 	if mod.Grantor == owner {
 		return nil
 	}

@@ -38,9 +38,9 @@ func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Ou
 // ExecuteOnColumn is like Execute, but for a column. Grant options on the whole relation also apply. The result is
 // nil if no grants remain.
 func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
-	rights := append(append(ACL{}, relation.Or(kind, owner)...), a...)
+	effective := append(append(ACL{}, relation.Or(kind, owner)...), a...)
 	g.All = g.Privileges == All(Column) // as in PostgreSQL, even if the privileges were listed individually
-	next, outcome, err := a.execute(roles, Column, rights, owner, actor, g)
+	next, outcome, err := a.execute(roles, Column, effective, owner, actor, g)
 	if len(next) == 0 {
 		next = nil
 	}
@@ -49,10 +49,10 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 
 // execute returns the list after a GRANT or REVOKE. The list effective determines which privileges actor is allowed
 // to grant.
-func (a ACL) execute(roles Roles, kind Kind, rights ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
-	grantor, can := rights.BestGrantor(roles, owner, actor, g.Privileges)
+func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
+	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&
-		rights.Has(roles, grantor, All(kind)) == None && rights.Options(roles, owner, grantor, All(kind)) == None {
+		effective.Has(roles, grantor, All(kind)) == None && effective.Options(roles, owner, grantor, All(kind)) == None {
 		return a, Denied, nil
 	}
 	list := a

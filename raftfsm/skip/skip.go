@@ -18,7 +18,7 @@ import (
 const (
 	// minSkip is the minimum number of values to skip by default, provided that the sequence has enough values
 	// left.
-	least = 4096
+	minSkip = 4096
 	// margin is a safety factor, in case a sequence was used faster than its recorded rate.
 	margin = 2
 	// reservations is the number of reservations that are assumed to be missing from a surviving node's Raft log.
@@ -38,7 +38,7 @@ func ByReservation(largest uint64) uint64 {
 	if largest > math.MaxUint64/reservations {
 		return math.MaxUint64
 	}
-	return max(least, reservations*largest)
+	return max(minSkip, reservations*largest)
 }
 
 // Plan holds the inputs that determine how far each sequence is advanced.
@@ -102,7 +102,7 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		// Burst covers a periodic job whose average rate is low, but which ran just after the data was written.
 		age, _ := r.plan.age()
 		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
-		c.estimate = max(least, uint64(min(math.Ceil(values), 1<<63)))
+		c.estimate = max(minSkip, uint64(min(math.Ceil(values), 1<<63)))
 	} else {
 		// Limit the estimate by how far this sequence has advanced, because the cluster's largest reservation
 		// cannot have belonged to a sequence that has used fewer values.
@@ -113,8 +113,8 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	switch {
 	case r.plan.Steps != nil:
 		c.steps = *r.plan.Steps
-	case ends && left > least:
-		c.steps = min(c.estimate, max(least, left/2))
+	case ends && left > minSkip:
+		c.steps = min(c.estimate, max(minSkip, left/2))
 	default:
 		c.steps = min(c.estimate, left/2)
 	}

@@ -20,7 +20,7 @@ type Copy struct {
 }
 
 // maxCopyRows is the maximum number of rows in one Copy.
-const copyMost = 2000
+const maxCopyRows = 2000
 
 // Since returns the rows that have changed since the Copy with the given Life and Serial. If that Copy came from a
 // different Table, it starts from the beginning.
@@ -39,8 +39,8 @@ func (t *Table) Since(life, serial uint64) Copy {
 		c.Queued = t.outbox.batch()
 	}
 	for e := first; e != nil; e = e.Prev() {
-		if len(c.Rows) == copyMost {
-			c.Serial, c.More = c.Rows[copyMost-1].Serial, true
+		if len(c.Rows) == maxCopyRows {
+			c.Serial, c.More = c.Rows[maxCopyRows-1].Serial, true
 			break
 		}
 		r := *e.Value.(*row)
@@ -57,7 +57,7 @@ func (t *Table) Merge(c Copy) {
 		return // the copy is stale or came from this table
 	}
 	if t.cluster != "" && t.cluster != c.Cluster {
-		t.forget()
+		t.reset()
 	}
 	t.cluster, t.handedOver = c.Cluster, c.Queued
 	for _, r := range c.Rows {
@@ -93,7 +93,7 @@ type Report struct {
 // Taken holds allocation records of one sequence.
 type Taken struct {
 	ID   engine.SequenceID
-	Runs []engine.Run
+	Runs []engine.Run `json:"Runs"`
 }
 
 // Skip holds the number of discarded values of a sequence and the reason for discarding them.
@@ -125,7 +125,7 @@ func (t *Table) Told(gateway uint64, r *Report) bool {
 		t.countSkips(r.Skips)
 	}
 	if r.Number == t.reports[gateway] {
-		t.hold(gateway, r.Held)
+		t.setNodeCaches(gateway, r.Held)
 	}
 	return true
 }

@@ -22,14 +22,14 @@ const fileFormat = 1
 type file struct {
 	path  string        // empty if the table is not saved
 	saved uint64        // Table.serial at the last save
-	rest  time.Duration // minimum delay between the last save and the next
+	delay time.Duration // minimum delay between the last save and the next
 	at    time.Time     // time of the last save
 	open  *os.File
 }
 
 // saveDelayFactor limits the time spent saving to about 1%. After each save, the next is delayed by this multiple
 // of the time that the save took.
-const restFor = 100
+const saveDelayFactor = 100
 
 // content is the JSON body of the statistics file. It follows a header line with the format version, length and
 // checksum.
@@ -79,7 +79,7 @@ const headLine = "seqd usage %d %d %d"
 func (t *Table) Save(now bool) error {
 	f := &t.file
 	begun := time.Now()
-	if f.path == "" || !now && begun.Sub(f.at) < f.rest {
+	if f.path == "" || !now && begun.Sub(f.at) < f.delay {
 		return nil
 	}
 	t.mu.Lock()
@@ -106,7 +106,7 @@ func (t *Table) Save(now bool) error {
 	}
 	_, err = f.open.WriteAt(all, 0)
 	f.saved, f.at = serial, time.Now()
-	f.rest = restFor * f.at.Sub(begun)
+	f.delay = saveDelayFactor * f.at.Sub(begun)
 	return err
 }
 

@@ -9,7 +9,7 @@ import (
 // nodeCache is the number of unused values of an order=node sequence in one node's cache. The allocator has counted
 // these values as allocated, but no client has received them yet. The count is stored in the row so that it is
 // copied to the next leader. The field names are part of a JSON format.
-type stock struct {
+type nodeCache struct {
 	Gateway uint64
 	Count   int64
 	Lost    bool `json:",omitempty"` // the node has stopped reporting; the values count as skipped until it reports again
@@ -17,11 +17,11 @@ type stock struct {
 
 // maxLostCaches is the maximum number of lost node caches that a row keeps. Most of them belong to processes that
 // have exited.
-const mostLost = 8
+const maxLostCaches = 8
 
 // held returns the total number of unused values in the caches of nodes that are still reporting.
 func (r *row) held() (n int64) {
-	for _, s := range r.Stocks {
+	for _, s := range r.NodeCaches {
 		if !s.Lost {
 			n += s.Count
 		}
@@ -29,23 +29,23 @@ func (r *row) held() (n int64) {
 	return n
 }
 
-func (r *row) stockOf(gateway uint64) stock {
-	for _, s := range r.Stocks {
+func (r *row) cacheOf(gateway uint64) nodeCache {
+	for _, s := range r.NodeCaches {
 		if s.Gateway == gateway {
 			return s
 		}
 	}
-	return stock{Gateway: gateway}
+	return nodeCache{Gateway: gateway}
 }
 
 // setNodeCache updates one node's cached value count for a sequence. The caller must hold t.mu.
-func (t *Table) setStock(id engine.SequenceID, now stock) {
+func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	e := t.rows[id]
 	if e == nil {
 		return
 	}
 	r := e.Value.(*row)
-	before := r.stockOf(now.Gateway)
+	before := r.cacheOf(now.Gateway)
 	if before == now {
 		return
 	}
@@ -57,11 +57,11 @@ func (t *Table) setStock(id engine.SequenceID, now stock) {
 	}
 	lost := 0
 	// Build a new slice, because copies of the row share the old one.
-	r.Stocks = slices.DeleteFunc(append([]stock{now}, r.Stocks...), func(s stock) bool {
+	r.NodeCaches = slices.DeleteFunc(append([]nodeCache{now}, r.NodeCaches...), func(s nodeCache) bool {
 		if s.Lost {
 			lost++
 		}
-		return s == before || s.Count == 0 || s.Lost && lost > mostLost
+		return s == before || s.Count == 0 || s.Lost && lost > maxLostCaches
 	})
 	t.changed(e)
 }
@@ -69,37 +69,37 @@ func (t *Table) setStock(id engine.SequenceID, now stock) {
 // inherit marks the node caches recorded by the previous leader as lost, because no node has reported to this
 // leader yet. The caller must hold t.mu.
 func (t *Table) inherit(r *row) {
-	for _, s := range r.Stocks {
-		t.stocked[s.Gateway] = append(t.stocked[s.Gateway], r.ID)
+	for _, s := range r.NodeCaches {
+		t.cached[s.Gateway] = append(t.cached[s.Gateway], r.ID)
 		if !s.Lost {
-			t.setStock(r.ID, stock{s.Gateway, s.Count, true})
+			t.setNodeCache(r.ID, nodeCache{s.Gateway, s.Count, true})
 		}
 	}
 }
 
 // setNodeCaches replaces all cached value counts of one node with list. The caller must hold t.mu.
-func (t *Table) hold(gateway uint64, list []Skip) {
+func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	if !t.leads {
 		return
 	}
 	counts := map[engine.SequenceID]int64{}
-	for _, id := range t.stocked[gateway] {
+	for _, id := range t.cached[gateway] {
 		counts[id] = 0
 	}
-	delete(t.stocked, gateway)
+	delete(t.cached, gateway)
 	for _, s := range list {
 		counts[s.ID] = int64(s.Count)
-		t.stocked[gateway] = append(t.stocked[gateway], s.ID)
+		t.cached[gateway] = append(t.cached[gateway], s.ID)
 	}
 	for id, n := range counts {
-		t.setStock(id, stock{Gateway: gateway, Count: n})
+		t.setNodeCache(id, nodeCache{Gateway: gateway, Count: n})
 	}
 }
 
 // SetOwnCaches records the values that remain in the leader's own node cache from when it was a follower.
 func (t *Table) Hold(gateway uint64, list []Skip) {
 	t.mu.Lock()
-	t.hold(gateway, list)
+	t.setNodeCaches(gateway, list)
 	t.mu.Unlock()
 }
 
@@ -107,7 +107,7 @@ func (t *Table) Hold(gateway uint64, list []Skip) {
 // have discarded cached values without reporting it, so the counts of all sequences that use caching are marked as
 // estimated.
 func (t *Table) Abandon() {
-	late := t.visits.late()
+	late := t.polls.late()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(late) == 0 || !t.leads {
@@ -120,9 +120,9 @@ func (t *Table) Abandon() {
 		}
 	}
 	for _, gateway := range late {
-		for _, id := range t.stocked[gateway] {
+		for _, id := range t.cached[gateway] {
 			if e := t.rows[id]; e != nil {
-				t.setStock(id, stock{gateway, e.Value.(*row).stockOf(gateway).Count, true})
+				t.setNodeCache(id, nodeCache{gateway, e.Value.(*row).cacheOf(gateway).Count, true})
 			}
 		}
 	}

@@ -13,18 +13,18 @@ import (
 // A commit with an unknown outcome is retried, so the Raft log can contain a record twice. engine.History ignores
 // the duplicate.
 type outbox struct {
-	list  []Taken
-	first uint64 // total number of entries removed so far, which is the absolute position of list[0]
-	runs  int    // total number of records in list
+	list    []Taken
+	first   uint64 // total number of entries removed so far, which is the absolute position of list[0]
+	records int    // total number of records in list
 }
 
 const (
 	// maxQueuedRecords limits the size of the outbox. Further records are dropped, and the audit reports their
 	// values as unknown.
-	maxQueuedRuns = 100_000
+	maxQueuedRecords = 100_000
 	// maxBatchRecords limits the number of records in one report or commit. The last entry of a batch can exceed
 	// the limit.
-	maxBatchRuns = 20_000
+	maxBatchRecords = 20_000
 )
 
 // Queue adds allocation records to the outbox.
@@ -38,8 +38,8 @@ func (t *Table) Queue(list ...Taken) {
 func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
-		if o.runs < maxQueuedRuns {
-			o.list, o.runs = append(o.list, x), o.runs+len(x.Runs)
+		if o.records < maxQueuedRecords {
+			o.list, o.records = append(o.list, x), o.records+len(x.Runs)
 			t.serial++
 		}
 	}
@@ -64,7 +64,7 @@ func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 
 func (o *outbox) batch() []Taken {
 	n := 0
-	for runs := 0; n < len(o.list) && runs < maxBatchRuns; n++ {
+	for runs := 0; n < len(o.list) && runs < maxBatchRecords; n++ {
 		runs += len(o.list[n].Runs)
 	}
 	return slices.Clone(o.list[:n])
@@ -75,7 +75,7 @@ func (t *Table) Dequeue(end uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for o := &t.outbox; o.first < end; o.first++ {
-		o.runs -= len(o.list[0].Runs)
+		o.records -= len(o.list[0].Runs)
 		o.list[0] = Taken{}
 		o.list = o.list[1:]
 		t.serial++

@@ -31,7 +31,7 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 			// The statistics lag behind the Raft log, so add the values that are reserved but not yet counted.
 			burst += float64(sequence.Skipped(seq.Params, r.Position.State, pos.State))
 		}
-		r.fade(at.UnixMicro())
+		r.decay(at.UnixMicro())
 		observed := max(1, float64(r.At-r.Since)/1e6) // the first sample covers up to one second
 		var perSecond float64
 		for i, span := range spans {

@@ -27,7 +27,7 @@ import (
 )
 
 // maxRows is the maximum number of sequences in the table. The least recently updated sequence is evicted first.
-const most = 50_000
+const maxRows = 50_000
 
 // Table holds the statistics of all recently used sequences, one row per sequence.
 type Table struct {
@@ -48,21 +48,21 @@ type Table struct {
 	outbox     outbox
 	handedOver []Taken                        // the previous leader's outbox, from its final Copy
 	deferred   []Skip                         // see Defer
-	stocked    map[uint64][]engine.SequenceID // the sequences for which each gateway has a node cache
+	cached     map[uint64][]engine.SequenceID // the sequences for which each gateway has a node cache
 	state      Source                         // the replicated state; set by Begin
 
-	visits visits
+	polls longPolls
 }
 
 // row holds the statistics of one sequence. The exported fields are part of a JSON format.
 type row struct {
 	engine.SequenceUse
-	At     int64               // time to which Sums has been decayed, in Unix microseconds
-	Sums   [len(spans)]float64 // exponentially decaying counts of allocated values, one per span
-	Serial uint64              // Table.serial at the row's last change
-	Stocks []stock             `json:",omitempty"` // most recently changed first
-	owner  uint64              // the session that allocated the last value
-	stored bool                // the row was loaded from the file and has not been updated since
+	At         int64               // time to which Sums has been decayed, in Unix microseconds
+	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, one per span
+	Serial     uint64              // Table.serial at the row's last change
+	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
+	owner      uint64              // the session that allocated the last value
+	stored     bool                // the row was loaded from the file and has not been updated since
 }
 
 // spans are the periods over which rates are averaged, in seconds: a minute, an hour and a day.
@@ -71,7 +71,7 @@ var spans = [...]float64{60, 3600, 24 * 3600}
 // New returns an empty table.
 func New() *Table {
 	return &Table{date: time.Now, life: rand.Uint64(), rows: map[engine.SequenceID]*list.Element{},
-		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, stocked: map[uint64][]engine.SequenceID{}}
+		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, cached: map[uint64][]engine.SequenceID{}}
 }
 
 // Source provides read access to the replicated state.
@@ -87,15 +87,15 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cluster != "" && t.cluster != cluster {
-		t.forget() // the statistics belong to another cluster
+		t.reset() // the statistics belong to another cluster
 	}
 	t.leads, t.cluster, t.state = true, cluster, state
 	t.queue(t.handedOver...)
 	t.handedOver = nil
-	t.visits.reset()
+	t.polls.reset()
 	clear(t.unnamed)
 	clear(t.reports)
-	clear(t.stocked)
+	clear(t.cached)
 	for id, e := range t.rows {
 		r := e.Value.(*row)
 		seq, pos, ok := state.Sequence(id)
@@ -140,7 +140,7 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 }
 
 // reset discards all rows and queued records. It is called when they turn out to belong to another cluster.
-func (t *Table) forget() {
+func (t *Table) reset() {
 	t.outbox = outbox{first: t.outbox.first + uint64(len(t.outbox.list))}
 	clear(t.rows)
 	t.order.Init()
@@ -180,7 +180,7 @@ func (t *Table) count(uses []allocator.Use) {
 			continue
 		}
 		r.Values = engine.AddCounts(r.Values, u.Drawn)
-		r.fade(now)
+		r.decay(now)
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Drawn))
 		}
@@ -236,7 +236,7 @@ func (t *Table) End() {
 
 // add inserts a row. If the table is full, it first evicts the least recently changed row.
 func (t *Table) add(r *row) *list.Element {
-	if len(t.rows) >= most {
+	if len(t.rows) >= maxRows {
 		oldest := t.order.Back()
 		t.order.Remove(oldest)
 		delete(t.rows, oldest.Value.(*row).ID)
@@ -291,7 +291,7 @@ func (t *Table) Warned(id engine.SequenceID, left uint64) {
 }
 
 // decay applies exponential decay to r.Sums for the time between r.At and now.
-func (r *row) fade(now int64) {
+func (r *row) decay(now int64) {
 	if passed := float64(now-r.At) / 1e6; passed > 0 {
 		for i, span := range spans {
 			r.Sums[i] *= math.Exp(-passed / span)
@@ -302,7 +302,7 @@ func (r *row) fade(now int64) {
 
 // rates computes the row's Minute, Hour and Day rates, in values per second.
 func (r *row) rates(now int64) {
-	r.fade(now)
+	r.decay(now)
 	known := float64(now-r.Since) / 1e6
 	rate := func(i int) float64 { return r.Sums[i] / (spans[i] * -math.Expm1(-known/spans[i])) }
 	all := float64(max(r.Values, 0))
@@ -335,7 +335,7 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
 			shown := *r
 			shown.Values = max(0, r.Values-r.held())
-			shown.Estimated = r.Estimated || slices.ContainsFunc(r.Stocks, func(s stock) bool { return s.Lost })
+			shown.Estimated = r.Estimated || slices.ContainsFunc(r.NodeCaches, func(s nodeCache) bool { return s.Lost })
 			shown.rates(now)
 			uses = append(uses, shown.SequenceUse)
 		}

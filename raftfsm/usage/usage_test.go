@@ -164,13 +164,13 @@ func TestReportsCountOnce(t *testing.T) {
 // TestMost: a table has a limit, and forgets what was quiet for the longest time.
 func TestMost(t *testing.T) {
 	table := begin(0)
-	for i := range most + 10 {
+	for i := range maxRows + 10 {
 		table.Count(func() []allocator.Use {
 			return []allocator.Use{{ID: engine.SequenceID{Database: 5, Sequence: engine.OID(i)}, Position: at(1), Drawn: 1}}
 		})
 	}
 	list := table.List(0)
-	if len(list) != most || list[0].ID.Sequence != most+9 || list[most-1].ID.Sequence != 10 {
+	if len(list) != maxRows || list[0].ID.Sequence != maxRows+9 || list[maxRows-1].ID.Sequence != 10 {
 		t.Errorf("%d, from %v to %v", len(list), list[0].ID, list[len(list)-1].ID)
 	}
 	copies, serial, rows := 0, uint64(0), 0
@@ -178,7 +178,7 @@ func TestMost(t *testing.T) {
 		c := table.Since(table.life, serial)
 		serial, more, rows = c.Serial, c.More, rows+len(c.Rows)
 	}
-	if rows != most || copies != most/copyMost {
+	if rows != maxRows || copies != maxRows/maxCopyRows {
 		t.Errorf("%d rows in %d copies", rows, copies)
 	}
 }
@@ -195,10 +195,10 @@ func TestHeld(t *testing.T) {
 		}
 	}
 	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
-	table.visits.last = map[uint64]visit{100: {at: time.Now()}}
+	table.polls.last = map[uint64]longPoll{100: {at: time.Now()}}
 	table.Abandon()
 	check("it reports", 10, 0)
-	table.visits.last[100] = visit{at: time.Now().Add(-2 * visitLate)}
+	table.polls.last[100] = longPoll{at: time.Now().Add(-2 * silentAfter)}
 	table.Abandon()
 	check("it is gone", 10, 30)
 	table.Told(100, &Report{Number: 2, Held: []Skip{{ID: id, Count: 20}}})

@@ -12,22 +12,22 @@ import (
 
 const (
 	// pollInterval is how long the leader delays its reply to a report.
-	visitEvery = time.Second
+	pollInterval = time.Second
 	// Gather does not wait for a node that has not reported for silentAfter. It waits for the other nodes for at
 	// most gatherTimeout.
-	visitLate = 3 * visitEvery
-	visitMost = 300 * time.Millisecond
+	silentAfter   = 3 * pollInterval
+	gatherTimeout = 300 * time.Millisecond
 )
 
-type visits struct {
-	mu    sync.Mutex
-	asked uint64           // number of calls to Gather so far
-	wake  chan struct{}    // closed by the next call to Gather; nil if there is no waiter
-	came  chan struct{}    // closed when the next report arrives; nil if there is no waiter
-	last  map[uint64]visit // most recent poll of each gateway
+type longPolls struct {
+	mu      sync.Mutex
+	asked   uint64              // number of calls to Gather so far
+	wake    chan struct{}       // closed by the next call to Gather; nil if there is no waiter
+	arrived chan struct{}       // closed when the next report arrives; nil if there is no waiter
+	last    map[uint64]longPoll // most recent poll of each gateway
 }
 
-type visit struct {
+type longPoll struct {
 	asked    uint64 // number of Gather calls that preceded the creation of the report
 	answered uint64 // value of longPolls.asked when the leader replied
 	at       time.Time
@@ -36,31 +36,31 @@ type visit struct {
 // LongPoll delays the reply to a gateway's report. It returns when Gather is called, over is closed, ctx is done,
 // or pollInterval has passed.
 func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{}) {
-	v := &t.visits
+	v := &t.polls
 	v.mu.Lock()
 	if v.last == nil {
-		v.last = map[uint64]visit{}
+		v.last = map[uint64]longPoll{}
 	}
 	built := v.asked
 	if last, ok := v.last[gateway]; ok {
 		built = last.answered
 	}
-	v.last[gateway] = visit{built, built, time.Now()}
+	v.last[gateway] = longPoll{built, built, time.Now()}
 	defer v.answer(gateway)
 	if built < v.asked { // The report may predate the last Gather, so reply immediately to get a new one.
 		v.mu.Unlock()
 		return
 	}
-	if v.came != nil {
-		close(v.came)
-		v.came = nil
+	if v.arrived != nil {
+		close(v.arrived)
+		v.arrived = nil
 	}
 	if v.wake == nil {
 		v.wake = make(chan struct{})
 	}
 	wake := v.wake
 	v.mu.Unlock()
-	end := time.NewTimer(visitEvery)
+	end := time.NewTimer(pollInterval)
 	defer end.Stop()
 	select {
 	case <-wake:
@@ -72,7 +72,7 @@ func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{})
 
 // answer records that the leader is replying to a gateway. The gateway's next report will therefore be newer than
 // all calls to Gather so far.
-func (v *visits) answer(gateway uint64) {
+func (v *longPolls) answer(gateway uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if last, ok := v.last[gateway]; ok {
@@ -84,7 +84,7 @@ func (v *visits) answer(gateway uint64) {
 // Gather requests a fresh report from every active node and waits up to gatherTimeout for the reports. It reports
 // whether all of them arrived.
 func (t *Table) Gather(ctx context.Context) bool {
-	v := &t.visits
+	v := &t.polls
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.asked++
@@ -93,13 +93,13 @@ func (t *Table) Gather(ctx context.Context) bool {
 		close(v.wake)
 		v.wake = nil
 	}
-	end := time.NewTimer(visitMost)
+	end := time.NewTimer(gatherTimeout)
 	defer end.Stop()
 	for !v.complete(asked) {
-		if v.came == nil {
-			v.came = make(chan struct{})
+		if v.arrived == nil {
+			v.arrived = make(chan struct{})
 		}
-		came := v.came
+		came := v.arrived
 		v.mu.Unlock()
 		over := false
 		select {
@@ -120,19 +120,19 @@ func (t *Table) Gather(ctx context.Context) bool {
 // SkipPoll is called instead of LongPoll for a report that needs an immediate reply. Gather does not wait for the
 // gateway until it polls again.
 func (t *Table) Leave(gateway uint64) {
-	v := &t.visits
+	v := &t.polls
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	delete(v.last, gateway)
-	if v.came != nil {
-		close(v.came)
-		v.came = nil
+	if v.arrived != nil {
+		close(v.arrived)
+		v.arrived = nil
 	}
 }
 
-func (v *visits) complete(asked uint64) bool {
+func (v *longPolls) complete(asked uint64) bool {
 	for _, last := range v.last {
-		if last.asked < asked && time.Since(last.at) <= visitLate {
+		if last.asked < asked && time.Since(last.at) <= silentAfter {
 			return false
 		}
 	}
@@ -140,18 +140,18 @@ func (v *visits) complete(asked uint64) bool {
 }
 
 // reset discards the polls recorded during an earlier term as leader.
-func (v *visits) reset() {
+func (v *longPolls) reset() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	clear(v.last)
 }
 
 // late removes and returns the gateways that have not reported for silentAfter.
-func (v *visits) late() (list []uint64) {
+func (v *longPolls) late() (list []uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for gateway, last := range v.last {
-		if time.Since(last.at) > visitLate {
+		if time.Since(last.at) > silentAfter {
 			delete(v.last, gateway)
 			list = append(list, gateway)
 		}
