@@ -28,7 +28,7 @@ func TestBranch(t *testing.T) {
 	if p := s.position(oid); p.State.LastValue != 33 {
 		t.Errorf("the template is at %+v", p.State)
 	}
-	// Each goes on alone.
+	// The branch and its template change independently.
 	s.must(errorOf(s.apply(&SetVal{ID: SequenceID{db, oid}, State: sequence.State{LastValue: 1000}})))
 	branch := Begin(s.store.Catalog(), db, nil)
 	s.must(branch.DropSequence(find(branch, "other")))
@@ -39,7 +39,7 @@ func TestBranch(t *testing.T) {
 	if find(s.begin(), "other") == nil {
 		t.Error("a drop in the branch reached the template")
 	}
-	// Names, and the race for them.
+	// Duplicate names are rejected, including when two commands race.
 	again := *create
 	again.Database.OID, again.Exact = s.next(), nil
 	s.wants(errorOf(s.apply(&again)), sqlstate.DuplicateDatabase, `database "d" already exists`)
@@ -82,7 +82,7 @@ func TestRenameDatabase(t *testing.T) {
 	}
 }
 
-// BenchmarkBranch: the time must not depend on how many sequences the template has.
+// BenchmarkBranch measures CREATE DATABASE, whose cost must not depend on the number of sequences in the template.
 func BenchmarkBranch(b *testing.B) {
 	for _, n := range []int{100, 100_000} {
 		s := manySequences(b, 1, n)

@@ -12,7 +12,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A dense table does what a map does, and a fork keeps what it had.
+// TestDenseIsAMap verifies that dense behaves like a Go map and that forks are isolated from each other.
 func TestDenseIsAMap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	type state struct {
@@ -48,7 +48,7 @@ func TestDenseIsAMap(t *testing.T) {
 		case n < 99:
 			s.table.delete(oid)
 			delete(s.twin, oid)
-		default: // a published table is never written again: both go on with forks
+		default: // A published map must not be modified, so both sides continue with a fork.
 			next := state{s.table.fork(), maps.Clone(s.twin)}
 			s.table = s.table.fork()
 			if len(states) < 5 {
@@ -69,15 +69,15 @@ func TestDenseIsAMap(t *testing.T) {
 
 func hasKey(m map[OID]int, k OID) bool { _, ok := m[k]; return ok }
 
-// Relations are found by their names, and stand in the order of schema and name,
-// however they came and went, and a fork keeps what it had.
+// TestNamesAreInOrder verifies that the name index finds relations and keeps them sorted by schema and name after
+// any series of inserts and deletes, and that a fork is unaffected by later changes.
 func TestNamesAreInOrder(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	next := OID(0)
 	for _, way := range []string{"in order", "in reverse", "at random"} {
 		d := &Database{}
 		twin := map[string]Relation{}
-		before, was := d.fork(), map[string]Relation{} // published: never changes
+		before, was := d.fork(), map[string]Relation{} // a published fork, which must never change
 		name := func(i int) string {
 			switch way {
 			case "in order":
@@ -137,7 +137,8 @@ func wantNames(t *testing.T, d *Database, twin map[string]Relation) {
 	}
 }
 
-// Names that come in order fill their pages; what came in any other way fills half.
+// TestPagesOfNamesAreFull verifies that names inserted in ascending order fill their pages completely instead of
+// leaving them half full.
 func TestPagesOfNamesAreFull(t *testing.T) {
 	const n = 100 * pageLength
 	d := &Database{}
@@ -151,7 +152,7 @@ func TestPagesOfNamesAreFull(t *testing.T) {
 	}
 }
 
-// A packed position is the position.
+// TestPackedPosition verifies that packing and unpacking a Position preserves it.
 func TestPackedPosition(t *testing.T) {
 	for _, last := range []int64{math.MinInt64, -1, 0, math.MaxInt64} {
 		for _, called := range []bool{false, true} {
@@ -182,7 +183,7 @@ func manyRestore(epoch uint64) error {
 	return r.Position(SequenceID{1000, 1002}, Position{State: sequence.State{LastValue: 1}, Epoch: epoch})
 }
 
-// sameNodes tells whether two tables have the same nodes, not the same entries alone.
+// sameNodes reports whether two trees have the same structure as well as the same entries.
 func sameNodes(a, b *node[int]) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -191,8 +192,8 @@ func sameNodes(a, b *node[int]) bool {
 		slices.Equal(a.items, b.items) && slices.EqualFunc(a.children, b.children, sameNodes)
 }
 
-// The form of a table depends on what it holds, and the differences of two are what only one
-// of them has.
+// TestDenseHasOneForm verifies that the shape of a tree depends only on its keys, and that differences reports
+// exactly the entries that are in only one of two trees.
 func TestDenseHasOneForm(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	oid := func() OID {
@@ -224,7 +225,7 @@ func TestDenseHasOneForm(t *testing.T) {
 			twin[x] = 1000 + i
 		}
 		var fresh dense[int]
-		for x, v := range twin { // in any order
+		for x, v := range twin { // insert in random order
 			fresh.put(x, v)
 		}
 		if !sameNodes(b.root, fresh.root) || b.len() != len(twin) {

@@ -8,7 +8,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// put commits one object, and returns the error.
+// put commits the objects in one transaction and returns any error.
 func (s *script) put(objects ...Object) error {
 	s.t.Helper()
 	tx := s.begin()
@@ -55,8 +55,8 @@ func (s *script) db() *Database {
 	return db
 }
 
-// TestNamesOfEachClass: PostgreSQL's error for each, within a transaction and for
-// the loser of a race.
+// TestNamesOfEachClass verifies that a duplicate name gives PostgreSQL's error for the object's class, both within
+// a transaction and for the loser of a race.
 func TestNamesOfEachClass(t *testing.T) {
 	s := newScript(t)
 	for _, tt := range []struct {
@@ -84,7 +84,7 @@ func TestNamesOfEachClass(t *testing.T) {
 	s.wants(s.put(&info), sqlstate.DuplicateDatabase, `database "template1" already exists`)
 }
 
-// TestOvertaken: who changes what another has changed meanwhile is refused.
+// TestConcurrentUpdate verifies that a commit is rejected if another transaction has changed the same object first.
 func TestOvertaken(t *testing.T) {
 	s := newScript(t)
 	a, b := s.begin(), s.begin()
@@ -100,8 +100,8 @@ func TestOvertaken(t *testing.T) {
 	s.wants(errorOf(s.commit(b)), sqlstate.SerializationFailure, "could not serialize")
 }
 
-// TestNothingDangles: two transactions that together would leave a reference to
-// nothing behind; the second is refused, and the first stands.
+// TestNothingDangles runs pairs of transactions that together would leave a dangling reference. The first must
+// commit and the second must be rejected.
 func TestNothingDangles(t *testing.T) {
 	type step func(s *script, tx *Tx)
 	owned := func(s *script, tx *Tx) {
@@ -171,7 +171,7 @@ func TestNothingDangles(t *testing.T) {
 				first, second = second, first
 			}
 			if name == "comment, table dropped" && swap {
-				continue // the comment goes with the table
+				continue // the comment is dropped with the table
 			}
 			s := newScript(t)
 			s.must(s.put(s.table("t", "a"), &Schema{OID: s.next(), Name: "n", Owner: 10}, &Role{OID: s.next(), Name: "r"}))
@@ -203,8 +203,8 @@ func errorOf(r Result) error {
 	return r.Err
 }
 
-// TestWhatGoesAlong: comments, memberships, settings and default privileges go with
-// what they belong to, also if another transaction has just made them.
+// TestAttachedObjectsAreDropped verifies that comments, memberships, settings and default privileges are dropped
+// with their parent object, even if a concurrent transaction has just created them.
 func TestWhatGoesAlong(t *testing.T) {
 	s := newScript(t)
 	table, role, schema := s.table("t", "a", "b"), &Role{OID: s.next(), Name: "r"}, &Schema{OID: s.next(), Name: "n", Owner: 10}
@@ -282,7 +282,8 @@ func TestTooLarge(t *testing.T) {
 		sqlstate.ProgramLimitExceeded, "too large")
 }
 
-// A transaction may change a schema and then what it has made in it before.
+// TestCommitOfASchemaAndItsRelations verifies that a transaction can create a sequence in a schema and then alter
+// that schema.
 func TestCommitOfASchemaAndItsRelations(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()

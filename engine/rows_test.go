@@ -35,7 +35,8 @@ func valuesOf(r *Rows) (list []string) {
 	}
 }
 
-// TestRows changes rows at random, in transactions with savepoints, and compares them with a list.
+// TestRows makes random row changes in transactions with savepoints, and compares the result with a simple slice
+// model.
 func TestRows(t *testing.T) {
 	s, table := rowsStore(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -101,8 +102,9 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestRowsOfOthers: a commit is refused if another one has changed rows that it relies on, also if
-// there were none. A branch has its own rows, and takes no memory before it changes them.
+// TestRowsOfOthers verifies that a commit is rejected if another transaction has changed rows that it depends on,
+// even if the table was empty. It also verifies that a branch has its own rows, which use no extra memory until it
+// changes them.
 func TestRowsOfOthers(t *testing.T) {
 	s, table := rowsStore(t)
 	begin := func(database OID) *Tx {
@@ -159,7 +161,8 @@ func TestRowsOfOthers(t *testing.T) {
 	}
 }
 
-// TestBytesOfBranches: what branches share is counted once, and a bound costs no look at rows.
+// TestBytesOfBranches verifies that rows shared between branches are counted once, and that MaxBytes is an upper
+// bound.
 func TestBytesOfBranches(t *testing.T) {
 	s, table := rowsStore(t)
 	index := uint64(10)

@@ -11,10 +11,10 @@ import (
 	"seqd/engine/sequence"
 )
 
-// change is a change that a random transaction makes.
+// change is one step of a randomly generated transaction.
 type change func(*script, *Tx)
 
-// randomChange is one of a sequence and what goes with it.
+// randomChange returns a random change to a sequence or its comment.
 func randomChange(random *rand.Rand) change {
 	name, kind, text := fmt.Sprint("s", random.Intn(6)), random.Intn(5), fmt.Sprint(random.Int())
 	return func(s *script, tx *Tx) {
@@ -42,7 +42,7 @@ func randomChange(random *rand.Rand) change {
 	}
 }
 
-// commitOf is what a transaction would commit, as text.
+// commitOf returns a text dump of the writes that a transaction would commit.
 func commitOf(tx *Tx) string {
 	c := tx.Commit()
 	if c == nil {
@@ -60,8 +60,8 @@ func commitOf(tx *Tx) string {
 	return text.String()
 }
 
-// TestGoingBack: after a rollback to a savepoint a transaction is as one that has never made
-// the changes after it, on random changes of what was there before and what is new.
+// TestRollbackTo verifies that after a rollback to a savepoint, a transaction equals one that never made the later
+// changes. It uses random changes to both existing and new objects.
 func TestGoingBack(t *testing.T) {
 	for seed := range int64(300) {
 		random := rand.New(rand.NewSource(seed))
@@ -108,8 +108,8 @@ func TestGoingBack(t *testing.T) {
 	}
 }
 
-// TestSavepointsOfLargeTransactions: a savepoint, and going back to it, cost what was done
-// since, however much the transaction has done before.
+// TestSavepointsOfLargeTransactions verifies that the cost of creating a savepoint and rolling back to it depends
+// only on the changes made after it.
 func TestSavepointsOfLargeTransactions(t *testing.T) {
 	cost := func(size int) uint64 {
 		s := newScript(t)
@@ -132,7 +132,7 @@ func TestSavepointsOfLargeTransactions(t *testing.T) {
 	}
 }
 
-// TestDropLooksAtItsOwn: what goes with a dropped object is found without a look at the rest
+// TestDropDoesNotScanWrites verifies that Drop finds the writes attached to an object without scanning all writes
 // of the transaction.
 func TestDropLooksAtItsOwn(t *testing.T) {
 	s := newScript(t)
@@ -158,7 +158,7 @@ func TestDropLooksAtItsOwn(t *testing.T) {
 	}
 }
 
-// TestInterrupted: a change of many objects ends at the next of them.
+// TestInterrupted verifies that an operation on many objects stops as soon as Tx.Interrupted returns an error.
 func TestInterrupted(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
@@ -178,7 +178,8 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestManyTemporaryObjects: what a new one costs does not grow with those that there are.
+// TestManyTemporaryObjects verifies that the cost of creating a temporary object does not grow with the number of
+// existing ones.
 func TestManyTemporaryObjects(t *testing.T) {
 	s := newScript(t)
 	temp := NewTemp(PostgresDatabase, 3)
@@ -200,8 +201,8 @@ func TestManyTemporaryObjects(t *testing.T) {
 	}
 }
 
-// TestTransactionBesideOtherDatabases: what others make outside of a transaction's database is
-// seen in it, and costs the same however much it has done.
+// TestRefreshWithOtherDatabases verifies that a transaction sees changes committed outside its database, at a cost
+// that does not depend on the size of the transaction.
 func TestTransactionBesideOtherDatabases(t *testing.T) {
 	cost := func(size int) uint64 {
 		s := newScript(t)

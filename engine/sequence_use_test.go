@@ -6,7 +6,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestRoom: the tighter of MAXVALUE and the columns' types is the limit.
+// TestRoom verifies the number of remaining values and the used fraction of a sequence.
 func TestRoom(t *testing.T) {
 	c := NewStore().Catalog()
 	db, _ := c.Database("postgres")

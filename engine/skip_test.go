@@ -7,7 +7,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// manySequences is a store with databases of n sequences each.
+// manySequences returns a store with the given number of databases, each with n sequences.
 func manySequences(t testing.TB, databases, n int) *Store {
 	t.Helper()
 	r := NewRestore(OID(1000 + databases*(n+2)))
@@ -54,7 +54,7 @@ func TestSkipAll(t *testing.T) {
 		n++
 		want := before[id].State.LastValue + 1000
 		if !before[id].State.IsCalled {
-			want-- // the first of the thousand is the start
+			want-- // the first skipped value is the start value itself
 		}
 		if pos != (Position{State: sequence.State{LastValue: want, IsCalled: true}, Epoch: 77, Serial: 77}) {
 			t.Errorf("%v: %+v, was %+v", id, pos, before[id])

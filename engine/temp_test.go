@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// tempSequence makes a sequence in the session's own schema.
+// tempSequence creates a sequence in the session's temporary schema.
 func (s *script) tempSequence(tx *Tx, temp *Temp, name string) OID {
 	s.t.Helper()
 	d, _ := CreateOptions(nil)
@@ -56,7 +56,7 @@ func TestTemporaryObjectsAreOneSessionsOwn(t *testing.T) {
 		t.Error("the OID counter has moved into the temporary ones")
 	}
 
-	// nextval outside of any change of the catalog stays, whatever becomes of the transaction.
+	// A nextval is not rolled back unless the transaction also created or altered the sequence.
 	tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
 	if p, ok := tx.Private(oid); !ok || p.State.LastValue != 9 {
 		t.Fatalf("position %+v", p)
@@ -79,13 +79,13 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 	before := tx.Savepoint()
 	s.tempSequence(tx, temp, "a")
 	tx.RollbackTo(before)
-	oid := s.tempSequence(tx, temp, "a") // the name is free, the schema is there again
+	oid := s.tempSequence(tx, temp, "a") // the name is available again, and the schema still exists
 	if tx.Commit() != nil {
 		t.Error("there is something to be logged")
 	}
 	tx.KeepTemp()
 
-	// An ALTER that is rolled back leaves the position as it was; one that is not, not.
+	// ALTER changes the position only if the transaction commits.
 	for _, keep := range []bool{false, true} {
 		tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
 		seq, _ := tx.Database().SequenceByOID(oid)
@@ -104,7 +104,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 		}
 	}
 
-	// Dropped, with its comment.
+	// Dropping the sequence also drops its comment.
 	tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
 	s.must(tx.Put(&Comment{Class: ClassRelation, OID: oid, Text: "x"}))
 	tx.KeepTemp()
@@ -121,9 +121,9 @@ func TestTemporaryNamesHideNothing(t *testing.T) {
 	temp := NewTemp(PostgresDatabase, 1)
 	tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 	s.create(tx, "s")
-	s.tempSequence(tx, temp, "s") // another schema
+	s.tempSequence(tx, temp, "s") // same name in a different schema
 	s.wants(tx.Put(&Table{OID: temp.AllocateOID(), Schema: temp.Schema(), Name: "s"}), sqlstate.DuplicateTable, `relation "s" already exists`)
-	// Others change the catalog meanwhile.
+	// Another session changes the catalog in the meantime.
 	s.must(s.put(s.table("t", "a")))
 	tx.Refresh(s.store.Catalog())
 	if _, ok := tx.Database().Relation(PublicNamespace, "t"); !ok {

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestRowsBesideEachOther: transactions that change different rows commit in any order, also where numbers
-// begin at 1 again. One that meets another's row or number is refused, by Follow and by the log.
+// TestConcurrentRowChanges verifies that transactions that change different rows can commit in any order, even when
+// row numbers wrap around. A transaction that uses the same row or row number as another is rejected, both by
+// Follow and by Apply.
 func TestRowsBesideEachOther(t *testing.T) {
 	s, table := rowsStore(t)
 	newest := func() *Rows { return s.Contents().Rows(PostgresDatabase, table) }
@@ -50,7 +51,8 @@ func TestRowsBesideEachOther(t *testing.T) {
 	}
 }
 
-// A commit must fail, not succeed in part, if another transaction has dropped a table that it changed.
+// TestChangesToADroppedTable verifies that a commit fails completely if another transaction has dropped a table
+// whose rows it changed.
 func TestChangesToADroppedTable(t *testing.T) {
 	for _, byOther := range []bool{true, false} {
 		s, table := rowsStore(t)

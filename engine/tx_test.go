@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// script drives transactions against a Store as a session does.
+// script runs transactions against a Store in the same way as a session.
 type script struct {
 	t     *testing.T
 	store *Store
@@ -18,7 +18,7 @@ type script struct {
 }
 
 func newScript(t *testing.T) *script {
-	return &script{t: t, store: NewStore(), oid: FirstNormalObjectID, index: 1} // raft's own
+	return &script{t: t, store: NewStore(), oid: FirstNormalObjectID, index: 1} // Raft uses index 1 itself
 }
 
 func (s *script) begin() *Tx { return Begin(s.store.Catalog(), PostgresDatabase, nil) }
@@ -119,12 +119,12 @@ func TestSavepoint(t *testing.T) {
 	p, _ := tx.Private(a)
 	p.State.LastValue = 7
 	sp := tx.Savepoint()
-	for range 2 { // a savepoint can be gone back to again
+	for range 2 { // A savepoint can be rolled back to more than once.
 		s.create(tx, "b")
 		p, _ = tx.Private(a)
-		p.State.LastValue = 9 // nextval is not undone
+		p.State.LastValue = 9 // simulates nextval, which is not rolled back
 		if err := tx.AlterSequence(find(tx, "a"), Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{}); err != nil {
-			t.Fatal(err) // ALTER is
+			t.Fatal(err) // unlike nextval, the ALTER is rolled back below
 		}
 		tx.RollbackTo(sp)
 		p, _ = tx.Private(a)
@@ -151,9 +151,9 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 		if find(mine, "mine") == nil || find(mine, "theirs") == nil {
 			t.Fatal("own and others' sequences are not both seen")
 		}
-		mine.RollbackTo(sp) // back to a view that is older than theirs
+		mine.RollbackTo(sp) // returns to a catalog from before the other transaction's commit
 	}
-	// A contradiction leaves the view alone: the commit will say so.
+	// After a conflicting change, Refresh keeps the old catalog, and the commit fails.
 	clash := s.begin()
 	s.create(clash, "mine")
 	s.commit(clash)
@@ -166,7 +166,8 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 	}
 }
 
-// A lost race is 40001 (or 42P07 for a name), never a silent overwrite.
+// TestLostRaces verifies that the loser of a race fails with 40001 (serialization_failure), or 42P07
+// (duplicate_table) for a name, and never silently overwrites the winner.
 func TestLostRaces(t *testing.T) {
 	alter := func(s *script, tx *Tx, oid OID) {
 		seq, _ := tx.Database().SequenceByOID(oid)
@@ -224,8 +225,8 @@ func TestLostRaces(t *testing.T) {
 	}
 }
 
-// TestMoves: what a transaction has done to a sequence, what others did meanwhile because
-// its lock was lost, and where the sequence goes on.
+// TestMoves verifies the resulting position for each combination of a transaction's change to a sequence and a
+// concurrent change made while the transaction's lock was lost.
 func TestMoves(t *testing.T) {
 	alter := func(s *script, tx *Tx, oid OID, options ...Option) *PrivatePosition {
 		at := s.position(oid)
@@ -260,7 +261,7 @@ func TestMoves(t *testing.T) {
 		name  string
 		mine  func(*script, *Tx, OID)
 		other func(*script, OID)
-		want  sequence.State // zero: 40001
+		want  sequence.State // zero if the commit must fail with 40001
 	}{
 		{"definition", definition, nobody, called(10)},
 		{"definition, others drew", definition, others, called(15)},
@@ -316,7 +317,7 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 	}
 }
 
-// A snapshot is a moment: whatever is applied later must not show in it.
+// TestSnapshotIsImmutable verifies that later commands do not affect a snapshot.
 func TestSnapshotStandsStill(t *testing.T) {
 	r := rand.New(rand.NewSource(5))
 	s := newScript(t)

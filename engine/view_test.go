@@ -6,7 +6,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestViewRaces: of a new view and a change of what it reads, the one that commits second is refused.
+// TestViewRaces verifies that if CREATE VIEW races with a change to the view's table, the transaction that commits
+// second is rejected.
 func TestViewRaces(t *testing.T) {
 	for name, change := range map[string]func(*Tx, *Table) error{
 		"table dropped":  func(tx *Tx, t *Table) error { return tx.Drop(t.Key()) },

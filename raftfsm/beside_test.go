@@ -15,14 +15,14 @@ import (
 	"seqd/raftfsm/logtest"
 )
 
-// inPieces is a random log, and the same one with most transactions in pieces.
+// chunkedLogs returns a random log, and the same log with most transactions split into chunks.
 func inPieces(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 	t.Helper()
 	g := logtest.New(seed)
 	g.Objects = true
 	rng := rand.New(rand.NewPCG(seed, 9))
 	add := func(to *[]*raft.Log, index uint64, e codec.Entry) {
-		e.Term = 1 + (index+9)/200 // of all pieces that end in an entry
+		e.Term = 1 + (index+9)/200 // all chunks of a transaction get the same term
 		data, err := codec.EncodeEntry(e)
 		if err != nil {
 			t.Fatal(err)
@@ -53,7 +53,8 @@ func inPieces(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 	return whole, pieces
 }
 
-// state is a snapshot without results of requests, of which fewer effects are kept.
+// state returns a snapshot without the stored request results, which differ because fewer effects are kept for
+// chunked transactions.
 func state(t *testing.T, f *FSM) []byte {
 	t.Helper()
 	h, store, cluster := f.State()
@@ -65,8 +66,9 @@ func state(t *testing.T, f *FSM) []byte {
 	return b.Bytes()
 }
 
-// A transaction in pieces, executed beside the log, leads to what it would have led to in one
-// entry; so does a snapshot of any moment with the rest of the log.
+// TestChunksAreOneTransaction verifies that a chunked transaction, applied asynchronously, produces the same state
+// as a single entry. Restoring a snapshot from any point and applying the rest of the log must also produce that
+// state.
 func TestPiecesAreOneTransaction(t *testing.T) {
 	for seed := range uint64(20) {
 		whole, pieces := inPieces(t, seed, 150)
@@ -99,7 +101,7 @@ func TestPiecesAreOneTransaction(t *testing.T) {
 	}
 }
 
-// slow is an observer that holds up a large transaction until it is told to go on.
+// slow is an Observer that blocks on a large transaction until goOn is signaled.
 type slow struct {
 	recorder
 	large, goOn chan struct{}
@@ -112,8 +114,8 @@ func (s *slow) Applied(_, _ uint64, c engine.Command, _ engine.Result) {
 	}
 }
 
-// While a large transaction is executed, reservations of sequences are made that it gives to
-// somebody else, and those of others; what it drops waits for it.
+// TestReservationsPassLargeTransactions verifies that reservations proceed while a large transaction is being
+// applied, even for sequences whose owner it changes. Reservations for sequences that it drops must wait.
 func TestReservationsPassLargeTransactions(t *testing.T) {
 	f := New("c")
 	const term, first, n = 1, 20000, 200

@@ -54,7 +54,7 @@ func (s *script) at(want int64) {
 	}
 }
 
-// restart goes on with what a snapshot keeps.
+// restart replaces the FSM with a new one that is restored from a snapshot.
 func (s *script) restart() {
 	s.t.Helper()
 	b := persist(s.t, capture(s.t, s.f))
@@ -76,7 +76,7 @@ func TestRepeatedRequests(t *testing.T) {
 	if !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] || len(r.indexes) != 2 {
 		t.Errorf("repeated: %+v, first %+v; the observer heard of %v", again, first, r.indexes)
 	}
-	s.setval(codec.Request{Gateway: 8, Counter: 1}, 30) // another gateway's
+	s.setval(codec.Request{Gateway: 8, Counter: 1}, 30) // same counter, different gateway
 	s.at(30)
 	s.restart()
 	if again := s.setval(codec.Request{Gateway: 9, Counter: 1}, 10); !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] {
@@ -136,7 +136,7 @@ func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})
 	held := lease.Record{Holder: "a", Boot: "z", Term: 1, Millis: 1500}
 	s.apply(codec.Entry{Lease: &codec.Lease{Record: held, Asked: 3}})
-	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}}) // fenced
+	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}}) // rejected because of its term
 	if !bytes.Equal(persist(t, before), want) {
 		t.Error("a snapshot changed after it was captured")
 	}

@@ -21,8 +21,8 @@ func apply(t *testing.T, f *FSM, index uint64, e codec.Entry) Response {
 	return f.Apply(&raft.Log{Index: index, Term: 3, Data: b}).(Response)
 }
 
-// TestFormat: as long as members may be there that know format 1 only, the state is
-// what they make of the log, and snapshots are such that they can read them.
+// TestFormat verifies that, while some members may know only format 1, the state matches the state that those
+// members compute, and snapshots use a version that they can read.
 func TestFormat(t *testing.T) {
 	f := New("c")
 	f.Apply(&raft.Log{Index: 1, Term: 3, Data: putNew(t, 3)})

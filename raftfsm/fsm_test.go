@@ -24,7 +24,7 @@ import (
 	"seqd/raftfsm/logtest"
 )
 
-// sink is a raft.SnapshotSink in memory.
+// sink is an in-memory raft.SnapshotSink.
 type sink struct {
 	bytes.Buffer
 	cancelled bool
@@ -53,8 +53,8 @@ func persist(t testing.TB, s raft.FSMSnapshot) []byte {
 	return out.Bytes()
 }
 
-// randomLog is a log as raft would hand it over; every tenth entry was proposed
-// in another term than it was logged in.
+// randomLog returns a random log as Raft would deliver it. Every tenth entry is logged in a different term than it
+// was proposed in, and so must be rejected.
 func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 	t.Helper()
 	g := logtest.New(seed)
@@ -63,7 +63,7 @@ func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 		l := &raft.Log{Index: uint64(2*i + 3), Term: uint64(1 + i/50), Type: raft.LogCommand}
 		e := codec.Entry{Term: l.Term, Command: g.Next()}
 		switch i % 7 {
-		case 1: // now and then one that was executed before
+		case 1: // Some of these requests are retries of earlier ones.
 			e.Request = codec.Request{Gateway: uint64(i % 3), Counter: uint64(1 + i/14), AckBelow: uint64(i / 28)}
 		case 3:
 			e.Lease = &codec.Lease{Record: lease.Record{Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4)}, Asked: uint64(i)}
@@ -116,7 +116,7 @@ func TestSnapshotAndTailGiveEqualBytes(t *testing.T) {
 	snapshots := []raft.FSMSnapshot{capture(t, whole)}
 	for _, l := range logs {
 		whole.Apply(l)
-		snapshots = append(snapshots, capture(t, whole)) // written later: what follows must not show in it
+		snapshots = append(snapshots, capture(t, whole)) // persisted later, and must not include later entries
 	}
 	want := persist(t, capture(t, whole))
 	for i, s := range snapshots {
@@ -131,7 +131,7 @@ func TestSnapshotAndTailGiveEqualBytes(t *testing.T) {
 	}
 }
 
-// TestPersistBesideApply is for the race detector.
+// TestPersistDuringApply runs Persist, readers and Apply concurrently, for the race detector.
 func TestPersistBesideApply(t *testing.T) {
 	logs := randomLog(t, 7, 400)
 	f := New("c")
@@ -150,7 +150,7 @@ func TestPersistBesideApply(t *testing.T) {
 	wg.Wait()
 }
 
-// recorder is an Observer that checks that it is told of published state.
+// recorder is an Observer that checks that the state is published before the Observer is notified.
 type recorder struct {
 	t        *testing.T
 	f        *FSM
@@ -269,8 +269,8 @@ func TestWaitApplied(t *testing.T) {
 	}
 }
 
-// TestNothingButTheLog reads the imports of what runs under Apply: none may bring
-// in a clock, chance, or the outside world.
+// TestDeterministicImports verifies that the code run by Apply imports no package that provides a clock, randomness
+// or I/O.
 func TestNothingButTheLog(t *testing.T) {
 	banned := map[string]bool{}
 	for _, path := range strings.Fields(`time math/rand math/rand/v2 crypto/rand hash/maphash os os/exec net net/http

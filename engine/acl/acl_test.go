@@ -15,7 +15,7 @@ func codeAndMessage(err error) string {
 	return string(e.Code) + " " + e.Message
 }
 
-// TestDefault: acldefault() of PostgreSQL 15 with owner acl_a (1).
+// TestDefault compares Default with the output of PostgreSQL 15's acldefault() for the owner acl_a (OID 1).
 func TestDefault(t *testing.T) {
 	for kind, want := range map[Kind]string{
 		Column: "{}", Relation: "{acl_a=arwdDxt/acl_a}", Sequence: "{acl_a=rwU/acl_a}", Database: "{=Tc/acl_a,acl_a=CTc/acl_a}",
@@ -31,7 +31,7 @@ func TestDefault(t *testing.T) {
 	}
 }
 
-// TestFormat: quoting as in aclitemout.
+// TestFormat verifies that role names are quoted as in PostgreSQL's aclitemout.
 func TestFormat(t *testing.T) {
 	for name, want := range map[string]string{
 		"a_1": "a_1=r*w/a_1", "A": "A=r*w/A", "a b": `"a b"=r*w/"a b"`, `q"`: `"q"""=r*w/"q"""`, "é": `"é"=r*w/"é"`,
@@ -43,7 +43,7 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// TestNewOwner: what ALTER … OWNER TO makes of a list (PostgreSQL's aclnewowner).
+// TestNewOwner verifies how ALTER … OWNER TO changes a list (PostgreSQL's aclnewowner).
 func TestNewOwner(t *testing.T) {
 	a := ACL{{1, 1, Usage | Select, None}, {2, 1, Select, Select}, {3, 2, Select, None}}
 	if got := show(a.NewOwner(1, 2)); got != "{acl_b=r*U/acl_b,acl_c=r/acl_b}" {

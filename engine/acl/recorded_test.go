@@ -18,8 +18,8 @@ var rewrite = flag.Bool("rewrite", false, "record testdata from the PostgreSQL 1
 
 const recordedFile = "testdata/grants.tsv"
 
-// The roles of the recorded statements: b has a, c has b but does not inherit, d has
-// both a and c; e has nothing. su is a superuser. Their OIDs here are 1 to 6.
+// These are the roles used in the recorded statements, with OIDs 1 to 6. Role b is a member of a, c is a NOINHERIT
+// member of b, d is a member of a and c, e has no memberships, and su is a superuser.
 var (
 	roleNames   = []string{"acl_a", "acl_b", "acl_c", "acl_d", "acl_e", "acl_su"}
 	memberships = map[OID][]OID{2: {1}, 3: {2}, 4: {1, 3}}
@@ -51,7 +51,7 @@ func (recordedRoles) Everywhere(OID, Kind) Privileges { return None }
 
 func roleName(oid OID) string { return roleNames[oid-1] }
 
-// action is one recorded statement: who, and what.
+// action is one recorded GRANT or REVOKE and the role that ran it.
 type action struct {
 	actor OID
 	Grant
@@ -130,8 +130,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// record plays random statements on a sequence of acl_a; every 20 statements begin
-// with a new one.
+// record runs random GRANT and REVOKE statements in PostgreSQL on a sequence owned by acl_a. It starts with a new
+// sequence every 20 statements.
 func record(ctx context.Context) error {
 	var warnings []string
 	config, err := pgconn.ParseConfig(os.Getenv("SEQD_PG_DSN"))
@@ -139,8 +139,8 @@ func record(ctx context.Context) error {
 		return err
 	}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		// PostgreSQL's REVOKE on a relation also changes the lists of its columns, and warns about
-		// them. Here a list is changed alone, so such warnings are left out.
+		// In PostgreSQL, REVOKE on a relation also changes the ACLs of its columns and warns about them. This
+		// package changes one ACL at a time, so ignore those warnings.
 		if !strings.Contains(n.Message, "for column") {
 			warnings = append(warnings, n.Code+" "+n.Message)
 		}

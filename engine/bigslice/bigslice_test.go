@@ -26,7 +26,8 @@ func TestLists(t *testing.T) {
 	}
 }
 
-// TestGrowthIsRare: entries are copied a few times each, however long the list becomes.
+// TestGrowthIsRare verifies that Append grows the slice geometrically, so that each element is copied only a few
+// times on average.
 func TestGrowthIsRare(t *testing.T) {
 	grown := 0
 	list := make([]int, 0, step)

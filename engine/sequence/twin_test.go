@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// twinNext does what Next does, but slowly: it is PostgreSQL's loop, one value at a time. It uses
-// math/big, so that it can't overflow. The tests compare Next with it.
+// twinNext is a slow reference implementation of Next. It follows PostgreSQL's loop one value at a time, and uses
+// math/big so that it cannot overflow.
 func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 	inc, lo, hi := big.NewInt(p.Increment), big.NewInt(p.Min), big.NewInt(p.Max)
 	next := big.NewInt(s.LastValue)
@@ -60,7 +60,7 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 	return f, true
 }
 
-// twinReserve does what Reserve does, value by value.
+// twinReserve is a reference implementation of Reserve that advances one value at a time.
 func twinReserve(p Params, s State, n uint64) (Block, bool) {
 	inc, lo, hi := big.NewInt(p.Increment), big.NewInt(p.Min), big.NewInt(p.Max)
 	v := big.NewInt(s.LastValue)
@@ -87,8 +87,8 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 	return Block{First: first, Last: v.Int64(), Increment: p.Increment}, true
 }
 
-// nearEnds returns a random value at which a sum may overflow or change its sign: near one of the
-// ends of int64, or near zero.
+// nearEnds returns a random value at which an addition is likely to overflow or change sign, such as a value near
+// zero or near a limit of int64.
 func nearEnds(r *rand.Rand) int64 {
 	base := []int64{math.MinInt64, math.MaxInt64, 0, 1, -1, 100, -100, math.MaxInt32, math.MinInt16, math.MinInt64 / 3, math.MaxInt64 / 7}
 	v := base[r.Intn(len(base))]
@@ -105,14 +105,14 @@ func randomParams(r *rand.Rand) (Params, State) {
 		if p.Increment == 0 || p.Min >= p.Max {
 			continue
 		}
-		if r.Intn(2) == 0 { // a step that does not divide the range
+		if r.Intn(2) == 0 { // Use a small increment, which may not divide the range evenly.
 			p.Increment = []int64{1, -1, 2, -3, 7, -10, 33}[r.Intn(7)]
 		}
 		s := State{IsCalled: r.Intn(3) > 0, LastValue: p.Min}
 		if span := distance(p.Min, p.Max); span > 0 {
 			off := r.Uint64()
 			if r.Intn(2) == 0 {
-				off = uint64(r.Intn(100)) // near one end
+				off = uint64(r.Intn(100)) // near one end of the range
 			}
 			if span < math.MaxUint64 {
 				off %= span + 1
@@ -143,7 +143,8 @@ func TestNextAgainstTwin(t *testing.T) {
 	}
 }
 
-// Repeat is as many calls of Next, and far from the limit as many as it is asked for.
+// TestRepeatMatchesNext verifies that Repeat equals repeated calls of Next, and that it computes all requested
+// fetches when the sequence is far from its limit.
 func TestRepeatIsNextAgainAndAgain(t *testing.T) {
 	r := rand.New(rand.NewSource(6))
 	repeated, records := 0, 0
@@ -196,8 +197,8 @@ func TestReserveAgainstTwin(t *testing.T) {
 	}
 }
 
-// A reservation that covers what Next wants must hold exactly the block that
-// Next hands out: the allocator relies on it.
+// TestReservationHoldsTheFetch verifies that a reservation of Fetch.Covered values starts with the block that Next
+// returns. The allocator relies on this.
 func TestReservationHoldsTheFetch(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	for i := range 100_000 {
@@ -235,7 +236,7 @@ func TestCutAndFollows(t *testing.T) {
 	}
 }
 
-// TestSkipAgainstTwin walks step by step, and leaps whole laps of the slow way.
+// TestSkipAgainstTwin compares Skip with advancing one value at a time, including across whole cycles.
 func TestSkipAgainstTwin(t *testing.T) {
 	r := rand.New(rand.NewSource(7))
 	for i := range 100_000 {
@@ -256,7 +257,7 @@ func TestSkipAgainstTwin(t *testing.T) {
 	}
 }
 
-// TestSkipFar takes steps that nobody walks, against arithmetic without bounds.
+// TestSkipFar checks skips that are too large to simulate step by step against arbitrary-precision arithmetic.
 func TestSkipFar(t *testing.T) {
 	r := rand.New(rand.NewSource(8))
 	for i := range 100_000 {

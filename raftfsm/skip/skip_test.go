@@ -17,7 +17,8 @@ var (
 	ascending = sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}
 )
 
-// newStore returns databases a and b. Each has the objects, and the named sequences at last_value last.
+// newStore returns a store with the databases a and b. Each contains the given objects, and the named sequences
+// with last as their last_value.
 func newStore(t *testing.T, p sequence.Params, last int64, names []string, objects ...engine.Object) *engine.Store {
 	t.Helper()
 	must := func(err error) {

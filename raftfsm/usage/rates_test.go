@@ -9,9 +9,9 @@ func TestRatesForRecovery(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
 		name          string
-		count         int           // how often values are allocated
-		values        int64         // each time
-		every, idle   time.Duration // between the allocations, and after the last one
+		count         int           // number of allocations
+		values        int64         // values per allocation
+		every, idle   time.Duration // time between allocations, and after the last one
 		perDay, burst float64
 	}{
 		{"steady", 72 * 360, 100, 10 * time.Second, 5 * time.Second, 864_000, 820_000},

@@ -37,7 +37,7 @@ func draw(t *Table, n, last int64, by uint64) {
 	t.Count(func() []allocator.Use { return []allocator.Use{{ID: id, Position: at(last), Drawn: n, By: by}} })
 }
 
-// one returns the only sequence of the table.
+// one returns the statistics of the only sequence in the table.
 func one(t *testing.T, table *Table) engine.SequenceUse {
 	t.Helper()
 	list := table.List(id.Database)
@@ -47,7 +47,7 @@ func one(t *testing.T, table *Table) engine.SequenceUse {
 	return list[0]
 }
 
-// copied sends all changes to another table, as nodes do.
+// copied copies all changes to another table through JSON, as nodes do.
 func copied(t *testing.T, from, to *Table) {
 	t.Helper()
 	b, err := json.Marshal(from.Since(0, 0))
@@ -61,8 +61,8 @@ func copied(t *testing.T, from, to *Table) {
 	to.Merge(c)
 }
 
-// TestSuccessor: the next leader goes on from its copy, and counts as skipped what its predecessor had
-// reserved. What was given and what was skipped make up the position.
+// TestSuccessor verifies that a new leader continues from its copy and counts its predecessor's reserved values as
+// skipped. The allocated and skipped counts must add up to the position.
 func TestSuccessor(t *testing.T) {
 	first, second := begin(0), New()
 	draw(first, 3, 3, 7)
@@ -82,8 +82,8 @@ func TestSuccessor(t *testing.T) {
 	}
 }
 
-// TestFile: a crash is known from the file, and a damaged file, or that of another cluster, counts for
-// nothing.
+// TestFile verifies that a crash is detected from the statistics file, and that a corrupt file or a file from
+// another cluster is ignored.
 func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileName)
 	table := New()
@@ -119,7 +119,7 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// TestRates: a rate is that over its whole span from the beginning, and fades when nobody draws any more.
+// TestRates verifies that a rate is averaged over its whole span from the start, and decays when allocation stops.
 func TestRates(t *testing.T) {
 	table, now := begin(0), time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
@@ -146,7 +146,7 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// TestReportsCountOnce: the answer to a report may get lost.
+// TestReportsCountOnce verifies that a report that is retried after a lost reply is counted only once.
 func TestReportsCountOnce(t *testing.T) {
 	table := begin(0)
 	draw(table, 10, 10, 1<<32|7)
@@ -161,7 +161,7 @@ func TestReportsCountOnce(t *testing.T) {
 	}
 }
 
-// TestMost: a table has a limit, and forgets what was quiet for the longest time.
+// TestMaxRows verifies that the table's size is limited and that the least recently used sequences are evicted.
 func TestMost(t *testing.T) {
 	table := begin(0)
 	for i := range maxRows + 10 {
@@ -183,8 +183,8 @@ func TestMost(t *testing.T) {
 	}
 }
 
-// TestHeld: what a node has taken ahead was given to nobody; it is skipped if the node does not report any
-// more, and is not if the node comes back.
+// TestNodeCache verifies that values in a node cache do not count as allocated. They count as skipped while the
+// node is not reporting, and stop counting as skipped when it returns.
 func TestHeld(t *testing.T) {
 	table := begin(0)
 	draw(table, 40, 40, 1<<32)
@@ -207,13 +207,14 @@ func TestHeld(t *testing.T) {
 	check("all is given", 40, 0)
 }
 
-// TestHeldOutlivesTheLeader: what nodes had taken ahead does not become given by a change of the leader.
+// TestNodeCacheSurvivesFailover verifies that values in node caches do not start to count as allocated after a
+// leader change.
 func TestHeldOutlivesTheLeader(t *testing.T) {
 	table := begin(0)
 	draw(table, 64, 64, 1<<32)
 	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
 	table.Told(200, &Report{Number: 1, Held: []Skip{{ID: id, Count: 27}}})
-	for i := range uint64(3) { // 200 has died with the first leader, and 100 gives a value under each
+	for i := range uint64(3) { // Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
 		next := New()
 		copied(t, table, next)
 		table = next
@@ -225,7 +226,8 @@ func TestHeldOutlivesTheLeader(t *testing.T) {
 	}
 }
 
-// TestSetBehindTheAllocator: a position is right, too, if the log has set it and the allocator says nothing.
+// TestResetWithoutAllocator verifies that List shows the correct position if a Raft log entry reset it and the
+// allocator did not report the change.
 func TestSetBehindTheAllocator(t *testing.T) {
 	table, replicated := New(), state(at(33))
 	table.Begin("c", &replicated, false)
