@@ -85,7 +85,7 @@ func TestNamesOfEachClass(t *testing.T) {
 }
 
 // TestConcurrentUpdate verifies that a commit is rejected if another transaction has changed the same object first.
-func TestOvertaken(t *testing.T) {
+func TestConcurrentUpdate(t *testing.T) {
 	s := newScript(t)
 	a, b := s.begin(), s.begin()
 	for _, tx := range []*Tx{a, b} {
@@ -205,7 +205,7 @@ func errorOf(r Result) error {
 
 // TestAttachedObjectsAreDropped verifies that comments, memberships, settings and default privileges are dropped
 // with their parent object, even if a concurrent transaction has just created them.
-func TestWhatGoesAlong(t *testing.T) {
+func TestAttachedObjectsAreDropped(t *testing.T) {
 	s := newScript(t)
 	table, role, schema := s.table("t", "a", "b"), &Role{OID: s.next(), Name: "r"}, &Schema{OID: s.next(), Name: "n", Owner: 10}
 	s.must(s.put(table, role, schema))
@@ -237,7 +237,7 @@ func TestWhatGoesAlong(t *testing.T) {
 	}
 }
 
-func TestColumnTakesItsCommentAlong(t *testing.T) {
+func TestDropColumnDropsComment(t *testing.T) {
 	s := newScript(t)
 	table := s.table("t", "a", "b")
 	s.must(s.put(table, &Comment{Class: ClassRelation, OID: table.OID, Column: 1, Text: "a"}, &Comment{Class: ClassRelation, OID: table.OID, Column: 2, Text: "b"}))
@@ -252,7 +252,7 @@ func TestColumnTakesItsCommentAlong(t *testing.T) {
 	}
 }
 
-func TestMembershipCircle(t *testing.T) {
+func TestCircularMembership(t *testing.T) {
 	s := newScript(t)
 	a, b := &Role{OID: s.next(), Name: "a"}, &Role{OID: s.next(), Name: "b"}
 	s.must(s.put(a, b))

@@ -62,7 +62,7 @@ func commitOf(tx *Tx) string {
 
 // TestRollbackTo verifies that after a rollback to a savepoint, a transaction equals one that never made the later
 // changes. It uses random changes to both existing and new objects.
-func TestGoingBack(t *testing.T) {
+func TestRollbackTo(t *testing.T) {
 	for seed := range int64(300) {
 		random := rand.New(rand.NewSource(seed))
 		s := newScript(t)
@@ -134,7 +134,7 @@ func TestSavepointsOfLargeTransactions(t *testing.T) {
 
 // TestDropDoesNotScanWrites verifies that Drop finds the writes attached to an object without scanning all writes
 // of the transaction.
-func TestDropLooksAtItsOwn(t *testing.T) {
+func TestDropDoesNotScanWrites(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
 	var oids []OID
@@ -203,7 +203,7 @@ func TestManyTemporaryObjects(t *testing.T) {
 
 // TestRefreshWithOtherDatabases verifies that a transaction sees changes committed outside its database, at a cost
 // that does not depend on the size of the transaction.
-func TestTransactionBesideOtherDatabases(t *testing.T) {
+func TestRefreshWithOtherDatabases(t *testing.T) {
 	cost := func(size int) uint64 {
 		s := newScript(t)
 		tx := s.begin()

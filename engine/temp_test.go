@@ -16,7 +16,7 @@ func (s *script) tempSequence(tx *Tx, temp *Temp, name string) OID {
 	return oid
 }
 
-func TestTemporaryObjectsAreOneSessionsOwn(t *testing.T) {
+func TestTemporaryObjectsArePrivate(t *testing.T) {
 	s := newScript(t)
 	temp := NewTemp(PostgresDatabase, 3)
 	if temp.Over(s.store.Catalog()) != s.store.Catalog() {

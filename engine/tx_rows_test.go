@@ -9,7 +9,7 @@ import (
 // TestConcurrentRowChanges verifies that transactions that change different rows can commit in any order, even when
 // row numbers wrap around. A transaction that uses the same row or row number as another is rejected, both by
 // Follow and by Apply.
-func TestRowsBesideEachOther(t *testing.T) {
+func TestConcurrentRowChanges(t *testing.T) {
 	s, table := rowsStore(t)
 	newest := func() *Rows { return s.Contents().Rows(PostgresDatabase, table) }
 	s.Apply(3, &Commit{Database: PostgresDatabase, Rows: []ChangeRows{{Table: table, Touch: true,

@@ -318,7 +318,7 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 }
 
 // TestSnapshotIsImmutable verifies that later commands do not affect a snapshot.
-func TestSnapshotStandsStill(t *testing.T) {
+func TestSnapshotIsImmutable(t *testing.T) {
 	r := rand.New(rand.NewSource(5))
 	s := newScript(t)
 	dump := func(store *Store) string {

@@ -104,7 +104,7 @@ func TestRepeatedRequests(t *testing.T) {
 	}
 }
 
-func TestWhatIsRememberedIsBounded(t *testing.T) {
+func TestStoredResultsAreBounded(t *testing.T) {
 	s := newScript(t)
 	for i := range uint64(maxOutcomes + 10) {
 		s.setval(codec.Request{Gateway: 1, Counter: i + 1}, int64(i+1))

@@ -132,7 +132,7 @@ func TestSnapshotAndTailGiveEqualBytes(t *testing.T) {
 }
 
 // TestPersistDuringApply runs Persist, readers and Apply concurrently, for the race detector.
-func TestPersistBesideApply(t *testing.T) {
+func TestPersistDuringApply(t *testing.T) {
 	logs := randomLog(t, 7, 400)
 	f := New("c")
 	replay(f, logs[:200])
@@ -223,7 +223,7 @@ func TestUnreadableEntryStops(t *testing.T) {
 	New("c").Apply(&raft.Log{Index: 9, Term: 1, Data: []byte("rubbish")})
 }
 
-func TestRestoreRefuses(t *testing.T) {
+func TestRestoreRejects(t *testing.T) {
 	f := New("mine")
 	f.Apply(&raft.Log{Index: 6, Term: 3, Data: putNew(t, 3)})
 	before := persist(t, capture(t, f))
@@ -271,7 +271,7 @@ func TestWaitApplied(t *testing.T) {
 
 // TestDeterministicImports verifies that the code run by Apply imports no package that provides a clock, randomness
 // or I/O.
-func TestNothingButTheLog(t *testing.T) {
+func TestDeterministicImports(t *testing.T) {
 	banned := map[string]bool{}
 	for _, path := range strings.Fields(`time math/rand math/rand/v2 crypto/rand hash/maphash os os/exec net net/http
 		log log/slog syscall runtime unsafe golang.org/x/sys/unix`) {

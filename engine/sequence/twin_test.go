@@ -145,7 +145,7 @@ func TestNextAgainstTwin(t *testing.T) {
 
 // TestRepeatMatchesNext verifies that Repeat equals repeated calls of Next, and that it computes all requested
 // fetches when the sequence is far from its limit.
-func TestRepeatIsNextAgainAndAgain(t *testing.T) {
+func TestRepeatMatchesNext(t *testing.T) {
 	r := rand.New(rand.NewSource(6))
 	repeated, records := 0, 0
 	for i := range 200_000 {

@@ -162,7 +162,7 @@ func TestReportsCountOnce(t *testing.T) {
 }
 
 // TestMaxRows verifies that the table's size is limited and that the least recently used sequences are evicted.
-func TestMost(t *testing.T) {
+func TestMaxRows(t *testing.T) {
 	table := begin(0)
 	for i := range maxRows + 10 {
 		table.Count(func() []allocator.Use {
@@ -185,7 +185,7 @@ func TestMost(t *testing.T) {
 
 // TestNodeCache verifies that values in a node cache do not count as allocated. They count as skipped while the
 // node is not reporting, and stop counting as skipped when it returns.
-func TestHeld(t *testing.T) {
+func TestNodeCache(t *testing.T) {
 	table := begin(0)
 	draw(table, 40, 40, 1<<32)
 	check := func(what string, values, skipped int64) {
@@ -209,7 +209,7 @@ func TestHeld(t *testing.T) {
 
 // TestNodeCacheSurvivesFailover verifies that values in node caches do not start to count as allocated after a
 // leader change.
-func TestHeldOutlivesTheLeader(t *testing.T) {
+func TestNodeCacheSurvivesFailover(t *testing.T) {
 	table := begin(0)
 	draw(table, 64, 64, 1<<32)
 	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
@@ -228,7 +228,7 @@ func TestHeldOutlivesTheLeader(t *testing.T) {
 
 // TestResetWithoutAllocator verifies that List shows the correct position if a Raft log entry reset it and the
 // allocator did not report the change.
-func TestSetBehindTheAllocator(t *testing.T) {
+func TestResetWithoutAllocator(t *testing.T) {
 	table, replicated := New(), state(at(33))
 	table.Begin("c", &replicated, false)
 	draw(table, 1, 1, 7)

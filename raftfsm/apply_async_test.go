@@ -16,7 +16,7 @@ import (
 )
 
 // chunkedLogs returns a random log, and the same log with most transactions split into chunks.
-func inPieces(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
+func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 	t.Helper()
 	g := logtest.New(seed)
 	g.Objects = true
@@ -69,9 +69,9 @@ func state(t *testing.T, f *FSM) []byte {
 // TestChunksAreOneTransaction verifies that a chunked transaction, applied asynchronously, produces the same state
 // as a single entry. Restoring a snapshot from any point and applying the rest of the log must also produce that
 // state.
-func TestPiecesAreOneTransaction(t *testing.T) {
+func TestChunksAreOneTransaction(t *testing.T) {
 	for seed := range uint64(20) {
-		whole, pieces := inPieces(t, seed, 150)
+		whole, pieces := chunkedLogs(t, seed, 150)
 		a, b := New("c"), New("c")
 		replay(a, whole)
 		snapshots := []raft.FSMSnapshot{capture(t, b)}
