@@ -311,7 +311,7 @@ func (t *Tx) Get(k Key) Object {
 	return t.view.Object(t.Database(), k)
 }
 
-// rewrite gives a sequence a private position in a new private epoch.
+// rewrite sets the private position of a sequence to p and starts a new private epoch.
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
 	epoch := &t.epoch
 	if t.temp != nil {

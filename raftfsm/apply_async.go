@@ -7,7 +7,7 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Asynchronous apply
+// This file implements asynchronous apply.
 //
 // A very large transaction is written to the Raft log in chunks. Applying it synchronously would block the log, and
 // therefore nextval, for seconds. Instead, a background goroutine applies it to a copy of the state, while later

@@ -104,11 +104,11 @@ func (r *Report) printSummary(b *strings.Builder) {
 	}
 	switch {
 	case r.plan.Steps != nil:
-		fmt.Fprintf(b, "%d sequences set %d values ahead (--skip)\n", r.Sequences, *r.plan.Steps)
+		fmt.Fprintf(b, "Advanced %d sequences by %d values (--skip)\n", r.Sequences, *r.plan.Steps)
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "%d sequences set %d values ahead\n", r.Sequences, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences, r.Most)
 	default:
-		fmt.Fprintf(b, "%d sequences set %d to %d values ahead\n", r.Sequences, r.Least, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences by %d to %d values\n", r.Sequences, r.Least, r.Most)
 	}
 }
 

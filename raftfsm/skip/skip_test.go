@@ -139,7 +139,7 @@ func TestReport(t *testing.T) {
 	s := newStore(t, ascending, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
 	r := Plan{Written: now.Add(-time.Hour), Now: now}.Apply(s, 9)
 	text := r.String()
-	for _, want := range []string{"1h0m0s", "2000 sequences set 524288 values ahead", "… and 1980 more", `b: public."Counters"`, "worker IDs",
+	for _, want := range []string{"1h0m0s", "Advanced 2000 sequences by 524288 values", "… and 1980 more", `b: public."Counters"`, "worker IDs",
 		`a: public.U&"evil\+00001B[2J\+00000A\+000009\+00202E\+00005C""": skip 524288, last_value 524289`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %s in:\n%s", want, text)
