@@ -13,13 +13,13 @@ import (
 	"seqd/server/session/changes"
 )
 
-// auditNotes is what a transaction remembers for the audit log. That is written at the commit,
-// since what is rolled back has not happened.
+// auditNotes collects a transaction's data for the audit log. The log is written at commit, so that changes that
+// are rolled back do not appear in it.
 type auditNotes struct {
-	// roles are those whose privileges counted when something was changed.
+	// roles lists each role that was the current role when the transaction made a change.
 	roles []string
-	// positions are the exact positions of sequences when the transaction locked them. The
-	// replicated log knows only how far values are reserved.
+	// positions holds the exact position of each sequence at the time the transaction locked it. The Raft log has
+	// only the replicated position, which may be further ahead.
 	positions map[engine.OID]sequence.State
 }
 
@@ -29,11 +29,11 @@ func (n *auditNotes) actedAs(role string) {
 	}
 }
 
-// stood notes the position of a sequence that the transaction has locked. Only the first call for a
-// sequence counts.
+// notePosition records the position of a sequence that the transaction has locked. Later calls for the same
+// sequence are ignored.
 func (n *auditNotes) stood(oid engine.OID, s sequence.State) {
 	if _, ok := n.positions[oid]; ok {
-		return // moved by the transaction itself since
+		return // Any later change was made by this transaction.
 	}
 	if n.positions == nil {
 		n.positions = map[engine.OID]sequence.State{}
@@ -41,7 +41,7 @@ func (n *auditNotes) stood(oid engine.OID, s sequence.State) {
 	n.positions[oid] = s
 }
 
-// actor returns who is responsible for what the session does now.
+// actor returns the identity under which the audit log records the session's current action.
 func (s *view) actor(role string) audit.Actor {
 	login := s.user.Name
 	if now, ok := s.backend.Catalog().RoleByOID(s.user.OID); ok {
@@ -61,13 +61,13 @@ func (s *view) record(list iter.Seq[changes.Change], role string, err error) {
 	}
 }
 
-// auditable tells whether a change has to be recorded that ended with err. It has to if the change
-// happened, and if nobody knows whether it did.
+// auditable reports whether a change that returned err must be written to the audit log. That is the case if the
+// change committed or its outcome is unknown.
 func (s *view) auditable(err error) bool {
 	return s.audit != nil && sqlstate.OutcomeOf(err) != sqlstate.NotCommitted
 }
 
-// auditCommit records what a transaction has changed. err is the result of its commit.
+// auditCommit writes a transaction's changes to the audit log. err is the result of the commit.
 func (s *view) auditCommit(base, after *engine.Catalog, c *engine.Commit, err error) {
 	if c == nil || !s.auditable(err) {
 		return
@@ -76,7 +76,7 @@ func (s *view) auditCommit(base, after *engine.Catalog, c *engine.Commit, err er
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
-// auditSetVal records a setval that has moved a sequence backwards, or may have done so.
+// auditSetVal writes a setval to the audit log if it moved the sequence backward, or may have.
 func (s *view) auditSetVal(m *sequenceMemory, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
 	if !s.auditable(err) {
 		return
@@ -92,8 +92,8 @@ func (s *view) auditSetVal(m *sequenceMemory, seq *engine.Sequence, epoch uint64
 	s.record(slices.Values([]changes.Change{moved}), s.currentRole().Name, err)
 }
 
-// auditDatabase records that a database was created or dropped. Neither belongs to a transaction
-// that auditCommit could record.
+// auditDatabase writes CREATE DATABASE or DROP DATABASE to the audit log. These statements are not part of a
+// transaction, so auditCommit does not see them.
 func (s *view) auditDatabase(action string, info *engine.DatabaseInfo, err error) {
 	if s.auditable(err) {
 		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}), s.currentRole().Name, err)

@@ -8,121 +8,123 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Backend is the replicated engine as a session sees it. In all methods owner is the session's
-// process ID. A session is not stopped by its own locks.
+// Backend is a session's interface to the replicated engine. In all methods, owner is the session's process ID. A
+// session never blocks on its own locks.
 //
-// A session reuses its context for the next statement, so Err can return to nil. A Backend must use the
-// context only on the calling goroutine, and must not derive another context from it.
+// A session reuses its context for the next statement, so ctx.Err can revert to nil. A Backend must use the context
+// only on the calling goroutine, and must not derive another context from it.
 //
-// Errors are *sqlstate.Error. If it is not known whether a change has happened, the code is 40003.
-// Any other error means that nothing has happened.
+// All errors are of type *sqlstate.Error. The code 40003 (statement_completion_unknown) means that the change may
+// or may not have been committed. Any other error means that nothing was changed.
 type Backend interface {
-	// Catalog returns the newest catalog that this node has applied. It is cheap. Plans rely on it
-	// that a pointer stands for one state: it is another one after every change.
+	// Catalog returns the newest catalog that this node has applied. It is cheap. Every change produces a new
+	// pointer, so cached plans can compare pointers to detect changes.
 	Catalog() *engine.Catalog
-	// Contents returns the newest catalog with the rows of its tables, both of one moment. It is cheap.
+	// Contents returns a consistent snapshot of the newest catalog and the rows of its tables. It is cheap.
 	Contents() *engine.Contents
-	// Sequence returns the handle of an existing sequence, nil if there is none. A handle stays
-	// valid for good. After a DROP its methods return 42P01.
+	// Sequence returns a handle for a sequence, or nil if the sequence does not exist. A handle never becomes
+	// invalid. After the sequence is dropped, its methods return 42P01 (undefined_table).
 	Sequence(id engine.SequenceID) Sequence
-	// AllocateOID returns an OID that no object has or had.
+	// AllocateOID returns an OID that has never been used.
 	AllocateOID(ctx context.Context) (engine.OID, error)
-	// Commit makes a transaction's changes durable and visible, or none of them. It fails with 40001 if
-	// the session has lost any lock; so do CreateDatabase, DropDatabase and Sequence.SetVal. If c is nil,
-	// Commit only checks the locks.
+	// Commit atomically makes a transaction's changes durable and visible. It fails with 40001
+	// (serialization_failure) if the session has lost any lock, as do CreateDatabase, DropDatabase and
+	// Sequence.SetVal. If c is nil, Commit only checks the locks.
 	Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error)
-	// CreateDatabase makes a database as a branch of another. Every sequence in it goes on exactly
-	// where that of the template stands. The backend finds out where that is: c.Exact is not set.
+	// CreateDatabase creates a database as a branch of a template. Each of its sequences starts at the exact
+	// position of the template's sequence. The backend looks these positions up, so the caller leaves c.Exact
+	// unset.
 	CreateDatabase(ctx context.Context, owner uint64, c *engine.CreateDatabase) error
-	// DropDatabase removes a database with all that it holds.
+	// DropDatabase drops a database and all objects in it.
 	DropDatabase(ctx context.Context, owner uint64, c *engine.DropDatabase) error
-	// MayNotify refuses as long as a member of the cluster may be there that does not know
-	// notifications in a commit.
+	// MayNotify returns an error if any cluster member might run a release that does not support notifications in a
+	// commit.
 	MayNotify() error
-	// Lock keeps everybody else from using the sequence until Unlock, and returns its exact
-	// position, which then only owner can change. It waits while another session holds the lock. If
-	// sessions wait for each other, one gets 40P01. A lock that owner has already can be taken
-	// again at once.
+	// Lock prevents other sessions from using the sequence until Unlock, and returns its exact position. While the
+	// lock is held, only owner can change the position. Lock waits if another session holds the lock, and returns
+	// immediately if owner already holds it. In a deadlock, one of the sessions gets 40P01 (deadlock_detected).
 	Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error)
-	// Unlock gives back every lock that owner holds.
+	// Unlock releases all sequence locks that owner holds.
 	Unlock(owner uint64)
-	// Silence returns how long ago this node heard from the leader: 0 if it leads. Its catalog may
-	// be as old. It is cheap.
+	// Silence returns the time since this node last heard from the leader, or 0 on the leader. The node's catalog
+	// may be stale by that much. It is cheap.
 	Silence() time.Duration
-	// Leads tells whether this node is the leader and serves. It is cheap.
+	// Leads reports whether this node is the leader and is ready to serve requests. It is cheap.
 	Leads() bool
-	// LockKey gives owner a lock on a key, which stands for no object: exclusive or shared. It
-	// waits, unless try is set: then it returns false if the lock can't be had now. lost is called,
-	// from another goroutine, if the lock is lost because the leader is gone or out of reach.
+	// LockKey acquires an exclusive or shared lock on an arbitrary key, such as that of an advisory lock. It waits
+	// for the lock unless try is set, in which case it returns false if the lock is unavailable. If the lock is
+	// later lost because the leader is down or unreachable, lost is called on another goroutine.
 	LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (bool, error)
-	// UnlockKey gives a lock on a key back.
+	// UnlockKey releases a lock acquired with LockKey.
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
-	// LocksRows tells whether the three methods that follow can be used: all members of the cluster know them.
+	// LocksRows reports whether all cluster members support row locks. LockRows, RowNumbers and UnlockRows can be
+	// used only if it returns true.
 	LocksRows() bool
-	// LockRows gives owner's transaction a lock on a table, row, unique key or name, waiting as LockKey does.
-	// Then Contents has what earlier holders have committed; after the lock of a table, all that CatchUp
-	// would bring. If locks are lost, a later call or Commit fails with 40001.
+	// LockRows locks a table, row, unique key or name for owner's transaction. It waits as LockKey does. When it
+	// returns, Contents includes the commits of the lock's previous holders. Locking a table also has the effect of
+	// CatchUp. If locks are lost, a later call or Commit fails with 40001 (serialization_failure).
 	LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (bool, error)
-	// RowNumbers returns the first of n numbers for new rows of a table that the transaction has locked.
+	// RowNumbers allocates n consecutive row numbers in a table that the transaction has locked, and returns the
+	// first.
 	RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error)
-	// UnlockRows gives back what LockRows has given, but for the first locks. Every transaction that has
-	// called LockRows ends with a call that keeps none.
+	// UnlockRows releases the locks acquired with LockRows, except for the oldest kept locks. A transaction that
+	// has called LockRows must call UnlockRows with kept set to 0 when it ends.
 	UnlockRows(owner uint64, kept int)
-	// Locks returns the locks that sessions of all nodes hold and wait for. Only the leader knows
-	// them: other nodes return none. Owners above 32 bits are sessions of other nodes.
+	// Locks returns the held and awaited locks of the sessions on all nodes. Only the leader has this information;
+	// other nodes return an empty list. An owner that does not fit in 32 bits is a session on another node.
 	Locks() []engine.LockState
-	// CatchUp makes the catalog as new as the leader's is now. A session calls it before it says
-	// that a name does not exist, since the object may have been made on another node a moment ago.
-	// If there is no leader for a while, it returns an error.
+	// CatchUp waits until this node's catalog is as new as the leader's was at the time of the call. A session
+	// calls it before reporting that an object does not exist, because the object may just have been created on
+	// another node. It returns an error if no leader is available before a timeout.
 	CatchUp(ctx context.Context) error
 	// Current reports whether this node is known to have applied all acknowledged DDL, and all
 	// acknowledged changes of Sequence.Epoch. It is cheap.
 	Current() bool
-	// TryCurrent is AwaitCurrent, except that it returns false without a long wait if the node is cut off.
+	// TryCurrent is like AwaitCurrent, but it returns false quickly if the node cannot reach the leader.
 	TryCurrent(ctx context.Context) bool
-	// AwaitCurrent returns nil if the node was current at some moment during the call. If there is no
-	// leader for a while, it returns an error.
+	// AwaitCurrent waits until the node is current (see Current). A nil result means that the node was current at
+	// some point during the call. It returns an error if no leader is available before a timeout.
 	AwaitCurrent(ctx context.Context) error
 	// Workers leases, renews, releases or lists the worker IDs of a database.
 	Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error)
-	// SequenceUses returns how the sequences of a database are used that somebody has used lately.
+	// SequenceUses returns usage statistics for the recently used sequences of a database.
 	SequenceUses(ctx context.Context, database engine.OID) ([]engine.SequenceUse, error)
-	// Replicated returns the position that the log has of a sequence.
+	// Replicated returns a sequence's replicated position, which is the position stored in the Raft log.
 	Replicated(id engine.SequenceID) (engine.Position, bool)
-	// Checkpoint compacts the log. The next nextval of every sequence reserves anew, as after a
-	// CHECKPOINT of PostgreSQL: see scenarios/log_cnt.txt.
+	// Checkpoint compacts the Raft log. The next nextval on each sequence then makes a new reservation, as it does
+	// after CHECKPOINT in PostgreSQL. See scenarios/log_cnt.txt.
 	Checkpoint(ctx context.Context) error
 }
 
-// Sequence is one sequence of a Backend.
+// Sequence is a handle for one sequence in a Backend.
 type Sequence interface {
-	// NextRun fetches n values or a few more or fewer, but at least one. A fetch is CACHE values,
-	// or fewer at the limit of the sequence, and is never split. All values lie below a committed
-	// bound before they are returned. It waits while another session has the sequence locked.
+	// NextBlock allocates approximately n values, and at least one. Values are allocated in whole multiples of
+	// CACHE, except at the sequence's limit. All returned values are covered by a committed reservation. NextBlock
+	// waits while another session has the sequence locked.
 	NextRun(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
-	// NextRange fetches n values that follow each other, whatever CACHE says, or as many as are left
-	// at the limit. Otherwise it is like NextRun.
+	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit.
+	// Otherwise it behaves like NextBlock.
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
-	// SetVal sets the position. That is committed when it returns.
+	// SetVal sets the sequence's position. The change is committed before SetVal returns.
 	SetVal(ctx context.Context, owner uint64, state sequence.State) (epoch uint64, err error)
-	// Replaced returns the exact position that the sequence had before the setval which began an
-	// epoch. It returns false if nobody knows it. The audit log needs it.
+	// Replaced returns the sequence's exact position just before the setval that started the given epoch, for the
+	// audit log. It returns false if that position is unknown.
 	Replaced(epoch uint64) (sequence.State, bool)
-	// Unused tells the statistics that values which were fetched will not be given to anybody.
-	// counted is false for values from a transaction's private position, which the statistics omit.
+	// Unused reports to the usage statistics that allocated values were discarded without being returned to a
+	// client. counted is false if the values came from a transaction's private position, which the statistics do
+	// not cover.
 	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
-	// Took notes that a session took values of a sequence whose runs are kept (engine.Run).
+	// Took adds an allocation record saying that the session was allocated b. It is called only for sequences with
+	// audit=blocks.
 	Took(session uint32, b sequence.Block)
 	// Position returns the exact position (SELECT * FROM seq). It does not wait for locks.
 	Position(ctx context.Context) (engine.Position, error)
-	// Epoch returns the current epoch. Cached values of another epoch are void. It costs one atomic
-	// load.
+	// Epoch returns the current epoch. Values cached in a different epoch are invalid. It costs one atomic load.
 	Epoch() uint64
-	// Free returns false if a session other than owner may have the sequence locked. Then owner
-	// must not hand out values, not even cached ones. Call AwaitCurrent before it, and Epoch after
-	// it. It is cheap.
+	// Free returns false if a session other than owner may have the sequence locked. In that case owner must not
+	// return any values, even cached ones. Call AwaitCurrent before Free, and Epoch after it. It is cheap.
 	Free(owner uint64) bool
-	// AwaitFree waits until no other session has the sequence locked. Call AwaitCurrent and Free
-	// again after it.
+	// AwaitFree waits until no other session has the sequence locked. Afterward, the caller must call AwaitCurrent
+	// and Free again.
 	AwaitFree(ctx context.Context, owner uint64) error
 }

@@ -7,8 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// This file keeps a session from taking more than its share of memory and processors, and ends
-// statements whose clients are gone.
+// This file limits a session's use of memory and CPU, and terminates statements whose client has disconnected.
 
 // Budget implements query.Session.
 func (e evaluator) Budget() *budget.Node { return e.s.budget }
@@ -16,7 +15,7 @@ func (e evaluator) Budget() *budget.Node { return e.s.budget }
 // Turn implements query.Session.
 func (e evaluator) Turn() *budget.Turn { return e.s.ownTurn() }
 
-// ownTurn returns the session's turn at the processors, see budget.Turn.
+// timeSlice returns the session's CPU time slice, which it creates on first use.
 func (s *view) ownTurn() *budget.Turn {
 	if s.turn == nil {
 		s.turn = s.budget.NewTurn(s.interrupt.Done)
@@ -24,19 +23,19 @@ func (s *view) ownTurn() *budget.Turn {
 	return s.turn
 }
 
-// stepAside lets another long statement have the processor. It must be called before everything
-// that may wait for other sessions: they may need the processor to end that wait.
+// yieldCPU gives up the session's time slice, so that another long-running statement can run. It must be called
+// before any operation that may wait for other sessions, because they may need the time slice to finish.
 func (s *view) stepAside() { s.turn.Leave() }
 
-// treeOf estimates the bytes that the syntax tree of a text takes. A text of very short tokens
-// takes many times its length.
+// syntaxTreeSize estimates the size in bytes of the syntax tree for a SQL text of the given length. If the tokens
+// are very short, the tree is many times larger than the text.
 func treeOf(bytes int) int64 { return int64(bytes + min(26*bytes, 48<<20)) }
 
-// longStatement is the length in bytes from which on parsing takes noticeable time.
+// longStatement is the length of SQL text, in bytes, at which parsing starts to take noticeable time.
 const longStatement = 32 << 10
 
-// admitText is called before a text is parsed. It refuses a text whose tree would take more memory
-// than is left. A long text waits for its turn at the processors.
+// admitText is called before SQL text of the given length is parsed. For long text, it waits for a CPU time slice,
+// and returns an error if the syntax tree would exceed the memory budget.
 func (s *view) admitText(bytes int) error {
 	if bytes < longStatement {
 		return nil
@@ -48,12 +47,13 @@ func (s *view) admitText(bytes int) error {
 	return s.budget.Open().Room(treeOf(bytes))
 }
 
-// goneCheck is how often endForsaken is called, and how long a statement runs before it is looked
-// at.
+// disconnectCheckInterval is the interval between calls of terminateDisconnected. It is also how long a statement
+// must have run before its connection is checked.
 const goneCheck = 400 * time.Millisecond
 
-// endForsaken ends sessions whose statement has run since before a time, and whose client is gone.
-// Nobody reads the answer, and other sessions may wait for the locks.
+// terminateDisconnected terminates each session whose client has disconnected while a statement that started before
+// the given time is still running. The result cannot be delivered, and the statement may hold locks that other
+// sessions need.
 func (d *Directory) endForsaken(before time.Time) {
 	var long []*Session
 	d.mu.Lock()

@@ -10,29 +10,29 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// copyReader divides the data of a COPY FROM into rows and fields.
+// copyReader splits COPY FROM data into rows and fields.
 type copyReader struct {
 	format copyFormat
-	// encoding is that of the data, nil: UTF-8.
+	// encoding is the encoding of the data; nil means UTF-8.
 	encoding *charset.Encoding
-	more     func() ([]byte, error) // the next piece of the data; io.EOF at its end
+	more     func() ([]byte, error) // Returns the next chunk of data, or io.EOF.
 	data     []byte
 	ended    bool
-	line     int    // the number of the line, from 1, or of the row in binary format
-	text     string // the line itself, for messages
+	line     int    // Current line number (row number in binary format), starting at 1.
+	text     string // Text of the current line, for error messages.
 }
 
-// copyField is a field of a row.
+// copyField is one field of a COPY row.
 type copyField struct {
 	text   []byte
 	null   bool
 	quoted bool
 }
 
-// maxCopyLine bounds a line. PostgreSQL reads up to a gigabyte.
+// maxCopyLine is the maximum length of a COPY line, in bytes. PostgreSQL's limit is 1 GB.
 const maxCopyLine = 64 << 20
 
-// fill gets more data. It returns false at the end.
+// fill appends the next chunk of input to r.data. It returns false at the end of the input.
 func (r *copyReader) fill() (bool, error) {
 	if r.ended {
 		return false, nil
@@ -49,7 +49,7 @@ func (r *copyReader) fill() (bool, error) {
 	return err == nil, err
 }
 
-// next returns the fields of the next row, nil at the end.
+// next returns the fields of the next row, or nil at the end of the input.
 func (r *copyReader) next() ([]copyField, error) {
 	if r.format.binary {
 		return r.binaryRow()
@@ -66,13 +66,13 @@ func (r *copyReader) next() ([]copyField, error) {
 	if r.text = string(line); r.format.csv {
 		return r.csvFields(line)
 	}
-	if bytes.HasPrefix(line, []byte(`\.`)) { // an editor has added a blank, say
+	if bytes.HasPrefix(line, []byte(`\.`)) { // For example, an editor added a space after the end marker.
 		return nil, sqlstate.New(sqlstate.BadCopyFileFormat, "end-of-copy marker corrupt")
 	}
 	return r.textFields(line), nil
 }
 
-// nextLine returns a line without its end.
+// nextLine returns the next line without its line terminator. ok is false at the end of the input.
 func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 	quoted := false
 	for at := 0; ; at++ {
@@ -93,11 +93,13 @@ func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 		c := r.data[at]
 		switch {
 		case r.format.csv && c == r.format.quote[0]:
-			quoted = !quoted // an escaped quote changes it twice
+			quoted = !quoted // A doubled quote toggles this twice.
 		case r.format.csv && c == r.format.escape[0] && quoted:
 			at++
 		case !r.format.csv && c == '\\' && (r.encoding == nil || !r.encoding.OfClientsOnly()):
-			at++ // a backslash before the end of a line makes it data, unless it is half a character
+			// Skip the escaped byte, which may be a newline. In client-only encodings, a backslash byte may instead
+			// be part of a multibyte character.
+			at++
 		case c == '\n' && !quoted:
 			line, r.data = r.data[:at], r.data[at+1:]
 			line = bytes.TrimSuffix(line, []byte("\r"))
@@ -107,7 +109,7 @@ func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 	}
 }
 
-// isEnd tells whether a line is \., behind which no data follows.
+// isEnd reports whether line is the end-of-data marker (\.). If it is, the remaining input is discarded.
 func (r *copyReader) isEnd(line []byte) bool {
 	if string(line) != `\.` {
 		return false
@@ -116,7 +118,7 @@ func (r *copyReader) isEnd(line []byte) bool {
 	return true
 }
 
-// textFields is PostgreSQL's CopyReadAttributesText.
+// textFields splits a line in text format into fields, like PostgreSQL's CopyReadAttributesText.
 func (r *copyReader) textFields(line []byte) (fields []copyField) {
 	delim := r.format.delim[0]
 	start, text, changed := 0, []byte(nil), false
@@ -148,7 +150,8 @@ func (r *copyReader) textFields(line []byte) (fields []copyField) {
 	return fields
 }
 
-// appendEscaped appends the character that follows a backslash, and returns how many bytes it took.
+// appendEscaped decodes the escape sequence at the start of s, which follows a backslash, and appends the result.
+// It also returns the number of bytes consumed.
 func appendEscaped(to, s []byte) ([]byte, int) {
 	if i := strings.IndexByte("bfnrtv", s[0]); i >= 0 {
 		return append(to, "\b\f\n\r\t\v"[i]), 1
@@ -177,7 +180,7 @@ func appendEscaped(to, s []byte) ([]byte, int) {
 	return append(to, s[0]), 1
 }
 
-// csvFields is PostgreSQL's CopyReadAttributesCSV.
+// csvFields splits a line in CSV format into fields, like PostgreSQL's CopyReadAttributesCSV.
 func (r *copyReader) csvFields(line []byte) (fields []copyField, err error) {
 	delim, quote, escape := r.format.delim[0], r.format.quote[0], r.format.escape[0]
 	var f copyField
@@ -249,7 +252,7 @@ func (r *copyReader) binaryRow() (fields []copyField, err error) {
 	return fields, nil
 }
 
-// take returns the next n bytes.
+// take consumes and returns the next n bytes of input.
 func (r *copyReader) take(n int) ([]byte, error) {
 	if n > maxCopyLine {
 		return nil, sqlstate.New(sqlstate.BadCopyFileFormat, "invalid field size")

@@ -2,14 +2,15 @@ package session
 
 import "bytes"
 
-// skippedRows are the rows that a load leaves out. They are looked at for one thing: an end mark \.
-// that an editor has added a blank to. psql takes that for a row, and so all statements behind it, and
-// the positions of sequences would get lost in silence.
+// skippedRows scans the COPY rows that are discarded while a dump is being restored. It looks for an end marker
+// (\.) with trailing characters, such as a space added by an editor. psql does not recognize such a marker and
+// sends the rest of the dump as rows, so the setval statements would be lost silently.
 type skippedRows struct {
-	text []byte // the message in hand, behind the last bytes of the one before
+	text []byte // The last bytes of the previous chunk, followed by the current chunk.
 }
 
-// hideEnd takes the next bytes, and tells whether a line begins like the end mark and goes on.
+// hasCorruptEndMarker scans the next chunk of data and reports whether a line starts with the end marker but has
+// more characters after it.
 func (r *skippedRows) hideEnd(data []byte) bool {
 	r.text = append(r.text, data...)
 	found := false

@@ -8,13 +8,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// occupiedWait is how long a statement that needs a database for itself waits for the sessions in
-// it to end (PostgreSQL's CountOtherDBBackends). A client that has closed its connection may go on
-// a moment before the server notices.
+// databaseInUseTimeout is how long a statement that needs exclusive use of a database waits for other sessions to
+// leave it, as in PostgreSQL's CountOtherDBBackends. The wait is needed because a session can briefly outlive its
+// client's connection.
 const occupiedWait = 5 * time.Second
 
-// inUse refuses if other sessions of this node are in a database, and do not end within
-// occupiedWait. format is the error, with %s for the name.
+// checkDatabaseNotInUse returns an error if other sessions on this node are still connected to the database after
+// databaseInUseTimeout. format is the error message, with %s for the database name.
 func (s *view) inUse(database engine.OID, format, name string) error {
 	n, err := s.session.awaitAlone(database)
 	if err != nil || n == 0 {
@@ -27,7 +27,7 @@ func (s *view) inUse(database engine.OID, format, name string) error {
 	return sqlstate.Errorf(sqlstate.ObjectInUse, format, name).WithDetail("%s", detail)
 }
 
-// awaitAlone implements conversation.
+// awaitAlone implements sessionHooks.
 func (s *Session) awaitAlone(database engine.OID) (int, error) {
 	var over <-chan time.Time
 	for {
@@ -50,11 +50,11 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 	}
 }
 
-// terminateOthers implements conversation.
+// terminateOthers implements sessionHooks.
 func (s *Session) terminateOthers(database engine.OID) { s.directory.terminate(database, s) }
 
-// others counts the sessions in a database, without one. If there are any, departed is closed when
-// the next session ends, in whatever database.
+// others returns the number of sessions connected to a database, not counting except. If n > 0, departed is closed
+// as soon as any session closes, in any database.
 func (d *Directory) others(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,7 +67,7 @@ func (d *Directory) others(database engine.OID, except *Session) (n int, departe
 	return n, d.departed
 }
 
-// terminate tells all sessions in a database but one to end, and does not wait for that.
+// terminate terminates all sessions connected to a database, other than except. It does not wait for them to close.
 func (d *Directory) terminate(database engine.OID, except *Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,19 +11,19 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A load is what a dump of a PostgreSQL database does to a session. Sequences come in with all that
-// they have. What seqd has no place for is left out, and the load goes on: a dump that stopped at its
-// first function would never come to its setvals.
+// This file implements restore mode, in which a session runs the output of pg_dump. Sequences are restored
+// completely. Objects that seqd does not support are omitted and the restore continues, because a restore that
+// stopped at the first function would never reach the setval statements.
 //
-// A session is loading while check_function_bodies is off. pg_dump and pg_restore begin by that, on
-// each connection, and people who type have no use for it. So whoever types CREATE FUNCTION gets an
-// error, and does not believe that the function is there.
+// A session is in restore mode while check_function_bodies is off. pg_dump and pg_restore turn that setting off at
+// the start of each connection, and interactive users have no reason to. A user who types CREATE FUNCTION therefore
+// gets an error instead of assuming that the function exists.
 //
-// Each kind of omission is told once in a session, by a WARNING: dumps hold notices back. Statements
-// that are left out as a whole say so each, by their command tag.
+// Each kind of omission is reported once per session. The report is a WARNING, because dumps suppress notices. In
+// addition, every statement that is omitted entirely returns the command tag SKIPPED.
 
-// omissions are what a load says of the first omission of a kind. %s is the error that the statement
-// would have had elsewhere.
+// omissions holds the warning for the first omission of each kind. %s is replaced by the error that the statement
+// would return outside restore mode.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitRows: {"%s: such rows are left out of this load",
 		"Tables here are for few rows: keep data in your database. Sequences come in with their positions."},
@@ -39,22 +39,22 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitPart:     {"%s: such defaults, constraints and expressions are left out of this load", ""},
 }
 
-// omittable are the errors which say that something is missing here, and not that the load has gone
-// wrong. An object that is there already is none of them.
+// omittable lists the errors that restore mode tolerates. They indicate that seqd lacks a feature or an object, not
+// that the restore itself has gone wrong. "Already exists" errors are deliberately not included.
 var omittable = []sqlstate.Code{
 	sqlstate.FeatureNotSupported, sqlstate.UndefinedTable, sqlstate.UndefinedColumn, sqlstate.UndefinedObject,
 	sqlstate.UndefinedFunction, sqlstate.InvalidSchemaName, sqlstate.InvalidParameterValue, sqlstate.InvalidTextRepresentation,
 	sqlstate.WrongObjectType, sqlstate.DatatypeMismatch, sqlstate.CannotCoerce, sqlstate.IndeterminateDatatype,
 	sqlstate.InvalidForeignKey, sqlstate.OutOfMemory,
-	// Rows that were left out, or lack their generated values, can violate constraints.
+	// Constraints can be violated because other rows or generated values were omitted.
 	sqlstate.ForeignKeyViolation, sqlstate.CheckViolation, sqlstate.NotNullViolation, sqlstate.UniqueViolation,
 }
 
-// loading tells whether the session loads a dump.
+// restoringDump reports whether the session is in restore mode.
 func (s *view) loading() bool { return s.inForce().loading }
 
-// leaveOut is called with the error of something that a load may go without. In a load it tells the
-// client, if this is the first omission of its kind, and returns nil. Else it returns the error.
+// omit suppresses err if the session is restoring a dump and the error is omittable. The first omission of each
+// kind sends a warning to the client. In all other cases omit returns err.
 func (s *view) leaveOut(what ddl.Omission, err error) error {
 	if err == nil || !s.loading() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
 		return err
@@ -71,7 +71,7 @@ func (s *view) leaveOut(what ddl.Omission, err error) error {
 	return nil
 }
 
-// omissionOf returns the kind of a statement that is left out as a whole, by its error.
+// omissionOf classifies an omitted statement by its error.
 func omissionOf(err error) ddl.Omission {
 	switch e := sqlstate.From(err); {
 	case e.Code == sqlstate.FeatureNotSupported:
@@ -82,8 +82,8 @@ func omissionOf(err error) ddl.Omission {
 	return ddl.OmitMissing
 }
 
-// loadDDL runs a statement that changes the catalog. In a load it leaves out what can't be done, but
-// never a sequence.
+// runDDL executes a DDL statement. In restore mode, a statement that fails with an omittable error is skipped,
+// unless that would lose a sequence.
 func (s *view) loadDDL(stmt parser.Statement) (string, error) {
 	if !s.loading() || makesSequences(stmt) {
 		return ddl.Run(ddlSession{s}, stmt)
@@ -100,13 +100,13 @@ func (s *view) loadDDL(stmt parser.Statement) (string, error) {
 	return ddl.Skipped, nil
 }
 
-// makesSequences tells whether a sequence, or its position, would be lost with a statement.
+// makesSequences reports whether skipping stmt could lose a sequence or its position.
 func makesSequences(stmt parser.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt:
 		return true
 	case *parser.CreateTableStmt:
-		return stmt.Unserved != "OF" // such a table has the columns of a type, which is missing
+		return stmt.Unserved != "OF" // A typed table gets its columns from a composite type, which does not exist here.
 	case *parser.AlterSequenceStmt:
 		return !stmt.OnlyOwnedBy()
 	case *parser.AlterTableStmt:
@@ -115,7 +115,8 @@ func makesSequences(stmt parser.Statement) bool {
 	return false
 }
 
-// bookmark returns a function that undoes what the transaction changes in the catalog from now on.
+// internalSavepoint returns a function that rolls back the changes that the transaction makes after this call, and
+// releases the table and row locks that it acquires.
 func (s *view) bookmark() (undo func()) {
 	locks, overlay := s.locks.rows.count(), s.tx.overlay
 	var at *engine.Savepoint
@@ -130,12 +131,13 @@ func (s *view) bookmark() (undo func()) {
 	}
 }
 
-// leaveOutStatement answers a statement that seqd does not serve.
+// omitStatement handles an unsupported statement. It skips the statement in restore mode, and returns an error
+// otherwise.
 func (s *view) leaveOutStatement(u *parser.UnservedStmt) (string, error) {
 	return ddl.Skipped, s.leaveOut(ddl.OmitStatement, ddl.Unserved(u.Tag))
 }
 
-// logOmissions tells the log how much a load has left out.
+// logOmissions writes the number of omissions of each kind to the server log.
 func (s *Session) logOmissions() {
 	if len(s.omitted) == 0 {
 		return

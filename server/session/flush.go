@@ -1,14 +1,15 @@
 package session
 
-// unflushed is what the output has for earlier messages of a pipeline, whose answers leave in one write.
+// unflushed describes the responses to earlier pipelined messages that are still in the output buffer. They are
+// buffered so that a pipeline can be answered with one write.
 type unflushed byte
 
 const (
 	noAnswers unflushed = iota
-	// someAnswers are sent before a statement waits: see aboutToWait.
+	// someAnswers means that the buffer must be flushed before a statement blocks. See aboutToWait.
 	someAnswers
-	// awaitedAnswers have a ReadyForQuery among them. The client may send nothing more until it has that, so they
-	// are also sent before the session waits for the client.
+	// awaitedAnswers means that the buffer includes a ReadyForQuery. The client may send nothing more until it
+	// receives that, so the buffer must also be flushed before the session waits for input.
 	awaitedAnswers
 )
 
@@ -17,7 +18,7 @@ func (s *Session) flush() error {
 	return s.conn.Flush()
 }
 
-// flushCycle is called after ReadyForQuery. It keeps the output back if another message is there.
+// flushCycle flushes the output after ReadyForQuery, unless another message has already arrived.
 func (s *Session) flushCycle() error {
 	if s.conn.InputWaiting() {
 		s.unflushed = awaitedAnswers
@@ -27,7 +28,8 @@ func (s *Session) flushCycle() error {
 	return s.conn.FlushSoon()
 }
 
-// flushAwaited must be called before the session waits for its client.
+// flushAwaited flushes the output if the client may be waiting for it. It must be called before the session waits
+// for input.
 func (s *Session) flushAwaited() error {
 	if s.unflushed != awaitedAnswers {
 		return nil

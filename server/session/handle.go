@@ -9,8 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// handle answers one message. Errors of statements are sent to the client here. An error that it
-// returns ends the session.
+// handle processes one message. Statement errors are sent to the client and are not returned. A returned error
+// closes the session.
 func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 	if s.skipToSync {
 		if _, ok := msg.(*pgproto3.Sync); !ok {
@@ -38,26 +38,25 @@ func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 	case *pgproto3.FunctionCall:
 		return s.cycle(func() error { return s.callFunction(msg) })
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
-		// These are left of a COPY that has failed: PostgreSQL ignores them, too.
+		// These are left over from a failed COPY. PostgreSQL also ignores them.
 		return nil
 	}
 	return sqlstate.Fatalf(sqlstate.ProtocolViolation, "unexpected message %T", msg)
 }
 
-// handleMalformed answers a message that could not be read, as if its statement had failed.
+// handleMalformed responds to a message that could not be decoded, as if its statement had failed.
 func (s *Session) handleMalformed(m malformed) error {
 	fail := func() error { return m.Unwrap() }
 	switch {
 	case s.skipToSync:
-		return nil // PostgreSQL does not look into what it skips
+		return nil // PostgreSQL does not decode the messages that it skips.
 	case m.Extended():
 		return s.step(fail)
 	}
 	return s.cycle(fail)
 }
 
-// cycle answers a message whose answer ends with ReadyForQuery: a simple query, Sync or a function
-// call.
+// cycle runs f to handle a message whose response ends with ReadyForQuery: Query, Sync or FunctionCall.
 func (s *Session) cycle(f func() error) error {
 	if err := s.guarded(f); err != nil {
 		return err
@@ -67,8 +66,8 @@ func (s *Session) cycle(f func() error) error {
 	return s.flushCycle()
 }
 
-// step answers one message of the extended query protocol. After an error all messages up to Sync
-// are ignored.
+// step runs f to handle one message of the extended query protocol. After an error, all messages up to the next
+// Sync are ignored.
 func (s *Session) step(f func() error) error {
 	s.ready = false
 	var failed bool
@@ -80,14 +79,14 @@ func (s *Session) step(f func() error) error {
 	if failed {
 		s.skipToSync = true
 		if err == nil {
-			return s.flush() // PostgreSQL flushes errors: Flush messages up to Sync are not heard
+			return s.flush() // Flush the error now, as PostgreSQL does, because Flush messages are ignored until Sync.
 		}
 	}
 	return err
 }
 
-// contained turns a panic in f into an error of the statement. So a bug rolls one transaction back,
-// and the session goes on.
+// recoverPanic runs f and converts a panic into a statement error. A bug then aborts only one transaction, and the
+// session continues.
 func (s *Session) contained(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -99,8 +98,8 @@ func (s *Session) contained(f func() error) (err error) {
 	return f()
 }
 
-// timeStatement begins to measure a statement for statement_timeout. In a Query of several statements each has
-// the whole time, and the setting may have changed since the last one.
+// timeStatement restarts the statement_timeout timer. In a Query message with several statements, each gets the
+// full timeout, and an earlier statement may have changed the setting.
 func (s *Session) timeStatement() {
 	s.endTimeout()
 	if d := s.inForce().statementTimeout; d > 0 {
@@ -116,8 +115,8 @@ func (s *Session) endTimeout() {
 	}
 }
 
-// guarded runs f so that it can be cancelled and stops at statement_timeout. It sends f's error to
-// the client, and returns it only if the session has to end.
+// guarded runs f, subject to cancel requests and statement_timeout. If f fails, guarded sends the error to the
+// client and returns nil, unless the error must close the session.
 func (s *Session) guarded(f func() error) error {
 	s.interrupt.begin()
 	s.statement, s.caughtUp = time.Now(), false
@@ -128,7 +127,7 @@ func (s *Session) guarded(f func() error) error {
 	if err == nil {
 		err = s.contained(f)
 	}
-	s.inForce() // the next message may come in another encoding
+	s.inForce() // Apply any change of client_encoding before the next message is decoded.
 	s.freshness = unchecked
 	s.interrupt.end()
 	s.turn.Begin()
@@ -143,7 +142,7 @@ func (s *Session) guarded(f func() error) error {
 		s.log.Error("statement failed", "pid", s.pid, "error", e.Message, "cause", e.Cause)
 	}
 	s.directory.failed(s.database, e.Code)
-	_ = s.conn.SendError(s.named(e)) // no error, since it is no notice
+	_ = s.conn.SendError(s.named(e)) // SendError can fail only for notices.
 	s.fail()
 	return nil
 }

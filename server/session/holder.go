@@ -6,14 +6,14 @@ import (
 	"seqd/engine"
 )
 
-// endedFor is how long it is known who a session was that has ended. The leader asks within seconds who has
-// drawn last.
+// closedRetention is how long the identity of a closed session is kept. It must cover the few seconds until the
+// leader asks which client last allocated values.
 const endedFor = 10 * time.Second
 
-// ended remembers who the sessions were that have ended, if they took values.
+// closedSessions keeps the identities of recently closed sessions that allocated sequence values.
 type ended struct {
 	who   map[uint32]engine.Holder
-	order []endedSession // the oldest first
+	order []endedSession // Oldest first.
 }
 
 type endedSession struct {
@@ -37,12 +37,13 @@ func (e *ended) add(s *Session) {
 	e.order = append(e.order, endedSession{s.pid, now})
 }
 
-// holder tells people who the session is. Any goroutine may call it.
+// holder returns the session's role, application name and client address, for display. It can be called from any
+// goroutine.
 func (s *Session) holder() engine.Holder {
 	return engine.Holder{Role: s.user.Name, Application: s.activity.show().Application, Address: s.address}
 }
 
-// Holder returns who has a session, or had it until a moment ago.
+// Holder returns the identity of the open or recently closed session with the given process ID.
 func (d *Directory) Holder(session uint32) engine.Holder {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,65 +12,67 @@ import (
 	"seqd/engine/sequence"
 )
 
-// hot is what the short way remembers of one message. Clients send the same SELECT nextval('s')
-// by the million, maybe FROM generate_series, as a Query message or as Bind, Describe and
-// Execute. The general way answers it once. As long as the next messages are equal to the byte,
-// and nothing that the answer depends on has changed, they are not decoded, and their answers
-// differ in the values alone. Everything else goes the general way.
+// fastEntry is the fast path's cached response to one Query or Bind message.
 //
-// The answers are right for these reasons:
-//   - Messages are compared whole, so parameters, formats and names are the same.
-//   - A hot belongs to the statement that has that name or text now.
-//   - Its plan is current: see catalog and resolution.
-//   - The values come from the same nextvals, with its checks.
-//   - plainDraw holds: the general way would do nothing else.
+// Clients send the same SELECT nextval('s'), possibly with FROM generate_series, millions of times, either as Query
+// or as Bind, Describe and Execute. The slow path handles the first occurrence and creates an entry. While later
+// messages are byte-for-byte identical and nothing that the response depends on has changed, the fast path answers
+// them without decoding, and fills in only the values. All other messages take the slow path. The replay fast path
+// (fastpath_replay.go) builds on this one and matches whole requests.
+//
+// The fast path gives the same responses as the slow path for these reasons:
+//   - Entire messages are compared, so parameters, formats and names are the same.
+//   - An entry belongs to the statement that currently has the message's name or text.
+//   - The plan is still valid, because the catalog and resolution fields are compared.
+//   - Values come from nextvals, which performs the usual checks.
+//   - fastPathAllowed guarantees that the slow path would do nothing more.
 type hot struct {
-	message []byte // Bind or Query as it came
-	// nameFrom and nameTo are where message has the name of the sequence. They are 0 if a message
-	// with another name there may need another answer. See hot_named.go.
+	message []byte // The raw Bind or Query message.
+	// message[nameFrom:nameTo] is the sequence name. Both are 0 if the entry cannot be reused for other sequence
+	// names. See fastpath_named.go.
 	nameFrom, nameTo int
-	text             string       // the statement, for pg_stat_activity
-	oids             []engine.OID // the sequence of each column
-	single           engine.OID   // the sequence, if the answer is one row of one column; else 0
-	series           *seriesRows  // the rows, if they come FROM generate_series; else nil
-	answer           []byte       // the answer up to the row: to Bind and Describe, or to Query
-	portal           portal       // the unnamed portal as the message leaves it
-	// catalog and resolution are those that the plan was made with. The statement has its own,
-	// which change when it is planned anew.
+	text             string       // SQL text, for pg_stat_activity.
+	oids             []engine.OID // Sequence of each result column.
+	single           engine.OID   // The sequence if the result is a single value, otherwise 0.
+	series           *seriesRows  // Rows of a statement with FROM generate_series, otherwise nil.
+	answer           []byte       // Encoded response to Query, or to Bind and Describe, up to the first row.
+	portal           portal       // State of the unnamed portal after the statement has run.
+	// catalog and resolution are the values that the plan was built with. They are copied here because the
+	// statement's own fields change when it is replanned.
 	catalog    *engine.Catalog
 	resolution string
-	complete   []byte // CommandComplete of a series or a control
+	complete   []byte // Encoded CommandComplete for a series or a transaction control statement.
 	control    txControl
 }
 
-// shortWay is what a session remembers for the short way, besides the hot of each statement.
+// fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type shortWay struct {
 	order           hotOrder
-	outside, inside quicks  // of transaction blocks
-	portal          *portal // see leavePortal
+	outside, inside quicks  // Replay entries for use outside and inside a transaction block.
+	portal          *portal // See leavePortal.
 	named           namedSequences
-	byName          *hot // the last Query in which the name may be another; nil: none
-	// taken are values drawn together for several units; left is how many are not sent yet.
+	byName          *hot // The latest Query entry that can be reused for other sequence names, or nil.
+	// taken holds values that were allocated together for several units, and left is the number not yet sent.
 	taken  sequence.Block
 	left   uint64
-	values []int64 // the row of a statement with several columns
+	values []int64 // Current row of a statement with several columns.
 }
 
-// hotMessageMax bounds what is remembered of a message.
+// maxFastMessage is the size in bytes of the largest message that the fast path caches.
 const hotMessageMax = 1 << 10
 
-// Messages of fixed content. They are constants because comparing with a constant needs no call.
+// These protocol messages never vary. They are constants, so that the compiler inlines comparisons with them.
 const (
 	describeUnnamed = "D\x00\x00\x00\x06P\x00"
 	parseComplete   = "1\x00\x00\x00\x04"
-	executeUnnamed  = "E\x00\x00\x00\x09\x00\x00\x00\x00\x00" // all rows
+	executeUnnamed  = "E\x00\x00\x00\x09\x00\x00\x00\x00\x00" // No row limit.
 	syncMessage     = "S\x00\x00\x00\x04"
 	bindComplete    = "2\x00\x00\x00\x04"
 	selectOne       = "C\x00\x00\x00\x0dSELECT 1\x00"
 )
 
-// learnHot remembers how the message just received was answered, if the short way can answer it the
-// next time.
+// learnFast creates a fastEntry for the message that the slow path has just handled, if the message is eligible for
+// the fast path.
 func (s *Session) learnHot(p *portal, text string) {
 	message := s.conn.Message()
 	control := controlOf(p.stmt.stmt)
@@ -99,7 +101,7 @@ func (s *Session) learnHot(p *portal, text string) {
 	}
 	h := &hot{
 		message: bytes.Clone(message), text: text, answer: answer,
-		oids:    slices.Clone(p.single.oids), // or the portal would stay
+		oids:    slices.Clone(p.single.oids), // Copy the slice, so that the entry does not keep the portal alive.
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
 		catalog: p.stmt.catalog, resolution: p.stmt.resolution,
 	}
@@ -119,8 +121,8 @@ func (s *Session) learnHot(p *portal, text string) {
 	s.findName(h, p)
 }
 
-// match tells whether in begins with the message of h, or with one that differs in the name of the
-// sequence alone. n is the length of that message. name is the other name, nil if it is the same.
+// match reports whether in starts with the entry's message, or with a message that differs only in the sequence
+// name. n is the length of the matched message. name is its sequence name, or nil if the message is identical.
 func (h *hot) match(in []byte) (n int, name []byte, ok bool) {
 	switch {
 	case bytes.HasPrefix(in, h.message):
@@ -131,20 +133,21 @@ func (h *hot) match(in []byte) (n int, name []byte, ok bool) {
 	return 0, nil, false
 }
 
-// hotUnit is a run of messages that asks for one row: Query, or Bind to Execute. Parse of the
-// unnamed statement may stand before Bind, and Sync behind Execute.
+// fastUnit is a group of messages that executes one statement on the fast path. It is either a Query, or a Bind, an
+// optional Describe and an Execute. The Bind may be preceded by a Parse of the unnamed statement, and the Execute
+// may be followed by Sync.
 type hotUnit struct {
 	*hot
-	single    engine.OID // as in hot, but of the sequence that this unit names
-	text      string     // as in hot, but with the name that this unit has
-	end       int        // where the unit ends in the input
-	parsed    bool       // it begins with Parse
-	query     bool       // it is a Query
-	described bool       // the answer has a RowDescription
-	synced    bool       // the answer ends with ReadyForQuery
+	single    engine.OID // Like fastEntry.single, but for the sequence that this unit names.
+	text      string     // Like fastEntry.text, but with this unit's sequence name.
+	end       int        // Offset in the input where the unit ends.
+	parsed    bool       // The unit starts with Parse.
+	query     bool       // The unit is a Query message.
+	described bool       // The response includes a RowDescription.
+	synced    bool       // The response ends with ReadyForQuery.
 }
 
-// appendHead adds the answer up to the row.
+// appendHead appends the part of the response that precedes the first row.
 func (u *hotUnit) appendHead(out []byte) []byte {
 	if u.parsed {
 		out = append(out, parseComplete...)
@@ -155,24 +158,23 @@ func (u *hotUnit) appendHead(out []byte) []byte {
 	return append(out, bindComplete...)
 }
 
-// hotUnitsMax is how many units are answered together.
+// maxFastUnits is the maximum number of units that are answered in one batch.
 const hotUnitsMax = 256
 
 type hotUnits [hotUnitsMax]hotUnit
 
 var hotUnitsPool = sync.Pool{New: func() any { return new(hotUnits) }}
 
-// hotReady tells whether the short way may answer anything now.
+// fastReady reports whether the session's current state permits the fast path.
 func (s *Session) hotReady() bool {
 	return !s.skipToSync && s.plainDraw() && s.isCurrent()
 }
 
-// scanHot finds the units that in begins with. It stops at the first message that the short way
-// does not know.
+// scanFast splits the start of in into units. It stops at the first message that the fast path cannot handle.
 func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 	catalog, resolution := s.catalog(), s.inForce().resolution
 	block := s.tx.state == txBlock
-	open := s.tx.state == txStarted // messages without Sync have begun a transaction, which a Query would end
+	open := s.tx.state == txStarted // Messages without Sync have started a transaction, which a Query would commit.
 	queries := false
 	n, done := 0, 0
 	for ; n < len(units); n++ {
@@ -190,7 +192,7 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 			return units[:n]
 		}
 		if u.hot == nil || u.catalog != catalog || u.resolution != resolution ||
-			queries && !u.query && (u.parsed || u.unnamed()) { // a Query before it has dropped the unnamed statement
+			queries && !u.query && (u.parsed || u.unnamed()) { // An earlier Query in this batch drops the unnamed statement.
 			u.hot = nil
 			return units[:n]
 		}
@@ -198,11 +200,13 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 		done += u.end
 		u.end = done
 		if u.control != noControl {
-			if open || block != u.control.endsBlock() { // the general way warns
+			// Leave it to the slow path, which sends a warning for a misplaced BEGIN or COMMIT.
+			if open || block != u.control.endsBlock() {
 				u.hot = nil
 				return units[:n]
 			}
-			if block = !block; !block { // the end of SET LOCAL may change what the next messages mean
+			// Stop at the end of a transaction block: undoing SET LOCAL can change the meaning of later messages.
+			if block = !block; !block {
 				return units[:n+1]
 			}
 		}
@@ -211,14 +215,15 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 	return units[:n]
 }
 
-// bindNames is where the names begin in Bind: of the portal and of the statement, each up to a NUL.
+// bindNames is the offset of the portal name in a Bind message. The statement name follows it, and both are
+// NUL-terminated.
 const bindNames = 5
 
-// unnamed tells whether the message, a Bind, names the unnamed statement.
+// unnamed reports whether the entry's message, which must be a Bind, refers to the unnamed statement.
 func (h *hot) unnamed() bool { return h.message[bindNames+1] == 0 }
 
-// hotParse fills u from a Parse and the Bind behind it. The Parse must be equal to the one that
-// made the unnamed statement: then it changes nothing.
+// scanParse fills in u from a Parse message and the Bind that follows it. The Parse must be identical to the one
+// that created the current unnamed statement, so that it has no effect.
 func (s *Session) hotParse(u *hotUnit, in []byte) {
 	p := s.prepared[""]
 	if p == nil || len(p.message) == 0 || !bytes.HasPrefix(in, p.message) {
@@ -232,9 +237,9 @@ func (s *Session) hotParse(u *hotUnit, in []byte) {
 	u.parsed, u.end = true, n+u.end
 }
 
-// hotBind fills u from Bind, maybe Describe, and Execute for all rows. Sync or another Bind must
-// have arrived behind them: any other message could ask for the unnamed portal again, which the
-// short way does not keep.
+// scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. The next message must
+// already have arrived and must be Sync or another Bind. Any other message could refer to the unnamed portal, which
+// the fast path does not keep.
 func (s *Session) hotBind(u *hotUnit, in []byte) {
 	h, n, name := s.short.order.expected(in)
 	if h == nil {
@@ -270,7 +275,8 @@ func (s *Session) hotBind(u *hotUnit, in []byte) {
 	s.hotNamed(u, h, in, name)
 }
 
-// hotNamed fills u from h. If name is given, it replaces the sequence that h was learned with.
+// resolveUnit assigns an entry to u. If name is not nil, the unit uses that sequence instead of the entry's own. If
+// the name cannot be resolved, u is left without an entry.
 func (s *Session) hotNamed(u *hotUnit, h *hot, in, name []byte) {
 	if name == nil {
 		u.hot = h
@@ -285,10 +291,10 @@ func (s *Session) hotNamed(u *hotUnit, h *hot, in, name []byte) {
 	}
 }
 
-// queryText is where the text begins in Query. It goes up to a NUL.
+// queryText is the offset of the NUL-terminated SQL text in a Query message.
 const queryText = 5
 
-// hotQuery fills u from a Query message.
+// scanQuery fills in u from a Query message.
 func (s *Session) hotQuery(u *hotUnit, in []byte) {
 	h, n, name := s.short.order.expected(in)
 	if h == nil {
@@ -313,8 +319,8 @@ func (s *Session) hotQuery(u *hotUnit, in []byte) {
 	s.hotNamed(u, h, in, name)
 }
 
-// hotOf returns the hot of a statement if in begins with its message, else nil. See match for n and
-// name.
+// matchStatement returns the fastEntry of p if it matches the start of in, and nil otherwise. See fastEntry.match
+// for n and name.
 func hotOf(p *prepared, in []byte) (h *hot, n int, name []byte) {
 	if p == nil || p.hot == nil {
 		return nil, 0, nil

@@ -1,18 +1,17 @@
 package session
 
-// hotOrder remembers the order in which statements went the short way. Clients send the same
-// pipeline again and again, so the next message mostly is the one that came at this place before,
-// or the first of the pipeline. To try these two is quicker than to look the statement up by its
-// name.
+// fastOrder records the order in which statements arrived on the fast path. Clients send the same pipeline
+// repeatedly, so the next message is usually either the one that came at this position last time, or the first of
+// the pipeline. Trying these two is faster than looking up the statement by name.
 //
-// Every message that goes the general way forgets the order, since it may drop a statement.
+// Every message that takes the slow path clears the order, because it might drop a statement.
 type hotOrder struct {
 	list []*hot
-	at   int // index of the one that is expected next
+	at   int // Index of the entry that is expected next.
 }
 
-// expected returns the remembered statement whose message in starts with, or nil. See match for n
-// and name.
+// expected tries the next and the first recorded entries, and returns the one that matches the start of in, or nil.
+// See fastEntry.match for n and name.
 func (o *hotOrder) expected(in []byte) (h *hot, n int, name []byte) {
 	for _, at := range [...]int{o.at, 0} {
 		if at >= len(o.list) {
@@ -26,7 +25,7 @@ func (o *hotOrder) expected(in []byte) (h *hot, n int, name []byte) {
 	return nil, 0, nil
 }
 
-// learn remembers that h came at this place.
+// learn records an entry at the current position, and discards the recorded entries after it.
 func (o *hotOrder) learn(h *hot) {
 	if o.at >= hotUnitsMax {
 		o.at = 0
@@ -35,8 +34,8 @@ func (o *hotOrder) learn(h *hot) {
 	o.at++
 }
 
-// forgetHot is called for every message that goes the general way. It may drop a statement, or
-// change anything else that the short way relies on.
+// resetFastPath clears the recorded statement order and the replay entries. It is called before every slow-path
+// message, because such a message can drop a statement or change any other state that the fast paths depend on.
 func (s *Session) forgetHot() {
 	w := s.short
 	if w == nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// serveHot answers the messages that have arrived, up to the first that the short way does not
-// know. It tells whether it has answered any.
+// serveFast answers buffered messages up to the first one that the fast path cannot handle. It reports whether it
+// answered any.
 func (s *Session) serveHot() (bool, error) {
 	if s.short == nil {
 		return false, nil
@@ -23,13 +23,13 @@ func (s *Session) serveHot() (bool, error) {
 		s.interrupt.begin()
 		err = s.answerHot(units, in)
 	}
-	clear(units) // or the pool would keep what they refer to
+	clear(units) // Otherwise the pool would keep the entries alive.
 	hotUnitsPool.Put(buffer)
 	return len(units) > 0, err
 }
 
-// answerHot answers the units, which were found in in. After an error the rest is received anew. The caller
-// has armed the interrupt.
+// answerFast answers the units that scanFast found in in. After an error, the remaining messages stay in the input
+// buffer and are processed later. The caller must have called s.interrupt.begin.
 func (s *Session) answerHot(units []hotUnit, in []byte) error {
 	known := s.quicks()
 	s.statement, s.caughtUp = time.Time{}, false
@@ -53,8 +53,9 @@ func (s *Session) answerHot(units []hotUnit, in []byte) error {
 	return nil
 }
 
-// leavePortal leaves the unnamed portal as a unit does. In a transaction block later messages may name that of
-// Bind and Execute. Only the general way answers those, so forgetHot puts it among the portals.
+// leavePortal records the state of the unnamed portal after u. In a transaction block, the portal of a Bind
+// outlives the unit, and later messages can refer to it. Those messages take the slow path, so the portal is added
+// to s.portals only when resetFastPath is called.
 func (s *Session) leavePortal(u *hotUnit) {
 	if s.short.portal = nil; s.tx.state == txBlock && !u.query {
 		u.portal.made, u.portal.cursor = s.directory.clock.Load(), nil
@@ -62,7 +63,7 @@ func (s *Session) leavePortal(u *hotUnit) {
 	}
 }
 
-// failHot does what the general way does after an error in the Execute or Query of u.
+// failFast handles an error in the Execute or Query message of u in the same way as the slow path.
 func (s *Session) failHot(u *hotUnit, err error) error {
 	s.leavePortal(u)
 	s.forgetHot()
@@ -73,7 +74,7 @@ func (s *Session) failHot(u *hotUnit, err error) error {
 	case u.query:
 		s.conn.Skip(u.end)
 		return s.cycle(fail)
-	case u.synced: // the general way handles the Sync
+	case u.synced: // Leave the Sync message to the slow path.
 		s.conn.Skip(u.end - len(syncMessage))
 	default:
 		s.conn.Skip(u.end)
@@ -81,11 +82,11 @@ func (s *Session) failHot(u *hotUnit, err error) error {
 	return s.step(fail)
 }
 
-// hotAnswerSize is about how many bytes the answer to one unit takes.
+// fastAnswerSize is the approximate size in bytes of the response to one unit.
 const hotAnswerSize = 80
 
-// hotAnswers adds the answers to the output and returns how many units are answered. If there is an
-// error, it is of the next unit, whose answer is in the output up to the row.
+// writeFastAnswers appends the responses to the output, and returns the number of units answered. An error belongs
+// to units[answered], whose response has then been written up to its first row.
 func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 	told := false
 	var pattern int8Pattern
@@ -100,7 +101,7 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 			err = s.hotControl(u)
 			out = s.conn.Output(0)
 		case u.series == nil && (u.single == 0 || s.short.left == 0):
-			s.conn.SetOutput(out) // if there are no values yet, aboutToWait flushes the answers so far
+			s.conn.SetOutput(out) // The allocation may block, in which case aboutToWait flushes the responses so far.
 			err = s.hotTake(units[i:])
 			out = s.conn.Output(0)
 		}
@@ -125,7 +126,7 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 		}
 		s.conn.SetOutput(out)
 		if s.tx.state == txNone && u.control == noControl {
-			s.tally.commits++ // of the transaction that hotStart has not begun
+			s.tally.commits++ // Count the implicit transaction that startUnit skipped.
 		}
 		if err := s.finish(); err != nil {
 			return i, err
@@ -150,12 +151,12 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 	return len(units), nil
 }
 
-// appendReady adds ReadyForQuery.
+// appendReady appends a ReadyForQuery message.
 func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0, 0, 5, s.tx.status()) }
 
-// hotStart does to the session what the messages of a unit do before they are executed. A synced
-// unit begins no transaction: it would also end it, and nobody could tell, since only values of
-// sequences are taken.
+// startUnit applies the effects that a unit's messages have on the session before the statement runs. A unit that
+// ends with ReadyForQuery does not start an implicit transaction. It would commit that transaction immediately, and
+// a transaction that only calls nextval has no observable effect.
 func (s *Session) hotStart(u *hotUnit) {
 	if u.query && s.prepared[""] != nil {
 		delete(s.prepared, "")
@@ -172,9 +173,9 @@ func (s *Session) hotStart(u *hotUnit) {
 	}
 }
 
-// hotTake takes the values for the first unit. If that is a single one, it also takes those of the
-// units behind it that ask for the same sequence. They may share one call, since all have arrived
-// and none has been answered.
+// allocateForUnits allocates the values for units[0]. If that unit returns a single value, the same call also
+// allocates for the immediately following units that use the same sequence. This is safe because all of them have
+// already arrived and none has been answered.
 func (s *Session) hotTake(units []hotUnit) error {
 	u, n := &units[0], 1
 	s.unnoted = u.text
@@ -191,9 +192,9 @@ func (s *Session) hotTake(units []hotUnit) error {
 	return err
 }
 
-// hotSeries sends the rows of a series and CommandComplete.
+// sendFastSeries sends the rows of a generate_series statement, followed by CommandComplete.
 func (s *Session) hotSeries(u *hotUnit) error {
-	defer s.turn.Begin() // or the next statement would count as one that has run for long
+	defer s.turn.Begin() // Reset the time slice, or the next statement would count as long-running.
 	s.unnoted = u.text
 	u.series.left = u.series.count
 	if _, err := u.series.send(&u.portal, 0); err != nil {
@@ -203,7 +204,7 @@ func (s *Session) hotSeries(u *hotUnit) error {
 	return nil
 }
 
-// hotTakeRow takes the values for a row of several columns.
+// allocateRow allocates the values for a row with several columns.
 func (s *Session) hotTakeRow(u *hotUnit) error {
 	s.short.values = s.short.values[:0]
 	for _, oid := range u.oids {
@@ -216,7 +217,7 @@ func (s *Session) hotTakeRow(u *hotUnit) error {
 	return nil
 }
 
-// appendHotRow adds a DataRow with the values that hotTake has taken.
+// appendFastRow appends a DataRow with the values from allocateForUnits.
 func (s *Session) appendHotRow(out []byte, u *hotUnit, pattern *int8Pattern) []byte {
 	if u.single == 0 {
 		return appendInt8Row(out, s.short.values, &u.portal)

@@ -9,27 +9,27 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// interrupt is the context.Context of the statements of a session. There is one for all of them,
-// which begin arms for the next statement, so that a statement costs no allocation and no lock.
+// interrupt is the context.Context for a session's statements. All statements share one instance, which begin
+// rearms, so that starting a statement needs no allocation and no lock.
 type interrupt struct {
-	// onWait is called by Done, since somebody calls Done only to wait. It sends the client the
-	// finished answers. So only the session's own goroutine may call Done.
+	// onWait is called by Done, on the assumption that the caller is about to block. It flushes completed responses
+	// to the client, so only the session's own goroutine may call Done.
 	onWait func()
 
-	// turn is odd while a statement runs, and differs for each statement. Only the session's own
+	// generation is odd while a statement is running, and is different for each statement. Only the session's own
 	// goroutine changes it.
 	turn   atomic.Uint64
-	raised atomic.Bool // tells without a lock whether cause is set
+	raised atomic.Bool // Whether cause is set; can be read without holding mu.
 
 	mu    sync.Mutex
-	cause *sqlstate.Error // why the statement has to end; nil: it may go on
-	of    uint64          // the turn of the statement that cause ends
-	fatal bool            // cause ends the session: it is never cleared
-	done  chan struct{}   // what Done returns, closed while cause is set; nil: Done was not called
+	cause *sqlstate.Error // Reason that the statement must stop, or nil.
+	of    uint64          // Generation of the statement that cause applies to.
+	fatal bool            // cause terminates the session and is never cleared.
+	done  chan struct{}   // Channel returned by Done, created on demand. It is closed when cause is set.
 }
 
-// begin arms the interrupt for a statement. It forgets a cancel that came too late for the
-// statement before, as PostgreSQL does.
+// begin arms the interrupt for a new statement. As in PostgreSQL, a cancel request that arrived too late for the
+// previous statement is ignored.
 func (i *interrupt) begin() {
 	t := i.turn.Load()
 	i.turn.Store(t + 1 + t&1)
@@ -40,14 +40,14 @@ func (i *interrupt) begin() {
 	}
 }
 
-// end notes that no statement runs.
+// end records that no statement is running.
 func (i *interrupt) end() {
 	t := i.turn.Load()
 	i.turn.Store(t + t&1)
 }
 
-// forgetOld clears the cause of an earlier statement. It keeps that of the statement which has just
-// ended: guarded still has to report it.
+// forgetOld clears a cause that belongs to an earlier statement. It keeps the cause of the statement that has just
+// ended, because guarded has yet to report it. The caller must hold mu.
 func (i *interrupt) forgetOld() {
 	if t := i.turn.Load(); i.cause != nil && !i.fatal && i.of != t && i.of+1 != t {
 		i.forget()
@@ -62,7 +62,7 @@ func (i *interrupt) forget() {
 func (i *interrupt) raise(cause *sqlstate.Error, of uint64) {
 	first := i.cause == nil
 	i.cause, i.of = cause, of
-	i.raised.Store(true) // before done wakes those who then ask for the cause
+	i.raised.Store(true) // Set this before closing done, because waiters read the cause as soon as they wake.
 	if first && i.done != nil {
 		close(i.done)
 	}
@@ -78,7 +78,7 @@ func (i *interrupt) cancel(cause *sqlstate.Error) {
 	}
 }
 
-// terminate stops the running statement, and then the session.
+// terminate stops the running statement and makes the session close.
 func (i *interrupt) terminate(cause *sqlstate.Error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -88,8 +88,8 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 	}
 }
 
-// after cancels the running statement when d has passed. stop prevents that. If the cancel has come
-// but the statement ended well all the same, stop also forgets the cancel.
+// after cancels the running statement after d, unless stop is called first. If the timer has fired but the
+// statement succeeded anyway, stop also clears the cancellation.
 func (i *interrupt) after(d time.Duration, cause *sqlstate.Error) (stop func()) {
 	timer := time.AfterFunc(d, func() { i.cancel(cause) })
 	return func() {
@@ -102,7 +102,7 @@ func (i *interrupt) after(d time.Duration, cause *sqlstate.Error) (stop func()) 
 	}
 }
 
-// pending returns the reason why the running statement has to end, or nil.
+// pending returns the reason that the running statement must stop, or nil.
 func (i *interrupt) pending() *sqlstate.Error {
 	if !i.raised.Load() {
 		return nil
@@ -113,7 +113,7 @@ func (i *interrupt) pending() *sqlstate.Error {
 	return i.cause
 }
 
-// terminated returns the reason why the session has to end, or nil.
+// terminated returns the reason that the session must close, or nil.
 func (i *interrupt) terminated() *sqlstate.Error {
 	if !i.raised.Load() {
 		return nil
@@ -126,7 +126,7 @@ func (i *interrupt) terminated() *sqlstate.Error {
 	return nil
 }
 
-// waits is called before the session waits for something other than its client.
+// beforeWait must be called before the session blocks on anything other than its client.
 func (i *interrupt) waits() {
 	if i.onWait != nil {
 		i.onWait()

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// vanishing has the settings that tell how soon it is noticed that a client has vanished. A zero
-// field means the connection's default.
+// keepAliveSettings holds the TCP settings that determine how quickly a dead client is detected. A zero field means
+// the connection's default.
 type vanishing struct {
-	silent net.KeepAliveConfig // tcp_keepalives_idle, _interval and _count
+	silent net.KeepAliveConfig // tcp_keepalives_idle, tcp_keepalives_interval and tcp_keepalives_count
 	answer time.Duration       // tcp_user_timeout
 }
 
@@ -29,5 +29,5 @@ func (s *view) vanishing() vanishing {
 	}
 }
 
-// watch implements conversation.
+// setKeepAlive implements sessionHooks.
 func (s *Session) watch(v vanishing) { s.conn.SetKeepAlive(v.silent, v.answer) }

@@ -10,41 +10,42 @@ import (
 	"seqd/server/session/notify"
 )
 
-// LISTEN and NOTIFY take effect at COMMIT. Notifications go into the log with the changes of their
-// transaction. Each node passes what it executes to its own sessions, by the queue in Directory.
+// LISTEN and NOTIFY take effect at commit. Notifications are written to the Raft log together with their
+// transaction's changes. Each node that applies the entry delivers them to its own sessions through
+// Directory.Notifications.
 
-// listening is what a session listens to.
+// listening holds a session's LISTEN subscriptions.
 type listening struct {
-	ears     *notify.Listener // nil: the session has never listened
-	channels []string         // in the order in which it began to listen to them
+	ears     *notify.Listener // Created by the session's first LISTEN.
+	channels []string         // Channel names, in subscription order.
 }
 
-// asynchronous is what a transaction has sent, and how it changes what the session listens to.
+// pendingAsync holds a transaction's uncommitted NOTIFY, LISTEN and UNLISTEN commands.
 type asynchronous struct {
 	sent  []engine.Notification
-	known map[engine.Notification]struct{} // the same as sent; nil if it must be made anew
-	size  int                              // of the texts in sent
-	// actions are the LISTENs and UNLISTENs.
+	known map[engine.Notification]struct{} // The elements of sent, for deduplication; nil if it must be rebuilt.
+	size  int                              // Size of sent in bytes, limited to maxNotified.
+	// actions lists the LISTEN and UNLISTEN commands in order.
 	actions []listenAction
-	begun   []string // channels that the session listens to already, as beginListening says
+	begun   []string // Channels that beginListening subscribed to before the commit.
 }
 
 type listenAction struct {
-	channel string // "": all
-	end     bool   // UNLISTEN
+	channel string // Empty for UNLISTEN *.
+	end     bool   // True for UNLISTEN.
 }
 
 const (
-	maxChannel = 63   // bytes, like any other name
-	maxPayload = 7999 // bytes
-	// maxNotified bounds the bytes that a transaction can send, since one entry of the log has all
-	// of them, and others' entries wait for it.
+	maxChannel = 63   // Maximum length of a channel name in bytes, as for any identifier.
+	maxPayload = 7999 // Maximum length of a payload in bytes.
+	// maxNotified limits the total size of a transaction's notifications, in bytes. They all go into one Raft log
+	// entry, which delays the entries of other sessions.
 	maxNotified = 4 << 20
-	// notifiedExtra is what each notification counts besides its texts.
+	// notifiedExtra is the overhead in bytes that each notification counts toward maxNotified.
 	notifiedExtra = 32
 )
 
-// notify is NOTIFY and pg_notify. Equal notifications of a transaction are sent once.
+// notify implements NOTIFY and pg_notify. Identical notifications within a transaction are sent only once.
 func (s *view) notify(channel, payload string) error {
 	refused := func(what string) error { return sqlstate.New(sqlstate.InvalidParameterValue, what) }
 	switch {
@@ -80,10 +81,10 @@ func (s *view) notify(channel, payload string) error {
 	return nil
 }
 
-// maxChannels is how many channels a session can listen to, since each takes memory.
+// maxChannels limits the number of channels per session, because each one uses memory.
 const maxChannels = 100_000
 
-// listen is LISTEN, and with end set UNLISTEN.
+// listen executes LISTEN, or UNLISTEN if end is true.
 func (s *Session) listen(channel string, end bool) error {
 	known := len(s.listening.channels) + len(s.tx.async.actions)
 	if known == 0 && end {
@@ -96,7 +97,7 @@ func (s *Session) listen(channel string, end bool) error {
 	return nil
 }
 
-// rollbackTo forgets what came after a savepoint.
+// rollbackTo discards the commands issued after a savepoint.
 func (a *asynchronous) rollbackTo(p asyncSavepoint) {
 	for _, n := range a.sent[p.sent:] {
 		a.size -= len(n.Channel) + len(n.Payload) + notifiedExtra
@@ -107,14 +108,14 @@ func (a *asynchronous) rollbackTo(p asyncSavepoint) {
 	a.sent, a.actions = slices.Clip(a.sent[:p.sent]), slices.Clip(a.actions[:p.actions])
 }
 
-// asyncSavepoint is how much a transaction had sent, and how many actions it had.
+// asyncSavepoint records the lengths of a pendingAsync's lists at a savepoint.
 type asyncSavepoint struct{ sent, actions int }
 
 func (a *asynchronous) savepoint() asyncSavepoint {
 	return asyncSavepoint{len(a.sent), len(a.actions)}
 }
 
-// listened returns what the session will listen to after the transaction.
+// channelsAfterCommit returns the channels that the session will listen on if the transaction commits.
 func (s *Session) listened() []string {
 	channels := slices.Clone(s.listening.channels)
 	for _, a := range s.tx.async.actions {
@@ -130,9 +131,9 @@ func (s *Session) listened() []string {
 	return channels
 }
 
-// beginListening is called before the transaction commits, so that the session hears of all that
-// commits later, and of what the transaction itself sends. What was committed before, on whatever
-// node, must have arrived here first: it is not for the session.
+// beginListening subscribes to the transaction's new channels. It runs before the commit, so that the session
+// receives the transaction's own notifications and all later ones. It first catches up with the leader, so that the
+// session does not receive notifications that were committed earlier on another node.
 func (s *Session) beginListening() error {
 	var added []string
 	for _, a := range s.tx.async.actions {
@@ -155,8 +156,7 @@ func (s *Session) beginListening() error {
 	return nil
 }
 
-// endListening is called when the transaction has committed. What it has ended is not listened to
-// any more.
+// endListening updates the session's channel list after a commit, and applies the transaction's UNLISTEN commands.
 func (s *Session) endListening() {
 	a := &s.tx.async
 	if len(a.actions) == 0 {
@@ -172,15 +172,14 @@ func (s *Session) endListening() {
 	}))
 }
 
-// undoListening is called when the transaction is aborted.
+// undoListening reverts beginListening when the transaction aborts.
 func (s *Session) undoListening() {
 	if len(s.tx.async.begun) > 0 {
 		s.listening.ears.Unlisten(s.tx.async.begun)
 	}
 }
 
-// tellNotifications sends the client the notifications that wait for it. It must be called outside
-// of transactions only.
+// sendNotifications sends the pending notifications to the client. It must not be called inside a transaction.
 func (s *Session) tellNotifications() {
 	if s.listening.ears == nil {
 		return
@@ -192,11 +191,13 @@ func (s *Session) tellNotifications() {
 		}
 		pid := uint32(sender)
 		if pid == s.pid && sender != s.directory.Notifications.Sender(s.pid) {
-			pid = 0 // a session of another node: clients may ignore what comes from themselves
+			// The sender has the same PID on another node. Hide it, because clients may ignore notifications with
+			// their own PID.
+			pid = 0
 		}
 		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.encodable(n.Channel), Payload: s.encodable(n.Payload)})
 	}
 }
 
-// unheard tells whether notifications may wait for the client.
+// hasNotifications reports whether notifications may be pending for the client.
 func (s *Session) unheard() bool { return s.listening.ears != nil && s.listening.ears.Waiting() }

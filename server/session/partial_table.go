@@ -10,22 +10,24 @@ import (
 	"seqd/engine/sql/query"
 )
 
-// A dump can be larger than the room for rows. Then some of a table's rows are here, and its greatest
-// key says nothing about those that are not. A sequence that is set by it gives their keys again. So a
-// table that has refused rows of elsewhere is marked, for as long as it exists or until TRUNCATE, and no
-// statement that reads it can set a sequence (setval_guard.go).
+// A dump can contain more rows than seqd has memory for. A table then holds only some of its rows, and its largest
+// key may be smaller than the keys of the missing rows. Setting a sequence from that key would produce duplicates.
+//
+// A table that has rejected imported rows is therefore marked as partial until it is truncated or dropped. A
+// statement that reads a partial table cannot call setval (see setval_guard.go).
 
-// markWithin is how long a session tries to mark a table.
+// markPartialTimeout limits the time that a session spends marking tables as partial.
 const markWithin = 10 * time.Second
 
-// lacks notes that a table lacks a row.
+// notePartial records that a table has rejected a row. markPartial stores the mark when the transaction ends.
 func (s *view) lacks(table engine.OID) {
 	if !engine.IsTemporary(table) && !slices.Contains(s.lacking, table) {
 		s.lacking = append(s.lacking, table)
 	}
 }
 
-// Refused implements query.Session. A row whose key this session has just drawn is of nowhere else.
+// Refused implements query.Session. It ignores a row whose key this session has just allocated from a sequence that
+// the table owns, because such a row is new and not imported.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {
 	drawn := false
 	e.s.db().OwnedSequences(table, func(seq *engine.Sequence) bool {
@@ -38,15 +40,15 @@ func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Va
 	}
 }
 
-// markLacking marks tables that lack rows. It is called when a transaction has ended, however it did:
-// rows that were refused before a ROLLBACK are missing, too.
+// markPartial marks the tables recorded by notePartial in the catalog. It is called after both commit and rollback,
+// because the rejected rows are missing in either case.
 func (s *view) markLacking() {
 	tables := s.lacking
 	s.lacking = nil
-	// The session may be about to end.
+	// Do not use s.interrupt, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), markWithin)
 	defer cancel()
-	for range 3 { // another session may mark the same tables
+	for range 3 { // Retry, because another session may be marking the same tables.
 		tx := engine.Begin(s.backend.Catalog(), s.database, nil)
 		db := tx.Database()
 		if db == nil {
@@ -54,7 +56,7 @@ func (s *view) markLacking() {
 		}
 		for _, table := range tables {
 			if _, there := db.TableByOID(table); there && !db.LacksRows(table) {
-				_ = tx.Put(engine.RowsMissing(table)) // the table is there
+				_ = tx.Put(engine.RowsMissing(table)) // Cannot fail: the table exists.
 			}
 		}
 		if !tx.Dirty() {
@@ -66,7 +68,7 @@ func (s *view) markLacking() {
 	}
 }
 
-// lacksRows tells whether one of the tables that a plan reads lacks rows.
+// readsPartialTable reports whether a plan reads a table that is marked as partial.
 func (s *view) lacksRows(plan *query.Plan) bool {
 	db := s.db()
 	return slices.ContainsFunc(plan.Tables(), db.LacksRows)

@@ -9,33 +9,38 @@ import (
 	"seqd/engine"
 )
 
-// quick is a request of the shortest way: all that a client sends before it waits for ReadyForQuery. It asks
-// for one value, for a pipeline of values from one sequence, or is a txControl. When the same bytes come again,
-// they are not scanned. A round trip is mostly system calls, which leave little code and memory in the
-// processor's caches, so it matters how much is touched between them.
+// replayEntry is the replay fast path's cached response to one request. A request is everything that a client sends
+// before it waits for ReadyForQuery. It can be a single nextval, a pipeline of nextval calls on one sequence, or a
+// txControl statement.
 //
-// learnQuick checks what only a message on the general way can change; such a message makes
-// forgetHot clear all quicks. serveQuick checks the rest each time.
+// When exactly the same bytes arrive again, the replay fast path answers them after a single comparison, without
+// splitting them into units as the ordinary fast path does (see fastpath.go). This helps because the system calls
+// of a round trip evict most code and data from the CPU caches, so the cost of a request depends on how much memory
+// it touches.
+//
+// learnReplay checks the conditions that only a slow-path message can change. Every such message calls
+// resetFastPath, which invalidates all entries. serveReplay checks the remaining conditions for each request.
 type quick struct {
-	catalog *engine.Catalog // nil: no request is remembered
+	catalog *engine.Catalog // The catalog that the entry is valid for; nil if the entry is invalid.
 	request []byte
-	// The answer is joint[head:], then the rows with joint between them, then end.
+	// The response is separator[head:], then the rows with separator between them, then end.
 	joint, end []byte
 	head       int
 	binary     bool
-	commits    uint64          // how many transactions the request is
-	memory     *sequenceMemory // of the sequence that is asked for
+	commits    uint64          // Number of implicit transactions in the request.
+	memory     *sequenceMemory // The requested sequence.
 	row        int8Pattern
-	units      []hotUnit // the request as scanHot has found it
+	units      []hotUnit // The request, as split by scanFast.
 }
 
-// quicks has the last request for values, and the last txControl. Either may be nil.
+// replayEntries holds the entries for the last nextval request and the last txControl request. Either may be nil.
 type quicks struct{ values, control *quick }
 
-// quickRequestMax bounds what is remembered of a pipeline.
+// maxReplayRequest is the size in bytes of the largest request that the replay fast path caches.
 const quickRequestMax = 16 << 10
 
-// quicks returns the requests for the state that the transaction is in, nil if the shortest way knows none.
+// replayEntries returns the entries for the current transaction state, or nil if the replay fast path cannot be
+// used in that state.
 func (s *Session) quicks() *quicks {
 	switch {
 	case s.tx.state == txNone:
@@ -46,8 +51,8 @@ func (s *Session) quicks() *quicks {
 	return nil
 }
 
-// learnQuick remembers the request that the short way has just answered, if serveQuick can answer
-// it the next time. in is all that had arrived, and to what quicks returned before the answer.
+// learnReplay caches the request that the ordinary fast path has just answered, if it is eligible for replay. in is
+// all input that had arrived. to is the result of replayEntries from before the request ran.
 func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > quickRequestMax || !alike(units) ||
@@ -76,8 +81,8 @@ func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
 	q.joint = u.appendHead(append(q.joint[:0], q.end[:q.head]...))
 }
 
-// alike tells whether units are one txControl, or get answers that differ only in the values of one sequence.
-// The last unit must be synced.
+// replayable reports whether units is a single txControl statement, or a list of units whose responses differ only
+// in the values of one sequence. The last unit must end with ReadyForQuery.
 func alike(units []hotUnit) bool {
 	a := &units[0]
 	if a.single == 0 {
@@ -86,14 +91,14 @@ func alike(units []hotUnit) bool {
 	for i := 1; i < len(units); i++ {
 		b := &units[i]
 		if b.single != a.single || b.parsed != a.parsed || b.described != a.described || units[i-1].synced != a.synced ||
-			!bytes.Equal(b.answer, a.answer) { // which tells the format, and Query from Bind
+			!bytes.Equal(b.answer, a.answer) { // This also compares the result format, and distinguishes Query from Bind.
 			return false
 		}
 	}
 	return true
 }
 
-// serveQuick answers what has arrived, if it is a request that learnQuick has remembered.
+// serveReplay answers the buffered input if it is identical to a request that learnReplay has cached.
 func (s *Session) serveQuick() (served bool, err error) {
 	known := s.quicks()
 	if known == nil {
@@ -106,7 +111,8 @@ func (s *Session) serveQuick() (served bool, err error) {
 			return false, nil
 		}
 	}
-	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() { // see readyForQuery
+	// A change of leadership or a pending notification needs extra messages. See readyForQuery.
+	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() {
 		return false, nil
 	}
 	s.silence.end()
@@ -125,7 +131,7 @@ func (s *Session) serveQuick() (served bool, err error) {
 	return true, s.conn.FlushSoon()
 }
 
-// quickControl begins a transaction block, or ends a bare one.
+// replayControl starts a transaction block, or ends one that needs no cleanup (see transaction.bare).
 func (s *Session) quickControl(c txControl) {
 	switch c {
 	case begins:
@@ -139,8 +145,8 @@ func (s *Session) quickControl(c txControl) {
 	s.tx.state, s.tx.bare, s.tx.queried, s.tx.started = txNone, false, false, time.Time{}
 }
 
-// quickValues adds the answer to a request for values to the output. If they can't be had in one piece, it has
-// the short way finish the request, and done is false.
+// replayValues allocates the values for a request and appends the response to the output. If the allocation fails
+// or returns too few values, the ordinary fast path finishes the request, and done is false.
 func (s *Session) quickValues(q *quick) (done bool, err error) {
 	first, n := &q.units[0], len(q.units)
 	s.interrupt.begin()
@@ -172,7 +178,7 @@ func (s *Session) quickValues(q *quick) (done bool, err error) {
 	return true, nil
 }
 
-// failQuick does what the short way does after an error in the first unit.
+// failReplay handles an error in the first unit in the same way as the ordinary fast path.
 func (s *Session) failQuick(u *hotUnit, cause error) error {
 	s.interrupt.end()
 	s.tally.statements++

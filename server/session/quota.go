@@ -9,14 +9,14 @@ import (
 	"seqd/engine/sequence"
 )
 
-// quotas bound how many values a second the sessions of a role draw on this node together
-// (seqd.max_values_per_second). Roles without the setting have none.
+// quotas enforces seqd.max_values_per_second, which limits the combined allocation rate of a role's sessions on
+// this node. Roles without that setting have no quota.
 type quotas struct {
 	mu sync.Mutex
 	of map[engine.OID]*quota
 }
 
-// role returns the quota of a role.
+// role returns a role's quota, which it creates on first use.
 func (q *quotas) role(oid engine.OID) *quota {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -29,30 +29,29 @@ func (q *quotas) role(oid engine.OID) *quota {
 	return q.of[oid]
 }
 
-// quota gives the sessions of a role values as time goes by. What nobody takes is kept for up to a second.
-// Sessions that wait get equal shares, so one that wants many values does not hold up those that want
-// one.
+// quota is a token bucket that limits one role's allocation rate. It holds at most one second's worth of values.
+// Waiting sessions get equal shares, so a large request does not starve small ones.
 type quota struct {
 	mu    sync.Mutex
-	rate  float64 // values a second, as the session says that has asked last
-	free  float64 // values that can be had now; below 0 if somebody got more than he had asked for
+	rate  float64 // Values per second, from the setting of the session that called last.
+	free  float64 // Values available now; negative if a session allocated more than it requested.
 	at    time.Time
-	queue []*quotaWaiter // whose turn it is first
-	gives bool           // give runs
+	queue []*quotaWaiter // Waiting sessions, served round-robin.
+	gives bool           // The distribute goroutine is running.
 }
 
 type quotaWaiter struct {
 	needs float64
-	done  chan struct{} // closed when it needs nothing more
+	done  chan struct{} // Closed when the request is satisfied.
 }
 
-// Bounds of the time between two gifts.
+// Minimum and maximum intervals between two rounds of distribute.
 const (
 	giveSoonest = time.Millisecond
 	giveLatest  = 100 * time.Millisecond
 )
 
-// take waits until n values may be drawn. If ctx ends first, nothing counts as drawn.
+// take waits until the quota allows n values, and charges them. If ctx is canceled first, nothing is charged.
 func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 	q.mu.Lock()
 	q.refill(rate)
@@ -85,14 +84,14 @@ func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 	return ctx.Err()
 }
 
-// settle corrects a take, after which another number of values was drawn.
+// adjust corrects the quota when the number of values allocated differs from the number that take charged.
 func (q *quota) settle(taken, drawn uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free += float64(taken) - float64(drawn)
 }
 
-// refill adds what the time since the last call has brought. The caller holds mu.
+// refill adds the values accrued since the last call, and sets the rate. The caller must hold mu.
 func (q *quota) refill(rate int64) {
 	now := time.Now()
 	if q.at.IsZero() {
@@ -104,7 +103,7 @@ func (q *quota) refill(rate int64) {
 	q.free = min(q.free, q.rate)
 }
 
-// give shares out what comes in, until nobody waits.
+// distribute divides newly accrued values among the waiters, until the queue is empty.
 func (q *quota) give() {
 	for {
 		q.mu.Lock()
@@ -131,28 +130,31 @@ func (q *quota) give() {
 	}
 }
 
-// awaitQuota implements conversation.
+// awaitQuota implements sessionHooks.
 func (s *Session) awaitQuota(n uint64, rate int64) error {
 	s.activity.waits("Extension", "MaxValuesPerSecond")
 	defer s.activity.waits("", "")
 	return s.directory.quotas.role(s.user.OID).take(s.interrupt, n, rate)
 }
 
-// settleQuota implements conversation.
+// adjustQuota implements sessionHooks.
 func (s *Session) settleQuota(paid, drawn uint64) {
 	s.directory.quotas.role(s.user.OID).settle(paid, drawn)
 }
 
-// pay waits until the session's role may draw n values from a sequence, or fewer if they would keep it
-// waiting for long: then the rest comes with the next call. Since CACHE is fetched whole, it counts whole.
-// The caller tells settleQuota how many were drawn of those that are paid. Without a quota paid is 0.
+// chargeFetch waits until the role's quota allows a fetch from a sequence. It returns the number of values charged,
+// and the number that the caller should request.
+//
+// fetch is at most n, and is limited to about a tenth of a second's worth so that the wait stays short. charged is
+// rounded up to a multiple of CACHE, because values are allocated in such multiples. It is 0 if the role has no
+// quota. Otherwise the caller must call adjustQuota after the fetch.
 func (s *view) pay(oid engine.OID, n uint64) (paid, fetch uint64, err error) {
 	rate := s.inForce().valuesPerSecond
 	if rate == 0 {
 		return 0, n, nil
 	}
 	cache := uint64(1)
-	if seq, err := s.sequenceByOID(oid); err == nil { // else the fetch says what is wrong
+	if seq, err := s.sequenceByOID(oid); err == nil { // If the lookup fails, the fetch reports the error.
 		cache = uint64(seq.Params.Cache)
 	}
 	fetch = min(n, uint64(rate)/10+1)
@@ -163,7 +165,7 @@ func (s *view) pay(oid engine.OID, n uint64) (paid, fetch uint64, err error) {
 	return paid, fetch, s.payFor(paid, rate)
 }
 
-// drawn is how many values a fetch has brought.
+// allocatedCount returns the number of values that a fetch allocated, which is 0 if it failed.
 func drawn(b sequence.Block, err error) uint64 {
 	if err != nil {
 		return 0
@@ -171,7 +173,7 @@ func drawn(b sequence.Block, err error) uint64 {
 	return b.Count()
 }
 
-// payFor waits until the session's role may draw n values.
+// chargeQuota waits until the role's quota allows n values, and charges them.
 func (s *view) payFor(n uint64, rate int64) error {
 	s.stepAside()
 	err := s.session.awaitQuota(n, rate)
@@ -186,9 +188,9 @@ func (s *view) payFor(n uint64, rate int64) error {
 	return &why
 }
 
-// payPrivate waits until the session's role may draw n values from a sequence that the transaction has to
-// itself. Temporary sequences are free: what a session draws from them, nobody else lacks. The caller calls
-// settle with what it has drawn.
+// chargePrivate is like chargeQuota, for a sequence whose position is private to the transaction. Temporary
+// sequences are exempt, because using them does not affect other sessions. The caller must call adjust with the
+// result of the allocation.
 func (s *view) payPrivate(oid engine.OID, n uint64) (settle func(sequence.Block, error), err error) {
 	rate := s.inForce().valuesPerSecond
 	if rate == 0 || engine.IsTemporary(oid) {

@@ -7,9 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// nextvalRange takes n values that follow each other, in one step, and returns the first and the
-// last. Near the sequence's limit it takes what is left. What the session has cached stays for
-// nextval.
+// nextvalRange atomically allocates n consecutive values, and returns the first and the last. It allocates fewer if
+// the sequence reaches its limit. The session cache is neither used nor discarded.
 func (s *view) nextvalRange(oid engine.OID, n int64) (first, last int64, err error) {
 	if n < 1 {
 		return 0, 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "a range has at least one value, not %d", n)

@@ -8,9 +8,9 @@ import (
 	"seqd/server/session/settings"
 )
 
-// storedSettings puts the stored settings into force when a session begins: those for all, for the
-// database, for the role, and for the role in the database. The later ones take precedence. A
-// setting that is refused only gives a warning.
+// storedSettings applies the settings stored by ALTER ROLE and ALTER DATABASE when a session starts. In increasing
+// order of precedence, these are the settings for all roles, for the database, for the role, and for the role in
+// the database. An invalid setting causes only a warning.
 func (s *Session) storedSettings() {
 	for _, of := range []struct {
 		database, role engine.OID
@@ -39,13 +39,13 @@ func (s *view) storedSetting(p engine.Parameter, source string) error {
 			return err
 		}
 	case "session_authorization":
-		return nil // PostgreSQL ignores it, too
+		return nil // PostgreSQL also ignores it.
 	}
 	return s.settings.SetStored(p.Name, p.Value, source)
 }
 
-// startSetting puts a setting into force that the client has sent with its start-up message. Like
-// PostgreSQL it checks a session_authorization, and does not obey it.
+// startSetting applies a setting from the client's startup message. As in PostgreSQL, session_authorization is
+// validated but has no effect.
 func (s *view) startSetting(p settings.Parameter) error {
 	switch strings.ToLower(p.Name) {
 	case "role":

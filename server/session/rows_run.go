@@ -10,14 +10,13 @@ import (
 	"seqd/engine/sequence"
 )
 
-// These are sizes of a DataRow with one int8: of what stands before the value, and of the longest
-// row.
+// Sizes in bytes for a DataRow with one int8 column: the header before the value, and the longest possible row.
 const (
-	int8RowHead = 1 + 4 + 2 + 4 // type, length, number of columns, length of the first
+	int8RowHead = 1 + 4 + 2 + 4 // Message type, message length, column count and column length.
 	int8RowMax  = int8RowHead + len("-9223372036854775808")
 )
 
-// appendInt8Rows adds a DataRow for each of the values.
+// appendInt8Rows appends one DataRow for each value in the block.
 func appendInt8Rows(b []byte, values sequence.Block, p *portal) []byte {
 	if p.format(0) == pgproto3.BinaryFormat {
 		return appendBinaryRows(b, values)
@@ -44,9 +43,9 @@ func appendBinaryRows(b []byte, values sequence.Block) []byte {
 	return b
 }
 
-// appendTextRows writes each row as a copy of the one before, since values next to each other
-// mostly differ in the last three digits. It copies a whole array, which costs less than to copy
-// the exact length. The next row overwrites the rest.
+// appendTextRows appends one text-format DataRow for each value. Consecutive values usually differ only in their
+// last three digits, so each row is copied from a template and patched. It always copies int8RowMax bytes, which is
+// faster than a variable-length copy, and the next row overwrites the excess.
 func appendTextRows(b []byte, values sequence.Block) []byte {
 	n := int(values.Count())
 	at := len(b)
@@ -64,17 +63,17 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 	return b[:at]
 }
 
-// int8Pattern is the row of the last value. Values of the same thousands and the same sign have the
-// same row, except for the last three digits. Values below a thousand may have fewer digits, so
-// they get rows of their own.
+// int8Pattern is a DataRow template built from a recent value. Values with the same quotient v/1000 have identical
+// rows except for the last three digits. If the quotient is 0, the length and sign can vary, so the template is
+// rebuilt for each value.
 type int8Pattern struct {
 	row       [int8RowMax]byte
 	size      int
 	thousands int64
 }
 
-// put writes the row of v to b[at:] and returns where it ends. There must be room for int8RowMax
-// bytes, which it may all overwrite.
+// put writes the DataRow for v to b[at:], and returns the offset of its end. b must have room for int8RowMax bytes
+// at that position, all of which may be overwritten.
 func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	thousands := v / 1000
 	if thousands != p.thousands || thousands == 0 {
@@ -88,7 +87,8 @@ func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	return at
 }
 
-// repeat does what put does, for values of the same thousands that end in these digits.
+// repeat is like put, but writes one row for each element of ends. Each row is the template with its last three
+// digits replaced by that element.
 func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	size := p.size
 	for i := range ends {
@@ -100,21 +100,23 @@ func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	return at
 }
 
-// copyTo copies the row in two halves, since the compiler calls a function for more than 16 bytes.
+// copyTo copies the template in two overlapping 16-byte moves, because the compiler emits a function call for a
+// larger copy.
 func (p *int8Pattern) copyTo(row *[int8RowMax]byte) {
 	const second = int8RowMax - 16
 	*(*[16]byte)(row[:]) = [16]byte(p.row[:])
 	*(*[16]byte)(row[second:]) = [16]byte(p.row[second:])
 }
 
-// append adds the row of v.
+// append appends the DataRow for v.
 func (p *int8Pattern) append(b []byte, v int64) []byte {
 	at := len(b)
 	b = slices.Grow(b, int8RowMax)
 	return b[:p.put(b[:cap(b)], at, v)]
 }
 
-// appendJoined adds the rows of the values with joint between them: the answer to a pipeline.
+// appendJoined appends one DataRow for each value, with separator between the rows. This forms the response to a
+// pipeline.
 func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, joint []byte) []byte {
 	for v := values.First; ; v += values.Increment {
 		from := len(b)
@@ -127,7 +129,7 @@ func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, joint []byte
 		ends := threeDigits[v%1000+1:]
 		ends = ends[:min(values.Last-v-1, int64(len(ends)))]
 		size := len(b) - from
-		for all := size * (1 + len(ends)); len(b)-from < all; { // each copy doubles them
+		for all := size * (1 + len(ends)); len(b)-from < all; { // Each iteration doubles the number of copies.
 			b = append(b, b[from:from+min(len(b)-from, from+all-len(b))]...)
 		}
 		for i, digits := range ends {
@@ -145,7 +147,7 @@ func (p *int8Pattern) set(v int64) {
 	p.thousands = v / 1000
 }
 
-// threeDigits has the numbers up to 999 as text, with leading zeros.
+// threeDigits holds the zero-padded decimal digits of the numbers 0 to 999.
 var threeDigits = func() (list [1000][3]byte) {
 	for i := range list {
 		list[i] = [3]byte{byte('0' + i/100), byte('0' + i/10%10), byte('0' + i%10)}

@@ -6,9 +6,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// lock locks a sequence until the transaction ends. It returns the sequence's exact position, and
-// its definition, which may have changed while the session waited. mode is the one that PostgreSQL
-// would take, for pg_locks.
+// lockSequence locks a sequence until the transaction ends. It returns the sequence's current definition, which may
+// have changed during the wait, and its exact position. mode is the lock mode that PostgreSQL would use, and only
+// affects pg_locks.
 func (s *view) lock(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error) {
 	if p, ok := s.private(seq.OID); ok {
 		return seq, engine.Position{State: p.State}, nil
@@ -29,7 +29,7 @@ func (s *view) lock(name parser.RangeVar, seq *engine.Sequence, mode engine.Lock
 	return nil, pos, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 }
 
-// unlock gives back the locks on sequences, all together.
+// unlockSequences releases all of the session's sequence locks.
 func (s *view) unlock() {
 	s.locks.gaveRelations()
 	s.backend.Unlock(uint64(s.pid))

@@ -8,34 +8,34 @@ import (
 	"seqd/protocol/charset"
 )
 
-// inForce keeps the settings that every statement needs, in a form that is quick to read. It is
-// made anew when a setting changes.
+// settingsCache holds parsed values of the settings that every statement needs. It is rebuilt whenever a setting
+// changes.
 type inForce struct {
-	version           uint64 // of the settings that it was made from; 0: not made yet
+	version           uint64 // Version of the settings that the cache was built from; 0 if not built yet.
 	statementTimeout  time.Duration
 	lockTimeout       time.Duration
 	idleTimeout       time.Duration
 	idleInTransaction time.Duration
-	maxStaleness      time.Duration // negative: no limit
-	valuesPerSecond   int64         // 0: no limit
+	maxStaleness      time.Duration // Negative means no limit.
+	valuesPerSecond   int64         // Zero means no limit.
 	readOnly          bool
 	isolation         isolation
-	bounded           bool // lockTimeout or valuesPerSecond is set
-	loading           bool // see dump_restore.go
+	bounded           bool // lockTimeout or valuesPerSecond is nonzero.
+	loading           bool // Restore mode. See dump_restore.go.
 	logged            statementLog
-	// plain tells that no setting needs a look at the single statement: see plainDraw.
+	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
 	plain      bool
 	searchPath string
-	// resolution is search_path and the current role. As long as it is equal, names mean the same.
-	// Plans and the short way rely on it.
+	// resolution combines search_path and the current role. For a given catalog, names resolve the same way while
+	// it is unchanged. Cached plans and the fast path compare it to check that they are still valid.
 	resolution string
 	style      *pgtypes.Style
-	strings    parser.Strings    // how string constants are read
-	watched    vanishing         // what the connection was told
-	encoding   *charset.Encoding // of the client; nil: what it sends and gets is UTF-8
+	strings    parser.Strings    // Parser options for string literals.
+	watched    vanishing         // The values last applied to the connection.
+	encoding   *charset.Encoding // Client encoding; nil if no conversion is needed.
 }
 
-// inForce reads the settings again if one of them changed.
+// cachedSettings returns the settings cache, after rebuilding it if a setting has changed.
 func (s *view) inForce() *inForce {
 	if s.forced == nil || s.forced.version != s.settings.Version() {
 		s.readSettings()
@@ -44,7 +44,7 @@ func (s *view) inForce() *inForce {
 }
 
 func (s *view) readSettings() {
-	role := s.currentRole().Name // also updates the setting is_superuser
+	role := s.currentRole().Name // Also updates is_superuser.
 	timeout := func(name string) time.Duration {
 		return time.Duration(s.settings.Number(name)) * time.Millisecond
 	}

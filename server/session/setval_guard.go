@@ -8,22 +8,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Many applications have their sequences here and their rows elsewhere. Then max(id) of a table is NULL.
-// The statement by which people mend a sequence that is behind its table,
+// Many applications keep their sequences in seqd and their rows in another database, so max(id) of a table in seqd
+// is NULL. The usual statement for resynchronizing a sequence with its table,
 //
 //	SELECT setval('s', COALESCE((SELECT max(id) FROM t), 1))
 //
-// would set it back to 1, and all its values would come again. So a statement that reads a table which
-// never had a row can't move a sequence back. One that reads a table that has a part of its rows
-// (partial_table.go) can't move it at all: the greatest key may be among the others.
+// would then reset the sequence to 1 and cause duplicates. For this reason, a statement that reads a table that has
+// never had any rows cannot move a sequence backward. A statement that reads a partial table (see partial_table.go)
+// cannot call setval at all, because the largest key may be in a missing row.
 
-// rowlessEvaluator is the evaluator of such a statement.
+// setvalGuard is the evaluator for a statement that reads a partial table or one that has never had rows. It
+// restricts setval.
 type rowlessEvaluator struct {
 	evaluator
-	partly bool // the table has a part of its rows
+	partly bool // The statement reads a partial table.
 }
 
-// reader returns what a plan needs of the session.
+// evaluatorFor returns the query.Session with which to run a plan. That is a setvalGuard if the plan reads a
+// partial table or one that has never had rows.
 func (s *Session) reader(plan *query.Plan) query.Session {
 	e := evaluator{s}
 	if len(plan.Tables()) > 0 && s.lacksRows(plan) {
@@ -67,8 +69,7 @@ func (e rowlessEvaluator) SetVal(oid engine.OID, value int64, isCalled bool) (in
 	return e.evaluator.SetVal(oid, value, isCalled)
 }
 
-// isBehind tells whether a sequence in state a gives values again that it has given before it was in
-// state b.
+// movesBackward reports whether changing a sequence from state b to state a could make it repeat values.
 func isBehind(a, b sequence.State, increment int64) bool {
 	switch {
 	case a.LastValue == b.LastValue:

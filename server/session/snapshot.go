@@ -8,14 +8,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// exported is a snapshot that a transaction has exported for other sessions of the same server, as
-// pg_dump -j does.
+// exported is a snapshot that a transaction has exported to other sessions on the same node. Parallel pg_dump uses
+// this feature.
 type exported struct {
 	database engine.OID
 	contents *engine.Contents
 }
 
-// exportSnapshot is pg_export_snapshot. The snapshot is valid until the transaction ends.
+// exportSnapshot implements pg_export_snapshot. The snapshot is valid until the transaction ends.
 func (s *Session) exportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", sqlstate.New(sqlstate.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
@@ -40,7 +40,7 @@ func (s *Session) exportSnapshot() (string, error) {
 	return id, nil
 }
 
-// forgetSnapshots ends the snapshots that the transaction has exported.
+// forgetSnapshots removes the snapshots that the transaction has exported.
 func (s *Session) forgetSnapshots() {
 	if len(s.tx.exported) == 0 {
 		return
@@ -52,7 +52,7 @@ func (s *Session) forgetSnapshots() {
 	}
 }
 
-// setSnapshot is SET TRANSACTION SNAPSHOT.
+// setSnapshot executes SET TRANSACTION SNAPSHOT.
 func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	s.warnOutsideBlock("SET TRANSACTION")
 	if s.tx.queried {
@@ -71,7 +71,7 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	case x.database != s.database:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot import a snapshot from a different database")
 	}
-	s.tx.queried = true // with a snapshot the isolation level is settled
+	s.tx.queried = true // The isolation level cannot change once there is a snapshot.
 	s.keepSnapshot(x.contents)
 	return nil
 }

@@ -9,18 +9,18 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Once DDL is acknowledged, every later statement must see it, on whatever node. So a statement checks
-// that its node is current (see Backend.Current) before it first reads the catalog. Usually that only
-// reads the clock. On a node that is cut off, a query may go on with the old catalog, but a statement
-// that allocates values or changes anything waits, and then fails.
+// Once DDL has been acknowledged, every later statement on any node must see it. A statement therefore checks that
+// its node is current (see Backend.Current) before it first reads the catalog. This usually costs only a clock
+// read. If the node cannot reach the leader, a read-only query may use the old catalog, but a statement that
+// allocates values or changes anything waits and eventually fails.
 
-// freshness is what the running statement knows about the catalog of its node.
+// freshness records whether the running statement has verified that its node's catalog is current.
 type freshness byte
 
 const (
 	unchecked freshness = iota
 	confirmed           // The node was current at some moment after the statement arrived.
-	outdated            // The node is cut off.
+	outdated            // The node cannot reach the leader.
 )
 
 // isCurrent reports whether the node is known to be current, without waiting.
@@ -31,7 +31,8 @@ func (s *view) isCurrent() bool {
 	return s.freshness == confirmed
 }
 
-// tryCurrent waits until the node is current, unless the node is cut off.
+// tryCurrent waits until the node is current. If the node cannot reach the leader, it records that the catalog is
+// outdated instead.
 func (s *view) tryCurrent() {
 	if s.freshness != unchecked {
 		return
@@ -54,8 +55,8 @@ func (s *view) awaitCurrent() error {
 	return nil
 }
 
-// requireCurrent is awaitCurrent for a statement that has already resolved its names. It fails if they
-// may have been resolved in a catalog that has turned out to be outdated.
+// requireCurrent is like awaitCurrent, for a statement that has already resolved its names. It also fails if the
+// transaction may have resolved them in a catalog that turned out to be outdated.
 func (s *view) requireCurrent() error {
 	if err := s.awaitCurrent(); err != nil || s.tx.outdated == nil || s.tx.outdated == s.backend.Catalog() {
 		return err
@@ -65,8 +66,8 @@ func (s *view) requireCurrent() error {
 		WithHint("The transaction might succeed if retried.")
 }
 
-// refreshFor makes the catalog as current as a statement needs it, before the statement's parameters are
-// decoded and its plan is revalidated.
+// refreshFor brings the catalog up to date as far as a statement requires. It is called before the statement's
+// parameters are decoded and its plan is revalidated.
 func (s *view) refreshFor(p *prepared) error {
 	switch {
 	case p.plan == nil:
@@ -89,13 +90,14 @@ func readsCatalog(stmt parser.Statement) bool {
 	return true
 }
 
-// cutOff is how long the leader must be silent before a client is warned. An election takes less,
-// and gives no warning.
+// staleWarningAfter is how long a node must go without hearing from the leader before it warns clients. An election
+// takes less time, so a normal failover causes no warning.
 const cutOff = 4 * time.Second
 
-// checkStaleness refuses a query that looks at the catalog if this node's is older than
-// seqd.max_staleness allows. The catalog may be as old as the last message from the leader.
-// nextval, setval and the position of a sequence always come from the leader.
+// checkStaleness rejects a query that reads the catalog if this node's catalog may be older than
+// seqd.max_staleness. It also warns the client once when the node loses contact with the leader. The catalog's age
+// is taken to be the time since the last message from the leader. nextval, setval and sequence positions never come
+// from a stale catalog.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.inForce().maxStaleness
 	if p.plan == nil || !p.catalogs || p.plan.Nextvals() != nil {
@@ -120,11 +122,12 @@ func (s *Session) checkStaleness(p *prepared) error {
 	return nil
 }
 
-// tooStale is the error if the catalog is too old and the leader can't be reached.
+// tooStale returns the error for a query whose catalog is too old and could not be refreshed. err is the error from
+// CatchUp.
 func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	e := s.explain(err)
 	if e.Code != sqlstate.CannotConnectNow {
-		return e // cancelled, for example
+		return e // For example, the statement was canceled.
 	}
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
@@ -132,7 +135,7 @@ func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 		WithHint("Ask another node, or raise seqd.max_staleness; -1 sets no limit.")
 }
 
-// sinceWhen is the sentence that tells how long the leader has been silent.
+// lastContact returns a sentence that says when the node last heard from the leader.
 func sinceWhen(silence time.Duration) string {
 	if silence == math.MaxInt64 {
 		return "It has not heard from the leader since it was started."

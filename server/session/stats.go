@@ -7,16 +7,16 @@ import (
 	"seqd/engine/sql/query"
 )
 
-// tally counts the statements and transactions of a session, and the values it has handed out. The
-// session's own goroutine adds to plain numbers, which costs less than atomic ones. tell publishes
-// them for others.
+// counters counts a session's statements, transactions and returned sequence values. The session's goroutine
+// increments plain integers, which is cheaper than atomic operations, and publish copies them to atomics for other
+// goroutines.
 type tally struct {
 	told struct{ statements, values, commits, rollbacks atomic.Uint64 }
 
 	statements, values, commits, rollbacks uint64
 }
 
-// tell publishes the numbers. The session calls it before it waits for its client.
+// publish makes the counts visible to other goroutines. The session calls it before waiting for its client.
 func (t *tally) tell() {
 	publish(&t.told.statements, t.statements)
 	publish(&t.told.values, t.values)
@@ -24,15 +24,15 @@ func (t *tally) tell() {
 	publish(&t.told.rollbacks, t.rollbacks)
 }
 
-// publish writes only what has changed, since a write costs more than a look.
+// storeIfChanged stores n only if the value differs, because an atomic store costs more than a load.
 func publish(to *atomic.Uint64, n uint64) {
 	if to.Load() != n {
 		to.Store(n)
 	}
 }
 
-// Totals returns how many statements (Query and Execute messages) the sessions of this server have
-// begun, and how many sequence values they were given.
+// Totals returns the number of statements (Query and Execute messages) that this server's sessions have started,
+// and the number of sequence values returned to them.
 func (d *Directory) Totals() (statements, values uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,8 +58,7 @@ func (d *Directory) DatabaseStatistics(db engine.OID) query.DatabaseStatistics {
 	return all
 }
 
-// settle adds what a session has counted to what is kept of those that have ended. The caller holds
-// mu, and the session has ended.
+// addClosedCounts adds a closed session's counters to the directory's totals. The caller must hold mu.
 func (d *Directory) settle(s *Session) {
 	d.gone.statements += s.tally.statements
 	d.gone.values += s.tally.values

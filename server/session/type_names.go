@@ -5,8 +5,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// named returns an error or notice with the names of types in it. It was made with marks for those of
-// enums and domains: see pgtypes.Mark.
+// withTypeNames returns an error or notice in which the placeholders for enum and domain types are replaced by the
+// type names. See pgtypes.Mark.
 func (s *Session) named(e *sqlstate.Error) *sqlstate.Error {
 	named := *e
 	for _, text := range []*string{&named.Message, &named.Detail, &named.Hint} {

@@ -5,11 +5,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// longestPool is how many bytes the name of a pool may have, as that of an object.
+// maxPoolName is the maximum length of a worker ID pool's name in bytes, as for any identifier.
 const longestPool = 63
 
-// workers asks the leader for something with worker IDs. As with nextval, a ROLLBACK changes nothing of
-// it.
+// workers sends a worker ID request to the leader. Like nextval, the request is not undone by ROLLBACK.
 func (s *view) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	if q.Do == engine.WorkerLease {
 		if err := s.writable("lease()"); err != nil {

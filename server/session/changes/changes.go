@@ -1,6 +1,6 @@
-// Package changes tells in words what a commit changed, for the audit log: which
-// objects, and of each what it was and what it is now. It looks at the catalog before
-// and after, not at statements, so that no way of changing something escapes it.
+// Package changes describes a commit for the audit log. It lists the objects that changed, with their old and new
+// properties. It compares the catalogs before and after the commit instead of inspecting statements, so it covers
+// every way of making a change.
 package changes
 
 import (
@@ -19,16 +19,16 @@ type Change struct {
 	audit.Change
 }
 
-// Transaction is what Of needs to know of a transaction.
+// Transaction describes a committed transaction. It is the input of Of.
 type Transaction struct {
 	Before, After *engine.Catalog
 	Database      engine.OID
 	Commit        *engine.Commit
-	// Positions are the exact positions that sequences had before the transaction changed them.
+	// Positions holds the exact position that each sequence had before the transaction changed it.
 	Positions map[engine.OID]sequence.State
 }
 
-// Of yields what a transaction has changed, in that order.
+// Of returns an iterator over a transaction's changes, in the order of the commit's writes.
 func Of(t *Transaction) iter.Seq[Change] {
 	return func(yield func(Change) bool) { t.each(yield) }
 }
@@ -65,9 +65,9 @@ func dropped(n names, was engine.Object) Change {
 	return Change{kindOf(was), audit.Change{Action: "DROP", Object: n.describe(was), Old: text(n.fields(was))}}
 }
 
-// altered returns up to three changes of an object: one of privileges, one of its other properties,
-// and one if a sequence has moved backwards. If no field shows what has changed, there is a line
-// without one.
+// altered returns up to three changes for a modified object: one for its privileges, one for its other properties,
+// and one if it is a sequence that moved backward. If none of the logged fields differs, it returns a change
+// without fields.
 func (t *Transaction) altered(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
 	oldFields, newFields := before.fields(was), after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
@@ -111,7 +111,7 @@ func (t *Transaction) altered(before, after names, was, is engine.Object, w engi
 	return list
 }
 
-// kindOf returns the kind of event that a change of an object is.
+// kindOf returns the kind of audit event for a change to o.
 func kindOf(o engine.Object) audit.Kind {
 	switch o.(type) {
 	case *engine.Role, *engine.Membership, *engine.DefaultACL:
@@ -120,8 +120,8 @@ func kindOf(o engine.Object) audit.Kind {
 	return audit.Definition
 }
 
-// MovedBack returns the change that a sequence has moved backwards, so that it may give values
-// again. It returns false if it has not.
+// MovedBack returns the change for a sequence that moved backward and may therefore repeat values. It returns false
+// if the sequence did not move backward.
 func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	back := is.LastValue < was.LastValue
 	if p.Increment < 0 {
@@ -133,7 +133,7 @@ func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: text(position(was)), New: text(position(is))}}, true
 }
 
-// SetTo returns the change that a sequence has a new position, if nobody knows the old one.
+// SetTo returns the change for a sequence that was set to a new position when its old position is unknown.
 func SetTo(is sequence.State) Change {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: "unknown", New: text(position(is))}}
 }
@@ -143,7 +143,7 @@ func Describe(c *engine.Catalog, database engine.OID, o engine.Object) string {
 	return namesIn(c, database).describe(o)
 }
 
-// OfDatabase returns the change that a database was created or dropped.
+// OfDatabase returns the change for creating or dropping a database. action is "CREATE" or "DROP".
 func OfDatabase(action string, c *engine.Catalog, info *engine.DatabaseInfo) Change {
 	change := created(names{catalog: c}, info)
 	if change.Action = action; action == "DROP" {
@@ -156,8 +156,8 @@ func position(s sequence.State) []field {
 	return []field{number("last_value", s.LastValue), yesNo("is_called", s.IsCalled)}
 }
 
-// text returns the fields as name=value, separated by spaces. Values with spaces are in braces or
-// quotes already.
+// text formats fields as space-separated name=value pairs. Values that contain spaces are already enclosed in
+// braces or quotes.
 func text(fields []field) string {
 	var b strings.Builder
 	for _, f := range fields {

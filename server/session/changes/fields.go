@@ -13,7 +13,7 @@ import (
 // field is one property of an object.
 type field struct {
 	name, value string
-	right       bool // it is about privileges
+	right       bool // A change to the field is logged as a privilege change.
 }
 
 func yesNo(name string, v bool) field   { return field{name: name, value: strconv.FormatBool(v)} }
@@ -31,7 +31,7 @@ func find(fields []field, name string) field {
 	return field{}
 }
 
-// fieldNames returns the names of all fields in a and b, each once.
+// fieldNames returns the distinct field names in a and b.
 func fieldNames(a, b []field) (list []string) {
 	for _, f := range slices.Concat(a, b) {
 		if !slices.Contains(list, f.name) {
@@ -100,13 +100,13 @@ func roleFields(r *engine.Role) []field {
 	}
 	password := "none"
 	if r.Password != "" {
-		password = "set" // the audit log must not have the verifier
+		password = "set" // Never write the password verifier to the audit log.
 	}
 	return append(fields, number("connection_limit", int64(r.ConnectionLimit)), field{name: "password", value: password},
 		field{name: "valid_until", value: moment(r.ValidUntil)})
 }
 
-// passwordChanged tells whether a role has another password than before.
+// passwordChanged reports whether a role's existing password was replaced by a different one.
 func passwordChanged(was, is engine.Object) bool {
 	before, ok := was.(*engine.Role)
 	after, ok2 := is.(*engine.Role)

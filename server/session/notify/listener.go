@@ -7,33 +7,33 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Listener is a session that listens, or has listened.
+// Listener holds one session's subscriptions and its read position in the queue.
 type Listener struct {
 	queue    *Queue
 	database engine.OID
 	wake     func()
 	end      func(reason *sqlstate.Error)
-	waiting  atomic.Bool // at is set
+	waiting  atomic.Bool // Whether at is set; can be read without a lock.
 
-	// The rest is guarded by Queue.mu.
-	channels map[string]uint64 // by name: where in the queue the listener began to listen
-	at       *entry            // the next to read; nil: nothing waits
-	from     uint64            // where at begins
-	read     int               // how much of at was read
-	removed  bool              // for good: end was called, or Close
+	// The fields below are guarded by Queue.mu.
+	channels map[string]uint64 // Queue offset at which the subscription to each channel started.
+	at       *entry            // Next entry to read; nil if nothing is pending.
+	from     uint64            // Queue offset of the start of at.
+	read     int               // Number of notifications in at that have been read.
+	removed  bool              // The listener was closed or evicted, and cannot subscribe again.
 }
 
-// Listener returns a listener in a database. wake is called when there is something to read. If the
-// listener can't be told everything, end is called with the reason, and Next finds nothing any
-// more. Both are called from other goroutines, and must not wait.
+// Listener returns a new listener for a database. wake is called when notifications are available. If the listener
+// would miss a notification, it is evicted: end is called with the reason, and Next returns nothing more. Both
+// callbacks are called from other goroutines and must not block.
 func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqlstate.Error)) *Listener {
 	return &Listener{queue: q, database: database, wake: wake, end: end}
 }
 
-// Listen adds channels. What was sent on them before is not for the listener.
+// Listen subscribes to channels. The listener does not receive notifications that were added before the call.
 func (l *Listener) Listen(names []string) {
 	q := l.queue
-	q.distribute(l) // what was added so far came before
+	q.distribute(l) // Distribute existing entries first, so that they precede the subscription.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if l.removed || len(names) == 0 {
@@ -57,7 +57,7 @@ func (l *Listener) Listen(names []string) {
 	}
 }
 
-// Unlisten removes channels. Next does not return what waits on them.
+// Unlisten unsubscribes from channels. Unread notifications on those channels are discarded.
 func (l *Listener) Unlisten(names []string) {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
@@ -71,19 +71,20 @@ func (l *Listener) Unlisten(names []string) {
 	}
 }
 
-// Close ends the listening.
+// Close permanently removes the listener from the queue.
 func (l *Listener) Close() {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
 	l.queue.remove(l)
 }
 
-// Waiting tells whether there may be something to read. The order matters: distribute sets waiting before it
-// clears fresh, so both can be found false only the other way round.
+// Waiting reports whether there may be notifications to read. It must load undistributed before waiting: distribute
+// sets waiting and then clears undistributed, so loading them in the other order could see both as false and miss a
+// notification.
 func (l *Listener) Waiting() bool { return l.queue.fresh.Load() || l.waiting.Load() }
 
-// Next returns the next notification, and what the sender is called: see Queue.Sender. It returns
-// false if there is none.
+// Next returns the next notification and the ID of its sender (see Queue.Sender). It returns false if there is
+// none.
 func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 	q := l.queue
 	if q.fresh.Load() {
@@ -112,7 +113,7 @@ func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 	return n, 0, false
 }
 
-// remove ends the listening of l for good.
+// remove permanently unsubscribes l from all channels. The caller must hold mu.
 func (q *Queue) remove(l *Listener) {
 	for name := range l.channels {
 		q.forget(l, name)
@@ -121,7 +122,7 @@ func (q *Queue) remove(l *Listener) {
 	l.leave()
 }
 
-// forget removes one channel of l.
+// forget unsubscribes l from one channel. The caller must hold mu.
 func (q *Queue) forget(l *Listener, name string) {
 	delete(l.channels, name)
 	key := channel{l.database, name}
@@ -130,7 +131,7 @@ func (q *Queue) forget(l *Listener, name string) {
 	}
 }
 
-// leave is called when l has no channel any more.
+// leave removes l from the set of active listeners when it has no channels left. The caller must hold Queue.mu.
 func (l *Listener) leave() {
 	delete(l.queue.all, l)
 	l.at = nil
@@ -138,7 +139,8 @@ func (l *Listener) leave() {
 	l.queue.openOrClose()
 }
 
-// openOrClose makes Add keep notifications as long as somebody listens.
+// openOrClose opens the queue if it has listeners, and closes it otherwise. While the queue is closed, Add discards
+// notifications and the run goroutine is stopped. The caller must hold mu.
 func (q *Queue) openOrClose() {
 	open := len(q.all) > 0
 	if open == (q.stop != nil) {
@@ -153,7 +155,7 @@ func (q *Queue) openOrClose() {
 	}
 	q.adding.Lock()
 	defer q.adding.Unlock()
-	if q.open = open; !open { // nobody waits for what is left
+	if q.open = open; !open { // Discard the remaining entries, because no listener needs them.
 		q.reached, q.lost = q.newest, false
 		q.position.Store(q.newest.end)
 	}

@@ -1,8 +1,9 @@
-// Package notify passes notifications from the log to the sessions of this node that listen.
+// Package notify delivers committed notifications from the Raft log to the listening sessions on this node.
 //
-// As in PostgreSQL a server has one queue, and each listener has a position in it. So a
-// notification takes memory once, however many listen, and the queue is as long as the slowest
-// listener makes it. When it is full, the slowest has to go: whoever stays has missed nothing.
+// As in PostgreSQL, a server has one queue, and each listener has a read position in it. A notification is
+// therefore stored once regardless of the number of listeners, and the slowest listener determines the length of
+// the queue. When the queue is full, the slowest listeners are disconnected, so a listener that stays connected
+// never misses a notification.
 package notify
 
 import (
@@ -14,27 +15,28 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Queue has the notifications that sessions of this node have not read yet.
+// Queue holds the notifications that this node's sessions have not read yet.
 type Queue struct {
-	node uint64 // see Sender
+	node uint64 // Random node ID in the upper 32 bits. See Sender.
 
-	// newest is the end of the queue, where Add appends. Add is called while the log is executed,
-	// so it takes this lock alone, which nobody holds for long.
+	// adding guards open, lost and newest, which is the tail of the queue. Add runs while the Raft log is being
+	// applied and must not block, so it takes only this lock, which is always held briefly. Lock order: mu before
+	// adding.
 	adding sync.Mutex
-	open   bool // somebody listens
+	open   bool // There is at least one listener.
 	newest *entry
-	lost   bool // notifications are missing since the last call of distribute
-	// fresh tells that distribute has something to do.
+	lost   bool // Notifications have been lost since the last call of distribute.
+	// undistributed is true if distribute has work to do.
 	fresh atomic.Bool
 	wake  chan struct{}
 
 	mu       sync.Mutex
-	reached  *entry                             // up to here distribute has told listeners
-	position atomic.Uint64                      // where reached ends
-	oldest   uint64                             // no listener waits for anything before
-	all      map[*Listener]struct{}             // who listens to something
-	channels map[channel]map[*Listener]struct{} // the same listeners
-	stop     chan struct{}                      // ends run; nil: it does not run
+	reached  *entry                             // Last entry that distribute has processed.
+	position atomic.Uint64                      // Queue offset of the end of reached.
+	oldest   uint64                             // Lower bound on the offsets that listeners have yet to read.
+	all      map[*Listener]struct{}             // Listeners with at least one channel.
+	channels map[channel]map[*Listener]struct{} // The same listeners, by channel.
+	stop     chan struct{}                      // Closed to stop the run goroutine; nil if it is not running.
 }
 
 type channel struct {
@@ -42,19 +44,19 @@ type channel struct {
 	name     string
 }
 
-// entry is what one transaction has sent.
+// entry holds the notifications of one transaction.
 type entry struct {
 	database engine.OID
 	sender   uint64
 	list     []engine.Notification
-	end      uint64 // the size of the queue up to here, since the start
-	next     *entry // guarded by Queue.adding
+	end      uint64 // Queue offset of the entry's end: the total bytes added up to and including it.
+	next     *entry // Guarded by Queue.adding.
 }
 
 const (
-	// Capacity is how many bytes a queue can have.
+	// Capacity is the maximum size of a queue in bytes.
 	Capacity = 64 << 20
-	// overhead is about what a notification takes besides its text.
+	// overhead is the approximate size of a notification in bytes, excluding its channel and payload.
 	overhead = 64
 )
 
@@ -67,12 +69,11 @@ func New() *Queue {
 	}
 }
 
-// Sender returns what a session is called in engine.Commit.Sender. Sessions of two nodes may have
-// the same process ID.
+// Sender returns the ID that identifies a session in engine.Commit.Sender. It includes a node ID, because sessions
+// on different nodes can have the same process ID.
 func (q *Queue) Sender(pid uint32) uint64 { return q.node | uint64(pid) }
 
-// Add appends the notifications of a transaction that was committed. It does not wait for
-// listeners.
+// Add appends the notifications of a committed transaction. It never waits for listeners.
 func (q *Queue) Add(c *engine.Commit) {
 	if len(c.Notifications) == 0 {
 		return
@@ -87,7 +88,7 @@ func (q *Queue) Add(c *engine.Commit) {
 		size += uint64(len(c.Notifications[i].Channel) + len(c.Notifications[i].Payload) + overhead)
 	}
 	if q.newest.end-q.position.Load() > Capacity {
-		q.lost = true // distribute does not keep up
+		q.lost = true // distribute has fallen too far behind.
 	} else {
 		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
@@ -95,8 +96,8 @@ func (q *Queue) Add(c *engine.Commit) {
 	q.stir()
 }
 
-// Missed tells that the node has gone over a part of the log without executing it. It may have had
-// notifications.
+// Missed records that the node has skipped part of the Raft log without applying it, as when it installs a
+// snapshot. That part may have contained notifications, so all listeners are evicted.
 func (q *Queue) Missed() {
 	q.adding.Lock()
 	defer q.adding.Unlock()
@@ -114,7 +115,7 @@ func (q *Queue) stir() {
 	}
 }
 
-// Usage returns how full the queue is, from 0 to 1.
+// Usage returns the fraction of the queue's capacity that is in use, from 0 to 1.
 func (q *Queue) Usage() float64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -122,7 +123,7 @@ func (q *Queue) Usage() float64 {
 	return min(1, float64(q.reached.end-q.oldest)/Capacity)
 }
 
-// run tells listeners of what comes, until stop is closed.
+// run distributes new entries to listeners until stop is closed.
 func (q *Queue) run(stop chan struct{}) {
 	for {
 		select {
@@ -134,7 +135,8 @@ func (q *Queue) run(stop chan struct{}) {
 	}
 }
 
-// distribute tells listeners of what was added. It does not wake the one that calls it.
+// distribute wakes the listeners that have new notifications, except for caller. It also evicts listeners that are
+// too slow or have missed notifications.
 func (q *Queue) distribute(caller *Listener) {
 	q.mu.Lock()
 	q.adding.Lock()
@@ -175,15 +177,15 @@ func (q *Queue) distribute(caller *Listener) {
 	}
 }
 
-// settle ends distribute. Only now fresh may say that there is nothing to do: a listener that reads
-// meanwhile waits for distribute by calling it.
+// finishDistribute updates the undistributed flag. The flag must stay set until distribute has finished, so that a
+// concurrent reader calls distribute too, and thereby waits for it.
 func (q *Queue) settle() {
 	q.adding.Lock()
 	defer q.adding.Unlock()
 	q.fresh.Store(q.newest != q.reached || q.lost)
 }
 
-// findOldest finds the listener that is the furthest behind.
+// findOldest sets q.oldest to the read position of the slowest listener.
 func (q *Queue) findOldest() {
 	q.oldest = q.reached.end
 	for l := range q.all {
@@ -193,7 +195,7 @@ func (q *Queue) findOldest() {
 	}
 }
 
-// tooSlow returns the listeners for which the queue would have to be longer than it can be.
+// tooSlow returns the listeners that lag by more than Capacity bytes, and clears their read positions.
 func (q *Queue) tooSlow() (list []*Listener) {
 	if q.reached.end-q.oldest <= Capacity {
 		return nil

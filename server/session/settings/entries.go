@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// entries are values, sorted by key. A list is never changed once it is made. Savepoints and Shared
-// rely on that: they hold the same list as the Set.
+// entries is a list of parameter values, sorted by key. A list is immutable, so savepoints and Shared can refer to
+// the same list as the Set without copying it.
 type entries []entry
 
-// entry is a value and where it comes from, in the words of pg_settings.source.
+// entry is a parameter's value and its source, as shown in pg_settings.source.
 type entry struct{ key, value, source string }
 
 func (e entries) find(key string) (int, bool) {
@@ -24,7 +24,7 @@ func (e entries) get(key string) (entry, bool) {
 	return e[i], true
 }
 
-// with returns a list in which a value is added or replaced.
+// with returns a copy of the list in which n is added, or replaces the entry with the same key.
 func (e entries) with(n entry) entries {
 	i, ok := e.find(n.key)
 	rest := e[i:]
@@ -34,7 +34,7 @@ func (e entries) with(n entry) entries {
 	return slices.Concat(e[:i], entries{n}, rest)
 }
 
-// without returns a list that lacks a key.
+// without returns the list without the entry for key. It does not modify e.
 func (e entries) without(key string) entries {
 	i, ok := e.find(key)
 	if !ok {
@@ -43,7 +43,7 @@ func (e entries) without(key string) entries {
 	return slices.Concat(e[:i], e[i+1:])
 }
 
-// changed returns a list with another value for a key, or without the key if value is nil.
+// changed returns the list with a new value for key, or without the key if value is nil. It does not modify e.
 func (e entries) changed(key string, value *entry) entries {
 	if value == nil {
 		return e.without(key)

@@ -13,13 +13,14 @@ type scale struct {
 	factor float64
 }
 
-// byteUnits and timeUnits are the units that values may be written in, largest first.
+// byteUnits and timeUnits list the units that values can use, largest first.
 var (
 	byteUnits = []scale{{"TB", 1 << 40}, {"GB", 1 << 30}, {"MB", 1 << 20}, {"kB", 1 << 10}, {"B", 1}}
 	timeUnits = []scale{{"d", 86400}, {"h", 3600}, {"min", 60}, {"s", 1}, {"ms", 1e-3}, {"us", 1e-6}}
 )
 
-// scales returns the units that a parameter's values may have, as multiples of its base unit.
+// scales returns the units allowed for a parameter, as multiples of its base unit. hint is the HINT for an invalid
+// unit.
 func scales(base string) (list []scale, hint string) {
 	factor := 0.0
 	switch base {
@@ -49,8 +50,8 @@ func scales(base string) (list []scale, hint string) {
 
 const space = " \t\n\v\f\r"
 
-// scanInteger reads a number as C's strtol does with base 0. If a fraction or an exponent follows,
-// it reads the whole as strtod does.
+// scanInteger parses a number like C's strtol with base 0. If a fraction or an exponent follows, it parses the
+// whole number like strtod instead.
 func scanInteger(s string) (f float64, rest string, ok bool) {
 	t := strings.TrimLeft(s, space)
 	end := 0
@@ -82,7 +83,7 @@ func outOfRange(err error) bool {
 	return ok && e.Err == strconv.ErrRange
 }
 
-// scanReal reads as C's strtod: the longest prefix that is a number.
+// scanReal parses the longest prefix of s that is a number, like C's strtod.
 func scanReal(s string) (f float64, rest string, ok bool) {
 	t := strings.TrimLeft(s, space)
 	end := 0
@@ -98,7 +99,7 @@ func scanReal(s string) (f float64, rest string, ok bool) {
 	return 0, s, false
 }
 
-// number converts a value to the base unit. If it can't, hint is the HINT for the error.
+// number parses a value and converts it to the base unit. If that fails, hint is the HINT for the error.
 func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 	scan := scanInteger
 	if p.kind == real {
@@ -114,7 +115,7 @@ func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 		for i, sc := range list {
 			if sc.name == rest {
 				f *= sc.factor
-				if i+1 < len(list) { // a fraction counts in the next smaller unit
+				if i+1 < len(list) { // Round a fractional value to a multiple of the next smaller unit.
 					f = math.RoundToEven(f/list[i+1].factor) * list[i+1].factor
 				}
 				found = true
@@ -150,7 +151,7 @@ func (p *parameter) checkNumber(value string) (string, error) {
 	return p.format(f), nil
 }
 
-// bare returns a number as text without a unit.
+// bare formats a number without a unit.
 func (p *parameter) bare(f float64) string {
 	if p.kind == integer {
 		return strconv.FormatInt(int64(f), 10)
@@ -158,7 +159,7 @@ func (p *parameter) bare(f float64) string {
 	return strconv.FormatFloat(f, 'g', 6, 64)
 }
 
-// format writes a number in the largest unit in which it is a whole one.
+// format formats a number in the largest unit in which it is an integer.
 func (p *parameter) format(f float64) string {
 	if f <= 0 || p.unit == "" {
 		return p.bare(f)
@@ -174,7 +175,7 @@ func (p *parameter) format(f float64) string {
 	return p.bare(f)
 }
 
-// raw returns a value in the base unit and without it, as pg_settings shows it.
+// raw converts a value to the base unit and omits the unit, as pg_settings.setting does.
 func (p *parameter) raw(value string) string {
 	if p.unit == "" || value == "" {
 		return value

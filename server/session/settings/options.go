@@ -6,11 +6,11 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Parameter is a parameter's name with a value for the start of a session.
+// Parameter is a parameter's name and its initial value for a session.
 type Parameter struct{ Name, Value string }
 
-// ParseOptions reads the start-up parameter "options" (PGOPTIONS). It has switches of PostgreSQL's
-// server. Those that set parameters are allowed: -c name=value and --name=value.
+// ParseOptions parses the "options" startup parameter (PGOPTIONS), which contains command-line switches for the
+// PostgreSQL server. Only -c name=value and --name=value are accepted.
 func ParseOptions(options string) ([]Parameter, error) {
 	var parameters []Parameter
 	words := splitOptions(options)
@@ -31,13 +31,13 @@ func ParseOptions(options string) ([]Parameter, error) {
 		case !assigned:
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "-c %s requires a value", assignment)
 		}
-		// In a switch a dash stands for an underscore.
+		// In a switch, a hyphen in the name is equivalent to an underscore.
 		parameters = append(parameters, Parameter{strings.ReplaceAll(name, "-", "_"), value})
 	}
 	return parameters, nil
 }
 
-// splitOptions splits at white space. A backslash makes the next byte a part of the word.
+// splitOptions splits s at white space. A backslash escapes the next byte.
 func splitOptions(s string) []string {
 	var words []string
 	var word strings.Builder

@@ -19,8 +19,7 @@ const (
 
 var kinds = map[string]kind{"string": text, "bool": boolean, "enum": enum, "integer": integer, "real": real}
 
-// gucContext tells who may change a parameter, and when. Its values are those of
-// pg_settings.context.
+// gucContext determines who can change a parameter, and when. Its values are those of pg_settings.context.
 type gucContext string
 
 const (
@@ -33,42 +32,42 @@ const (
 	internal         gucContext = "internal"
 )
 
-// parameter describes a run-time parameter: a row of pg_settings, and what that does not tell.
+// parameter describes a run-time parameter. It holds the columns of pg_settings and some additional properties.
 type parameter struct {
-	key         string // Name in lower case
-	Name        string // as PostgreSQL spells it
-	Default     string // as SHOW prints it
-	bootValue   string // the default in the source of PostgreSQL, in the base unit
+	key         string // Name in lower case.
+	Name        string // Name as PostgreSQL spells it.
+	Default     string // Default value, as SHOW prints it.
+	bootValue   string // PostgreSQL's compiled-in default, in the base unit.
 	Description string
-	extra       string // longer description
+	extra       string // Additional description (extra_desc).
 	category    string
 
 	kind             kind
 	context          gucContext
-	values           []string // enum
+	values           []string // Allowed values of an enum parameter.
 	minText, maxText string
 	min, max         float64
-	unit             string // base unit: ms, s, min, B, kB, 8kB, MB
-	restricted       bool   // only superusers and pg_read_all_settings may look at it
+	unit             string // Base unit: ms, s, min, B, kB, 8kB or MB.
+	restricted       bool   // Only superusers and members of pg_read_all_settings can read the value.
 
-	// What follows is in no table of PostgreSQL's.
-	aliases    map[string]string // enum: further spellings, and what they mean
-	only       string            // the one value that seqd serves; "": it serves all
-	list       bool              // SET takes several values
-	quoted     bool              // the several values are names, which may have to be quoted
-	special    hook              // a check of its own; nil: it has none
-	report     bool              // sent as ParameterStatus
-	unlisted   bool              // not in SHOW ALL nor pg_settings
+	// The remaining fields are not columns of pg_settings.
+	aliases    map[string]string // Alternative spellings of enum values, mapped to the canonical value.
+	only       string            // The only value that seqd supports, or "" if it supports all.
+	list       bool              // SET accepts a list of values.
+	quoted     bool              // The list elements are identifiers, which may need quoting.
+	special    hook              // Parameter-specific check, or nil.
+	report     bool              // Changes are sent to the client in ParameterStatus.
+	unlisted   bool              // Omitted from SHOW ALL and pg_settings.
 	noResetAll bool
 }
 
-// ServerVersion is the PostgreSQL version that seqd behaves as. Clients choose their queries by it.
+// ServerVersion is the PostgreSQL version that seqd emulates. Clients use it to decide which queries to send.
 const (
 	ServerVersion    = "15.18"
 	ServerVersionNum = "150018"
 )
 
-// parametersTSV are the rows of pg_settings of a new PostgreSQL 15: see record_test.go.
+// parametersTSV holds the rows of pg_settings from a fresh PostgreSQL 15 installation. See record_test.go.
 //
 //go:embed parameters.tsv
 var parametersTSV string
@@ -103,7 +102,7 @@ func init() {
 		parameters[p.key] = p
 	}
 	for key, p := range parameters {
-		p.min, _ = strconv.ParseFloat(p.minText, 64) // texts have no bounds
+		p.min, _ = strconv.ParseFloat(p.minText, 64) // Non-numeric parameters have no bounds, so ignore errors.
 		p.max, _ = strconv.ParseFloat(p.maxText, 64)
 		p.complete()
 		sortedKeys = append(sortedKeys, key)
@@ -115,7 +114,7 @@ func init() {
 	slices.Sort(reportedNames)
 }
 
-// complete fills in what pg_settings does not tell.
+// complete fills in the properties that pg_settings does not provide.
 func (p *parameter) complete() {
 	p.special = hooks[p.key]
 	p.only = served[p.key]
@@ -130,7 +129,7 @@ func (p *parameter) complete() {
 	}
 }
 
-// unlisted are the parameters that pg_settings leaves out.
+// unlisted holds the parameters that do not appear in pg_settings.
 var unlisted = []parameter{
 	{Name: "default_with_oids", Default: "off", kind: boolean, context: user, Description: "WITH OIDS is no longer supported; this can only be false."},
 	{Name: "is_superuser", Default: "on", kind: boolean, context: internal, Description: "Shows whether the current user is a superuser."},
@@ -138,11 +137,12 @@ var unlisted = []parameter{
 	{Name: "seed", Default: "unavailable", kind: real, context: user, minText: "-1", maxText: "1", noResetAll: true, Description: "Sets the seed for random-number generation."},
 	{Name: "session_authorization", context: user, noResetAll: true, Description: "Sets the session user name."},
 	{Name: "ssl_renegotiation_limit", Default: "0", kind: integer, minText: "0", maxText: "0", context: user, Description: "SSL renegotiation is no longer supported; this can only be 0."},
-	// PostgreSQL 17 has this one, and its dumps begin by setting it to 0.
+	// This parameter is from PostgreSQL 17, whose dumps start by setting it to 0.
 	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "0", context: user, Description: "Sets the maximum allowed duration of any transaction; seqd sets no limit."},
 }
 
-// own are seqd's own parameters. Their names have a prefix, as those of an extension have.
+// own holds the parameters that are specific to seqd. Their names have a prefix, like the parameters of an
+// extension.
 var own = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
 		Description: "Sets how old the catalog may be that a node without contact to the leader answers from.",
@@ -152,44 +152,44 @@ var own = []parameter{
 		extra:       "More wait. 0 sets no limit."},
 }
 
-// reported are the parameters that PostgreSQL tells clients of (GUC_REPORT).
+// reported lists the parameters that PostgreSQL reports to clients in ParameterStatus (GUC_REPORT).
 var reported = []string{
 	"application_name", "client_encoding", "datestyle", "default_transaction_read_only", "in_hot_standby",
 	"integer_datetimes", "intervalstyle", "is_superuser", "server_encoding", "server_version",
 	"session_authorization", "standard_conforming_strings", "timezone",
 }
 
-// nameLists and wordLists are the parameters of several values (GUC_LIST_INPUT),
-// with and without GUC_LIST_QUOTE.
+// nameLists and wordLists are the parameters that accept a list (GUC_LIST_INPUT). Only those in nameLists have
+// GUC_LIST_QUOTE.
 var (
 	nameLists = []string{"local_preload_libraries", "search_path", "session_preload_libraries", "shared_preload_libraries", "temp_tablespaces"}
 	wordLists = []string{"datestyle", "debug_io_direct", "listen_addresses", "log_destination", "restrict_nonsystem_relation_kind",
 		"synchronous_standby_names", "unix_socket_directories", "wal_consistency_checking"}
 )
 
-// ownDefaults are the defaults that differ from those of a new PostgreSQL.
+// ownDefaults holds the defaults that differ from PostgreSQL's.
 var ownDefaults = map[string]string{
 	"port":               "5433",
 	"server_version":     ServerVersion,
 	"server_version_num": ServerVersionNum,
 	"timezone":           "UTC",
-	// These four are those of protocol/wire/keepalive.go.
+	// These four values must match protocol/wire/keepalive.go.
 	"tcp_keepalives_count":    "6",
 	"tcp_keepalives_idle":     "60",
 	"tcp_keepalives_interval": "10",
 	"tcp_user_timeout":        "120000",
 }
 
-// served are parameters with only one value that seqd follows. It refuses the others, which would
-// have to change what it does.
+// onlySupported holds the parameters for which seqd supports just one value. Other values are rejected, because
+// seqd does not implement the behavior that they select.
 var served = map[string]string{
 	"array_nulls":           "on",
 	"exit_on_error":         "off",
 	"transform_null_equals": "off",
 }
 
-// enumAliases returns the spellings that PostgreSQL takes and does not list, with the values that
-// they mean.
+// enumAliases returns the spellings that PostgreSQL accepts for an enum parameter but does not list, mapped to
+// their canonical values.
 func enumAliases(p *parameter) map[string]string {
 	aliases := map[string]string{}
 	if slices.Contains(p.values, "off") {
@@ -206,8 +206,8 @@ func enumAliases(p *parameter) map[string]string {
 	return aliases
 }
 
-// IsList tells whether SET takes several values for a parameter, and whether they are names, which
-// may have to be quoted.
+// IsList reports whether SET accepts a list of values for a parameter, and whether the elements are identifiers
+// that may need quoting.
 func IsList(name string) (list, quoted bool) {
 	p := parameters[strings.ToLower(name)]
 	return p != nil && p.list, p != nil && p.quoted

@@ -1,17 +1,16 @@
 package settings
 
-// Row is a row of pg_settings. MinVal, MaxVal and EnumVals are empty where they are
-// NULL there, and so are Unit and Extra.
+// Row is a row of pg_settings. An empty Unit, Extra, MinVal, MaxVal or EnumVals represents NULL.
 type Row struct {
 	Name, Value, Unit, Category, Description, Extra string
 	Context, Type, Source                           string
 	MinVal, MaxVal                                  string
 	EnumVals                                        []string
 	BootVal, ResetVal                               string
-	Shown                                           string // as SHOW prints it
+	Shown                                           string // The value as SHOW prints it.
 }
 
-// All returns the parameters that SHOW ALL and pg_settings list, by name.
+// All returns the parameters that SHOW ALL and pg_settings list, sorted by name.
 func (s *Set) All() []Row {
 	rows := make([]Row, 0, len(sortedKeys))
 	for _, key := range sortedKeys {

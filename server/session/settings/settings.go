@@ -1,5 +1,5 @@
-// Package settings holds the run-time parameters (PostgreSQL's GUC) of one
-// session: which exist, which values they take, and how SET follows transactions.
+// Package settings manages a session's run-time parameters (GUCs in PostgreSQL). It defines the parameters,
+// validates their values, and implements the transactional behavior of SET.
 package settings
 
 import (
@@ -9,46 +9,47 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Set has the parameters of one session. It stores only values that differ from the built-in
-// default, so that an idle session costs next to nothing. Only one goroutine may use it.
+// Set holds the parameters of one session. It stores only the values that have been assigned, so an idle session
+// uses very little memory. It is not safe for concurrent use.
 type Set struct {
-	base   entries           // the session's defaults, to which RESET goes back
-	values entries           // what the session has changed since
-	facts  map[string]string // see SetFact; nil: none
+	base   entries           // The session's defaults, which RESET restores.
+	values entries           // Values assigned by SET, which override base.
+	facts  map[string]string // Values from SetFact; nil if there are none.
 
-	// ReadsAll tells whether the session may look at settings that not everybody may see.
+	// ReadsAll reports whether the session may read restricted settings. If it is nil, only superusers can.
 	ReadsAll func() bool
 
-	// inTransaction tells that the transaction has changed a setting. Then onAbort and onCommit are
-	// the values that an abort and a commit leave. SET is in onCommit alone, SET LOCAL in neither.
+	// inTransaction is true if the current transaction has changed a setting. In that case, onAbort and onCommit
+	// are the lists that replace values on abort and on commit. SET also updates onCommit, whereas SET LOCAL
+	// updates neither.
 	onAbort, onCommit entries
 	inTransaction     bool
 
-	// placeholders are the parameters with a dot that the session has named and nobody knows, as it
-	// spelled them. They remain after their transaction, with an empty value.
+	// placeholders maps the key of each custom parameter that the session has used to its original spelling. A
+	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
 	placeholders map[string]string
 
-	reported        []string // the values that the client was told, in the order of reportedNames; nil: none yet
-	reportedShared  bool     // other sets have the same list, so tell must copy it
+	reported        []string // Values last sent to the client, in the order of reportedNames; nil if none were sent.
+	reportedShared  bool     // reported is shared with other sets, so setReported must copy it.
 	reportedVersion uint64
 
 	version uint64
 }
 
-// Version returns a number that changes with every value. Callers keep what they have derived from
-// values as long as it is the same.
+// Version returns a number that changes whenever any value changes. Callers use it to invalidate data derived from
+// the settings.
 func (s *Set) Version() uint64 { return s.version }
 
-// New returns a set in which everything has its default.
+// New returns a set in which every parameter has its default value.
 func New() *Set { return &Set{version: 1} }
 
-// setBase makes a value the session's default, and puts it in force.
+// setBase makes a value both the session's default and the current value.
 func (s *Set) setBase(e entry) {
 	s.base, s.values = s.base.with(e), s.values.without(e.key)
 	s.version++
 }
 
-// inForce returns the value of a parameter, or false if it has its built-in default.
+// lookup returns a parameter's current entry, or false if the parameter has its built-in default.
 func (s *Set) inForce(key string) (entry, bool) {
 	if e, ok := s.values.get(key); ok {
 		return e, true
@@ -56,10 +57,10 @@ func (s *Set) inForce(key string) (entry, bool) {
 	return s.base.get(key)
 }
 
-// superuser tells whether the session may set and see everything.
+// superuser reports whether is_superuser is on.
 func (s *Set) superuser() bool { return s.Bool("is_superuser") }
 
-// readsAll tells whether the session may look at all settings.
+// readsAll reports whether the session may read restricted settings.
 func (s *Set) readsAll() bool {
 	if s.ReadsAll == nil {
 		return s.superuser()
@@ -67,8 +68,7 @@ func (s *Set) readsAll() bool {
 	return s.ReadsAll()
 }
 
-// SetBase assigns a parameter as the start-up packet does: it becomes the
-// session's default.
+// SetBase assigns a value from the startup packet, which becomes the session's default.
 func (s *Set) SetBase(name, value string) error { return s.setAtStart(name, value, "client") }
 
 func (s *Set) setAtStart(name, value, source string) error {
@@ -81,7 +81,8 @@ func (s *Set) setAtStart(name, value, source string) error {
 	return nil
 }
 
-// admit finds a parameter, and checks that it may change and to what.
+// validate looks up a parameter, checks that the session may change it, and returns it with the canonical form of
+// value.
 func (s *Set) admit(name, value string, from origin) (*parameter, string, error) {
 	p, err := find(name)
 	if err != nil {
@@ -95,7 +96,7 @@ func (s *Set) admit(name, value string, from origin) (*parameter, string, error)
 	return p, value, err
 }
 
-// name remembers a placeholder.
+// addPlaceholder defines a placeholder for p if it is a custom parameter.
 func (s *Set) name(p *parameter) {
 	if _, known := parameters[p.key]; known {
 		return
@@ -108,14 +109,13 @@ func (s *Set) name(p *parameter) {
 	}
 }
 
-// SetServer assigns a parameter as the server's configuration does: the client may
-// choose another value.
+// SetServer assigns a default from the server's configuration. The client can override it.
 func (s *Set) SetServer(name, value string) error {
 	return s.setAtStart(name, value, "configuration file")
 }
 
-// SetStored assigns a value that ALTER ROLE or ALTER DATABASE has stored. It checks no rights:
-// those statements have done so. The client may choose another value.
+// SetStored assigns a default that ALTER ROLE or ALTER DATABASE has stored. It does not check privileges, because
+// those statements already did. The client can override the value.
 func (s *Set) SetStored(name, value, source string) error {
 	p, err := find(name)
 	if err == nil {
@@ -133,9 +133,8 @@ func (s *Set) SetStored(name, value, source string) error {
 	return nil
 }
 
-// Storable checks whether ALTER ROLE and ALTER DATABASE may store a parameter. It returns the name
-// as PostgreSQL spells it. The value is stored as it was written. check is false for RESET, which
-// has no value to check.
+// Storable checks that ALTER ROLE or ALTER DATABASE may store a parameter, and returns its canonical name. The
+// caller stores the value as it was written. check is false for RESET, which has no value to validate.
 func (s *Set) Storable(name, value string, check bool) (string, error) {
 	p, err := find(name)
 	if err != nil {
@@ -155,13 +154,13 @@ func (s *Set) Storable(name, value string, check bool) (string, error) {
 	return p.Name, err
 }
 
-// SetInternal sets a parameter that only the server itself may change.
+// SetInternal sets a parameter that only the server can change.
 func (s *Set) SetInternal(name, value string) {
 	s.setBase(entry{name, value, "override"})
 }
 
-// SetFact sets a parameter that tells something about the server, which no transaction can undo.
-// Report leaves out what was set before its first call.
+// SetFact sets a parameter that describes the server's state, such as in_hot_standby. A rollback does not undo the
+// change. A value that is set before the first call of Report is not reported to the client.
 func (s *Set) SetFact(key, value string) {
 	if s.facts == nil {
 		s.facts = map[string]string{}
@@ -174,15 +173,15 @@ func (s *Set) SetFact(key, value string) {
 	}
 }
 
-// untold stands in reported for a parameter that the client was not told of. No parameter can have
-// this value.
+// notReported marks the elements of Set.reported that have not been sent to the client. No parameter can have this
+// value.
 const untold = "\x00"
 
 func (s *Set) toldNothing() {
 	s.reported, s.reportedShared = slices.Repeat([]string{untold}, len(reportedNames)), false
 }
 
-// Get returns a parameter as SHOW prints it.
+// Get returns a parameter's value as SHOW prints it, and reports whether the parameter exists.
 func (s *Set) Get(name string) (string, bool) {
 	key := strings.ToLower(name)
 	if e, ok := s.inForce(key); ok {
@@ -202,8 +201,8 @@ func errUnknown(name string) error {
 	return sqlstate.Errorf(sqlstate.UndefinedObject, "unrecognized configuration parameter \"%s\"", name)
 }
 
-// Show returns a parameter for SHOW and current_setting, and its name as PostgreSQL spells it. For
-// an unknown one the error is 42704.
+// Show returns a parameter's canonical name and its value, for SHOW and current_setting. It returns 42704
+// (undefined_object) for an unknown parameter.
 func (s *Set) Show(name string) (column, value string, err error) {
 	key := strings.ToLower(name)
 	value, ok := s.Get(key)
@@ -221,7 +220,7 @@ func (s *Set) Show(name string) (column, value string, err error) {
 	return p.Name, value, nil
 }
 
-// Assign is SET and SET LOCAL. It returns the value as SHOW will print it.
+// Assign implements SET and SET LOCAL. It returns the new value as SHOW prints it.
 func (s *Set) Assign(name, value string, local bool) (string, error) {
 	p, value, err := s.admit(name, value, bySession)
 	if err != nil {
@@ -232,7 +231,7 @@ func (s *Set) Assign(name, value string, local bool) (string, error) {
 	return value, nil
 }
 
-// Reset is RESET name and SET name TO DEFAULT.
+// Reset implements RESET name and SET name TO DEFAULT.
 func (s *Set) Reset(name string, local bool) error {
 	p, err := find(name)
 	if err != nil {
@@ -246,8 +245,8 @@ func (s *Set) Reset(name string, local bool) error {
 	return nil
 }
 
-// ResetAll is RESET ALL. It keeps parameters that the session may not change now, and those that
-// RESET ALL leaves out.
+// ResetAll implements RESET ALL. It skips the parameters that are marked noResetAll, and those that the session may
+// not change.
 func (s *Set) ResetAll() {
 	for _, e := range s.values {
 		if p, ok := parameters[e.key]; ok && (p.noResetAll || p.changeable(bySession, s.superuser()) != nil) {
@@ -257,7 +256,7 @@ func (s *Set) ResetAll() {
 	}
 }
 
-// store changes a value. If value is nil, the parameter gets the session's default.
+// store changes a parameter within the current transaction. A nil value restores the session's default.
 func (s *Set) store(key string, value *entry, local bool) {
 	s.version++
 	if !s.inTransaction {
@@ -270,10 +269,10 @@ func (s *Set) store(key string, value *entry, local bool) {
 	}
 }
 
-// Commit ends a transaction: SET LOCAL is forgotten.
+// Commit ends a transaction, keeping the effects of SET and undoing those of SET LOCAL.
 func (s *Set) Commit() { s.end(s.onCommit) }
 
-// Abort ends a transaction: every SET in it is undone.
+// Abort ends a transaction, undoing all of its changes.
 func (s *Set) Abort() { s.end(s.onAbort) }
 
 func (s *Set) end(values entries) {
@@ -283,16 +282,16 @@ func (s *Set) end(values entries) {
 	}
 }
 
-// Savepoint has the values to which RollbackTo goes back.
+// Savepoint holds the values that RollbackTo restores.
 type Savepoint struct {
 	values, onCommit entries
 	inTransaction    bool
 }
 
-// Savepoint remembers the current values.
+// Savepoint captures the current values.
 func (s *Set) Savepoint() Savepoint { return Savepoint{s.values, s.onCommit, s.inTransaction} }
 
-// RollbackTo goes back to a savepoint of the same transaction.
+// RollbackTo restores the values from a savepoint of the current transaction.
 func (s *Set) RollbackTo(p Savepoint) {
 	s.version++
 	s.values = p.values
@@ -303,8 +302,8 @@ func (s *Set) RollbackTo(p Savepoint) {
 	}
 }
 
-// Report calls send for every reported parameter whose value the client does not
-// know yet, in PostgreSQL's order.
+// Report calls send for each reported parameter whose current value has not been sent to the client yet. It uses
+// the same order as PostgreSQL.
 func (s *Set) Report(send func(name, value string)) {
 	if s.reportedVersion == s.version {
 		return
@@ -323,23 +322,23 @@ func (s *Set) Report(send func(name, value string)) {
 	}
 }
 
-// Bool reads a Boolean parameter.
+// Bool returns the value of a Boolean parameter.
 func (s *Set) Bool(key string) bool {
 	v, _ := s.Get(key)
 	return v == "on"
 }
 
-// Number reads a parameter that is an integer, in its base unit.
+// Number returns the value of an integer parameter, in its base unit.
 func (s *Set) Number(key string) int64 {
 	v, ok := s.Get(key)
 	if !ok || v == "0" {
 		return 0
 	}
-	n, _, _ := parameters[key].number(v) // stored values are valid
+	n, _, _ := parameters[key].number(v) // Stored values have already been validated.
 	return int64(n)
 }
 
-// Override returns the value of a parameter, or false if it has its built-in default.
+// Override returns a parameter's value, or false if the parameter has its built-in default.
 func (s *Set) Override(key string) (string, bool) {
 	e, ok := s.inForce(key)
 	return e.value, ok

@@ -6,19 +6,20 @@ import (
 	"sync"
 )
 
-// sharedMax is how many different lists a Shared keeps.
+// sharedMax is the number of distinct lists above which a Shared is cleared.
 const sharedMax = 256
 
-// Shared lets sets with equal lists share the memory for them. The connections of an application
-// mostly begin with the same settings. The zero value is ready for use, by several goroutines.
+// Shared interns the lists in a Set, so that sessions with identical settings share their memory. Most connections
+// of an application start with the same settings. The zero value is ready to use, and it is safe for concurrent
+// use.
 type Shared struct {
 	mu      sync.Mutex
 	entries map[string]entries
 	told    map[string][]string
-	key     bytes.Buffer // is used again for each list
+	key     bytes.Buffer // Scratch buffer for building map keys.
 }
 
-// Share replaces the lists of the set by equal ones that other sets have. It only saves memory.
+// Share replaces the set's lists with identical interned ones to save memory. It does not change any value.
 func (s *Set) Share(with *Shared) {
 	with.mu.Lock()
 	defer with.mu.Unlock()
@@ -38,8 +39,8 @@ func (s *Set) Share(with *Shared) {
 	s.reportedShared = true
 }
 
-// shared returns the known list that is equal to list, or makes list known. add writes an element
-// as a part of the key by which lists are compared.
+// shared returns the interned list that equals list, and interns list if there is none. add appends one element to
+// the map key that identifies the list.
 func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
@@ -56,7 +57,7 @@ func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add fu
 	return found
 }
 
-// tell notes the value of a reported parameter that the client was told.
+// setReported records that value was sent to the client for reportedNames[i].
 func (s *Set) tell(i int, value string) {
 	if s.reportedShared {
 		s.reported, s.reportedShared = slices.Clone(s.reported), false
