@@ -23,7 +23,7 @@ type auditNotes struct {
 	positions map[engine.OID]sequence.State
 }
 
-func (n *auditNotes) actedAs(role string) {
+func (n *auditNotes) noteRole(role string) {
 	if !slices.Contains(n.roles, role) {
 		n.roles = append(n.roles, role)
 	}
@@ -31,7 +31,7 @@ func (n *auditNotes) actedAs(role string) {
 
 // notePosition records the position of a sequence that the transaction has locked. Later calls for the same
 // sequence are ignored.
-func (n *auditNotes) stood(oid engine.OID, s sequence.State) {
+func (n *auditNotes) notePosition(oid engine.OID, s sequence.State) {
 	if _, ok := n.positions[oid]; ok {
 		return // Any later change was made by this transaction.
 	}
@@ -42,7 +42,7 @@ func (n *auditNotes) stood(oid engine.OID, s sequence.State) {
 }
 
 // actor returns the identity under which the audit log records the session's current action.
-func (s *view) actor(role string) audit.Actor {
+func (s *state) actor(role string) audit.Actor {
 	login := s.user.Name
 	if now, ok := s.backend.Catalog().RoleByOID(s.user.OID); ok {
 		login = now.Name
@@ -50,7 +50,7 @@ func (s *view) actor(role string) audit.Actor {
 	return audit.Actor{Role: role, SessionRole: s.sessionRole().Name, Login: login, Database: s.dbName, Address: s.address, PID: s.pid}
 }
 
-func (s *view) record(list iter.Seq[changes.Change], role string, err error) {
+func (s *state) record(list iter.Seq[changes.Change], role string, err error) {
 	var details []slog.Attr
 	if err != nil {
 		details = append(details, slog.String("outcome", "unknown"))
@@ -63,12 +63,12 @@ func (s *view) record(list iter.Seq[changes.Change], role string, err error) {
 
 // auditable reports whether a change that returned err must be written to the audit log. That is the case if the
 // change committed or its outcome is unknown.
-func (s *view) auditable(err error) bool {
+func (s *state) auditable(err error) bool {
 	return s.audit != nil && sqlstate.OutcomeOf(err) != sqlstate.NotCommitted
 }
 
 // auditCommit writes a transaction's changes to the audit log. err is the result of the commit.
-func (s *view) auditCommit(base, after *engine.Catalog, c *engine.Commit, err error) {
+func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err error) {
 	if c == nil || !s.auditable(err) {
 		return
 	}
@@ -77,7 +77,7 @@ func (s *view) auditCommit(base, after *engine.Catalog, c *engine.Commit, err er
 }
 
 // auditSetVal writes a setval to the audit log if it moved the sequence backward, or may have.
-func (s *view) auditSetVal(m *sequenceMemory, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
+func (s *state) auditSetVal(m *sequenceEntry, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
 	if !s.auditable(err) {
 		return
 	}
@@ -94,7 +94,7 @@ func (s *view) auditSetVal(m *sequenceMemory, seq *engine.Sequence, epoch uint64
 
 // auditDatabase writes CREATE DATABASE or DROP DATABASE to the audit log. These statements are not part of a
 // transaction, so auditCommit does not see them.
-func (s *view) auditDatabase(action string, info *engine.DatabaseInfo, err error) {
+func (s *state) auditDatabase(action string, info *engine.DatabaseInfo, err error) {
 	if s.auditable(err) {
 		s.record(slices.Values([]changes.Change{changes.OfDatabase(action, s.catalog(), info)}), s.currentRole().Name, err)
 	}

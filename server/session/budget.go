@@ -13,59 +13,59 @@ import (
 func (e evaluator) Budget() *budget.Node { return e.s.budget }
 
 // Turn implements query.Session.
-func (e evaluator) Turn() *budget.Turn { return e.s.ownTurn() }
+func (e evaluator) Turn() *budget.Turn { return e.s.timeSlice() }
 
 // timeSlice returns the session's CPU time slice, which it creates on first use.
-func (s *view) ownTurn() *budget.Turn {
-	if s.turn == nil {
-		s.turn = s.budget.NewTurn(s.interrupt.Done)
+func (s *state) timeSlice() *budget.Turn {
+	if s.slice == nil {
+		s.slice = s.budget.NewTurn(s.interrupt.Done)
 	}
-	return s.turn
+	return s.slice
 }
 
 // yieldCPU gives up the session's time slice, so that another long-running statement can run. It must be called
 // before any operation that may wait for other sessions, because they may need the time slice to finish.
-func (s *view) stepAside() { s.turn.Leave() }
+func (s *state) yieldCPU() { s.slice.Leave() }
 
 // syntaxTreeSize estimates the size in bytes of the syntax tree for a SQL text of the given length. If the tokens
 // are very short, the tree is many times larger than the text.
-func treeOf(bytes int) int64 { return int64(bytes + min(26*bytes, 48<<20)) }
+func syntaxTreeSize(bytes int) int64 { return int64(bytes + min(26*bytes, 48<<20)) }
 
 // longStatement is the length of SQL text, in bytes, at which parsing starts to take noticeable time.
 const longStatement = 32 << 10
 
 // admitText is called before SQL text of the given length is parsed. For long text, it waits for a CPU time slice,
 // and returns an error if the syntax tree would exceed the memory budget.
-func (s *view) admitText(bytes int) error {
+func (s *state) admitText(bytes int) error {
 	if bytes < longStatement {
 		return nil
 	}
-	s.ownTurn().Enter()
+	s.timeSlice().Enter()
 	if cause := s.interrupt.pending(); cause != nil {
 		return cause
 	}
-	return s.budget.Open().Room(treeOf(bytes))
+	return s.budget.Open().Room(syntaxTreeSize(bytes))
 }
 
 // disconnectCheckInterval is the interval between calls of terminateDisconnected. It is also how long a statement
 // must have run before its connection is checked.
-const goneCheck = 400 * time.Millisecond
+const disconnectCheckInterval = 400 * time.Millisecond
 
 // terminateDisconnected terminates each session whose client has disconnected while a statement that started before
 // the given time is still running. The result cannot be delivered, and the statement may hold locks that other
 // sessions need.
-func (d *Directory) endForsaken(before time.Time) {
+func (d *Directory) terminateDisconnected(before time.Time) {
 	var long []*Session
 	d.mu.Lock()
 	for _, s := range d.sessions {
-		if s.activity.runsSince(before.UnixMicro()) {
+		if s.activity.runningSince(before.UnixMicro()) {
 			long = append(long, s)
 		}
 	}
 	d.mu.Unlock()
 	for _, s := range long {
 		if c, ok := s.conn.(interface{ PeerGone() bool }); ok && c.PeerGone() {
-			s.Terminate(sqlstate.From(errNobodyReads()))
+			s.Terminate(sqlstate.From(errClientGone()))
 		}
 	}
 }

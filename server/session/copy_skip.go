@@ -11,7 +11,7 @@ type skippedRows struct {
 
 // hasCorruptEndMarker scans the next chunk of data and reports whether a line starts with the end marker but has
 // more characters after it.
-func (r *skippedRows) hideEnd(data []byte) bool {
+func (r *skippedRows) hasCorruptEndMarker(data []byte) bool {
 	r.text = append(r.text, data...)
 	found := false
 	for rest := r.text; !found; {

@@ -18,7 +18,7 @@ func TestHiddenEndOfCopy(t *testing.T) {
 		var r skippedRows
 		hidden := false
 		for _, m := range c.messages {
-			hidden = r.hideEnd([]byte(m)) || hidden
+			hidden = r.hasCorruptEndMarker([]byte(m)) || hidden
 		}
 		if hidden != c.hidden {
 			t.Errorf("%q: %v", c.messages, hidden)

@@ -11,11 +11,11 @@ import (
 // databaseInUseTimeout is how long a statement that needs exclusive use of a database waits for other sessions to
 // leave it, as in PostgreSQL's CountOtherDBBackends. The wait is needed because a session can briefly outlive its
 // client's connection.
-const occupiedWait = 5 * time.Second
+const databaseInUseTimeout = 5 * time.Second
 
 // checkDatabaseNotInUse returns an error if other sessions on this node are still connected to the database after
 // databaseInUseTimeout. format is the error message, with %s for the database name.
-func (s *view) inUse(database engine.OID, format, name string) error {
+func (s *state) checkDatabaseNotInUse(database engine.OID, format, name string) error {
 	n, err := s.session.awaitAlone(database)
 	if err != nil || n == 0 {
 		return err
@@ -36,7 +36,7 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 			return 0, nil
 		}
 		if over == nil {
-			timer := time.NewTimer(occupiedWait)
+			timer := time.NewTimer(databaseInUseTimeout)
 			defer timer.Stop()
 			over = timer.C
 		}
@@ -45,7 +45,7 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 		case <-over:
 			return n, nil
 		case <-s.interrupt.Done():
-			return n, s.explain(s.interrupt.Err())
+			return n, s.clientError(s.interrupt.Err())
 		}
 	}
 }

@@ -51,12 +51,12 @@ var omittable = []sqlstate.Code{
 }
 
 // restoringDump reports whether the session is in restore mode.
-func (s *view) loading() bool { return s.inForce().loading }
+func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
 
 // omit suppresses err if the session is restoring a dump and the error is omittable. The first omission of each
 // kind sends a warning to the client. In all other cases omit returns err.
-func (s *view) leaveOut(what ddl.Omission, err error) error {
-	if err == nil || !s.loading() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
+func (s *state) omit(what ddl.Omission, err error) error {
+	if err == nil || !s.restoringDump() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
 		return err
 	}
 	if s.omitted == nil {
@@ -84,16 +84,16 @@ func omissionOf(err error) ddl.Omission {
 
 // runDDL executes a DDL statement. In restore mode, a statement that fails with an omittable error is skipped,
 // unless that would lose a sequence.
-func (s *view) loadDDL(stmt parser.Statement) (string, error) {
-	if !s.loading() || makesSequences(stmt) {
+func (s *state) runDDL(stmt parser.Statement) (string, error) {
+	if !s.restoringDump() || makesSequences(stmt) {
 		return ddl.Run(ddlSession{s}, stmt)
 	}
-	undo := s.bookmark()
+	undo := s.internalSavepoint()
 	tag, err := ddl.Run(ddlSession{s}, stmt)
 	if err == nil {
 		return tag, nil
 	}
-	if err := s.leaveOut(omissionOf(err), err); err != nil {
+	if err := s.omit(omissionOf(err), err); err != nil {
 		return "", err
 	}
 	undo()
@@ -117,7 +117,7 @@ func makesSequences(stmt parser.Statement) bool {
 
 // internalSavepoint returns a function that rolls back the changes that the transaction makes after this call, and
 // releases the table and row locks that it acquires.
-func (s *view) bookmark() (undo func()) {
+func (s *state) internalSavepoint() (undo func()) {
 	locks, overlay := s.locks.rows.count(), s.tx.overlay
 	var at *engine.Savepoint
 	if overlay != nil {
@@ -133,8 +133,8 @@ func (s *view) bookmark() (undo func()) {
 
 // omitStatement handles an unsupported statement. It skips the statement in restore mode, and returns an error
 // otherwise.
-func (s *view) leaveOutStatement(u *parser.UnservedStmt) (string, error) {
-	return ddl.Skipped, s.leaveOut(ddl.OmitStatement, ddl.Unserved(u.Tag))
+func (s *state) omitStatement(u *parser.UnservedStmt) (string, error) {
+	return ddl.Skipped, s.omit(ddl.OmitStatement, ddl.Unserved(u.Tag))
 }
 
 // logOmissions writes the number of omissions of each kind to the server log.

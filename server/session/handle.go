@@ -87,7 +87,7 @@ func (s *Session) step(f func() error) error {
 
 // recoverPanic runs f and converts a panic into a statement error. A bug then aborts only one transaction, and the
 // session continues.
-func (s *Session) contained(f func() error) (err error) {
+func (s *Session) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("panic in a statement", "pid", s.pid, "panic", p, "stack", string(debug.Stack()))
@@ -102,7 +102,7 @@ func (s *Session) contained(f func() error) (err error) {
 // full timeout, and an earlier statement may have changed the setting.
 func (s *Session) timeStatement() {
 	s.endTimeout()
-	if d := s.inForce().statementTimeout; d > 0 {
+	if d := s.cachedSettings().statementTimeout; d > 0 {
 		s.stopTimeout = s.interrupt.after(d,
 			sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to statement timeout"))
 	}
@@ -122,27 +122,27 @@ func (s *Session) guarded(f func() error) error {
 	s.statement, s.caughtUp = time.Now(), false
 	s.timeStatement()
 	defer s.endTimeout()
-	s.untold = nil
-	err := s.here()
+	s.noticeErr = nil
+	err := s.checkDatabaseExists()
 	if err == nil {
-		err = s.contained(f)
+		err = s.recoverPanic(f)
 	}
-	s.inForce() // Apply any change of client_encoding before the next message is decoded.
+	s.cachedSettings() // Apply any change of client_encoding before the next message is decoded.
 	s.freshness = unchecked
 	s.interrupt.end()
-	s.turn.Begin()
+	s.slice.Begin()
 	if err == nil {
 		return nil
 	}
-	e := s.explain(err)
+	e := s.clientError(err)
 	if e.Severity == sqlstate.SeverityFatal || s.interrupt.terminated() != nil {
 		return e
 	}
 	if e.Code == sqlstate.InternalError && e.Cause != nil {
 		s.log.Error("statement failed", "pid", s.pid, "error", e.Message, "cause", e.Cause)
 	}
-	s.directory.failed(s.database, e.Code)
-	_ = s.conn.SendError(s.named(e)) // SendError can fail only for notices.
+	s.directory.countError(s.database, e.Code)
+	_ = s.conn.SendError(s.withTypeNames(e)) // SendError can fail only for notices.
 	s.fail()
 	return nil
 }

@@ -8,25 +8,25 @@ import (
 
 // closedRetention is how long the identity of a closed session is kept. It must cover the few seconds until the
 // leader asks which client last allocated values.
-const endedFor = 10 * time.Second
+const closedRetention = 10 * time.Second
 
 // closedSessions keeps the identities of recently closed sessions that allocated sequence values.
-type ended struct {
+type closedSessions struct {
 	who   map[uint32]engine.Holder
-	order []endedSession // Oldest first.
+	order []closedSession // Oldest first.
 }
 
-type endedSession struct {
+type closedSession struct {
 	pid uint32
 	at  time.Time
 }
 
-func (e *ended) add(s *Session) {
-	if s.tally.values == 0 {
+func (e *closedSessions) add(s *Session) {
+	if s.counters.values == 0 {
 		return
 	}
 	now := time.Now()
-	for len(e.order) > 0 && now.Sub(e.order[0].at) > endedFor {
+	for len(e.order) > 0 && now.Sub(e.order[0].at) > closedRetention {
 		delete(e.who, e.order[0].pid)
 		e.order = e.order[1:]
 	}
@@ -34,7 +34,7 @@ func (e *ended) add(s *Session) {
 		e.who = map[uint32]engine.Holder{}
 	}
 	e.who[s.pid] = s.holder()
-	e.order = append(e.order, endedSession{s.pid, now})
+	e.order = append(e.order, closedSession{s.pid, now})
 }
 
 // holder returns the session's role, application name and client address, for display. It can be called from any
@@ -50,5 +50,5 @@ func (d *Directory) Holder(session uint32) engine.Holder {
 	if s := d.sessions[int32(session)]; s != nil {
 		return s.holder()
 	}
-	return d.ended.who[session]
+	return d.closed.who[session]
 }

@@ -18,21 +18,21 @@ type interrupt struct {
 
 	// generation is odd while a statement is running, and is different for each statement. Only the session's own
 	// goroutine changes it.
-	turn   atomic.Uint64
-	raised atomic.Bool // Whether cause is set; can be read without holding mu.
+	generation atomic.Uint64
+	raised     atomic.Bool // Whether cause is set; can be read without holding mu.
 
-	mu    sync.Mutex
-	cause *sqlstate.Error // Reason that the statement must stop, or nil.
-	of    uint64          // Generation of the statement that cause applies to.
-	fatal bool            // cause terminates the session and is never cleared.
-	done  chan struct{}   // Channel returned by Done, created on demand. It is closed when cause is set.
+	mu              sync.Mutex
+	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
+	causeGeneration uint64          // Generation of the statement that cause applies to.
+	fatal           bool            // cause terminates the session and is never cleared.
+	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when cause is set.
 }
 
 // begin arms the interrupt for a new statement. As in PostgreSQL, a cancel request that arrived too late for the
 // previous statement is ignored.
 func (i *interrupt) begin() {
-	t := i.turn.Load()
-	i.turn.Store(t + 1 + t&1)
+	t := i.generation.Load()
+	i.generation.Store(t + 1 + t&1)
 	if i.raised.Load() {
 		i.mu.Lock()
 		i.forgetOld()
@@ -42,14 +42,14 @@ func (i *interrupt) begin() {
 
 // end records that no statement is running.
 func (i *interrupt) end() {
-	t := i.turn.Load()
-	i.turn.Store(t + t&1)
+	t := i.generation.Load()
+	i.generation.Store(t + t&1)
 }
 
 // forgetOld clears a cause that belongs to an earlier statement. It keeps the cause of the statement that has just
 // ended, because guarded has yet to report it. The caller must hold mu.
 func (i *interrupt) forgetOld() {
-	if t := i.turn.Load(); i.cause != nil && !i.fatal && i.of != t && i.of+1 != t {
+	if t := i.generation.Load(); i.cause != nil && !i.fatal && i.causeGeneration != t && i.causeGeneration+1 != t {
 		i.forget()
 	}
 }
@@ -61,7 +61,7 @@ func (i *interrupt) forget() {
 
 func (i *interrupt) raise(cause *sqlstate.Error, of uint64) {
 	first := i.cause == nil
-	i.cause, i.of = cause, of
+	i.cause, i.causeGeneration = cause, of
 	i.raised.Store(true) // Set this before closing done, because waiters read the cause as soon as they wake.
 	if first && i.done != nil {
 		close(i.done)
@@ -73,7 +73,7 @@ func (i *interrupt) cancel(cause *sqlstate.Error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.forgetOld()
-	if t := i.turn.Load(); t%2 == 1 && i.cause == nil {
+	if t := i.generation.Load(); t%2 == 1 && i.cause == nil {
 		i.raise(cause, t)
 	}
 }
@@ -84,7 +84,7 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 	defer i.mu.Unlock()
 	if !i.fatal {
 		i.fatal = true
-		i.raise(cause, i.turn.Load())
+		i.raise(cause, i.generation.Load())
 	}
 }
 
@@ -127,7 +127,7 @@ func (i *interrupt) terminated() *sqlstate.Error {
 }
 
 // beforeWait must be called before the session blocks on anything other than its client.
-func (i *interrupt) waits() {
+func (i *interrupt) beforeWait() {
 	if i.onWait != nil {
 		i.onWait()
 	}
@@ -138,7 +138,7 @@ func (i *interrupt) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // Done implements context.Context.
 func (i *interrupt) Done() <-chan struct{} {
-	i.waits()
+	i.beforeWait()
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.forgetOld()

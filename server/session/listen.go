@@ -16,12 +16,12 @@ import (
 
 // listening holds a session's LISTEN subscriptions.
 type listening struct {
-	ears     *notify.Listener // Created by the session's first LISTEN.
+	listener *notify.Listener // Created by the session's first LISTEN.
 	channels []string         // Channel names, in subscription order.
 }
 
 // pendingAsync holds a transaction's uncommitted NOTIFY, LISTEN and UNLISTEN commands.
-type asynchronous struct {
+type pendingAsync struct {
 	sent  []engine.Notification
 	known map[engine.Notification]struct{} // The elements of sent, for deduplication; nil if it must be rebuilt.
 	size  int                              // Size of sent in bytes, limited to maxNotified.
@@ -46,15 +46,15 @@ const (
 )
 
 // notify implements NOTIFY and pg_notify. Identical notifications within a transaction are sent only once.
-func (s *view) notify(channel, payload string) error {
-	refused := func(what string) error { return sqlstate.New(sqlstate.InvalidParameterValue, what) }
+func (s *state) notify(channel, payload string) error {
+	reject := func(what string) error { return sqlstate.New(sqlstate.InvalidParameterValue, what) }
 	switch {
 	case channel == "":
-		return refused("channel name cannot be empty")
+		return reject("channel name cannot be empty")
 	case len(channel) > maxChannel:
-		return refused("channel name too long")
+		return reject("channel name too long")
 	case len(payload) > maxPayload:
-		return refused("payload string too long")
+		return reject("payload string too long")
 	}
 	a := &s.tx.async
 	if a.known == nil {
@@ -98,7 +98,7 @@ func (s *Session) listen(channel string, end bool) error {
 }
 
 // rollbackTo discards the commands issued after a savepoint.
-func (a *asynchronous) rollbackTo(p asyncSavepoint) {
+func (a *pendingAsync) rollbackTo(p asyncSavepoint) {
 	for _, n := range a.sent[p.sent:] {
 		a.size -= len(n.Channel) + len(n.Payload) + notifiedExtra
 	}
@@ -111,12 +111,12 @@ func (a *asynchronous) rollbackTo(p asyncSavepoint) {
 // asyncSavepoint records the lengths of a pendingAsync's lists at a savepoint.
 type asyncSavepoint struct{ sent, actions int }
 
-func (a *asynchronous) savepoint() asyncSavepoint {
+func (a *pendingAsync) savepoint() asyncSavepoint {
 	return asyncSavepoint{len(a.sent), len(a.actions)}
 }
 
 // channelsAfterCommit returns the channels that the session will listen on if the transaction commits.
-func (s *Session) listened() []string {
+func (s *Session) channelsAfterCommit() []string {
 	channels := slices.Clone(s.listening.channels)
 	for _, a := range s.tx.async.actions {
 		switch {
@@ -144,15 +144,15 @@ func (s *Session) beginListening() error {
 	if len(added) == 0 {
 		return nil
 	}
-	s.stepAside()
+	s.yieldCPU()
 	if err := s.backend.CatchUp(s.interrupt); err != nil {
-		return s.explain(err)
+		return s.clientError(err)
 	}
-	if s.listening.ears == nil {
-		s.listening.ears = s.directory.Notifications.Listener(s.database, s.conn.Wake, s.Terminate)
+	if s.listening.listener == nil {
+		s.listening.listener = s.directory.Notifications.Listener(s.database, s.conn.Wake, s.Terminate)
 	}
 	s.tx.async.begun = added
-	s.listening.ears.Listen(added)
+	s.listening.listener.Listen(added)
 	return nil
 }
 
@@ -163,11 +163,11 @@ func (s *Session) endListening() {
 		return
 	}
 	before := s.listening.channels
-	s.listening.channels = s.listened()
-	if s.listening.ears == nil || !slices.ContainsFunc(a.actions, func(a listenAction) bool { return a.end }) {
+	s.listening.channels = s.channelsAfterCommit()
+	if s.listening.listener == nil || !slices.ContainsFunc(a.actions, func(a listenAction) bool { return a.end }) {
 		return
 	}
-	s.listening.ears.Unlisten(slices.DeleteFunc(slices.Concat(before, a.begun), func(c string) bool {
+	s.listening.listener.Unlisten(slices.DeleteFunc(slices.Concat(before, a.begun), func(c string) bool {
 		return slices.Contains(s.listening.channels, c)
 	}))
 }
@@ -175,17 +175,17 @@ func (s *Session) endListening() {
 // undoListening reverts beginListening when the transaction aborts.
 func (s *Session) undoListening() {
 	if len(s.tx.async.begun) > 0 {
-		s.listening.ears.Unlisten(s.tx.async.begun)
+		s.listening.listener.Unlisten(s.tx.async.begun)
 	}
 }
 
 // sendNotifications sends the pending notifications to the client. It must not be called inside a transaction.
-func (s *Session) tellNotifications() {
-	if s.listening.ears == nil {
+func (s *Session) sendNotifications() {
+	if s.listening.listener == nil {
 		return
 	}
 	for s.conn.Err() == nil {
-		n, sender, ok := s.listening.ears.Next()
+		n, sender, ok := s.listening.listener.Next()
 		if !ok {
 			return
 		}
@@ -200,4 +200,6 @@ func (s *Session) tellNotifications() {
 }
 
 // hasNotifications reports whether notifications may be pending for the client.
-func (s *Session) unheard() bool { return s.listening.ears != nil && s.listening.ears.Waiting() }
+func (s *Session) hasNotifications() bool {
+	return s.listening.listener != nil && s.listening.listener.Waiting()
+}

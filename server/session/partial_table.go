@@ -17,36 +17,36 @@ import (
 // statement that reads a partial table cannot call setval (see setval_guard.go).
 
 // markPartialTimeout limits the time that a session spends marking tables as partial.
-const markWithin = 10 * time.Second
+const markPartialTimeout = 10 * time.Second
 
 // notePartial records that a table has rejected a row. markPartial stores the mark when the transaction ends.
-func (s *view) lacks(table engine.OID) {
-	if !engine.IsTemporary(table) && !slices.Contains(s.lacking, table) {
-		s.lacking = append(s.lacking, table)
+func (s *state) notePartial(table engine.OID) {
+	if !engine.IsTemporary(table) && !slices.Contains(s.partial, table) {
+		s.partial = append(s.partial, table)
 	}
 }
 
 // Refused implements query.Session. It ignores a row whose key this session has just allocated from a sequence that
 // the table owns, because such a row is new and not imported.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {
-	drawn := false
+	allocated := false
 	e.s.db().OwnedSequences(table, func(seq *engine.Sequence) bool {
 		m, v := e.s.sequences[seq.OID], value(seq.OwnedBy.Column)
-		drawn = m != nil && m.defined && !v.IsNull() && v.Int() == m.last
-		return !drawn
+		allocated = m != nil && m.defined && !v.IsNull() && v.Int() == m.last
+		return !allocated
 	})
-	if !drawn {
-		e.s.lacks(table)
+	if !allocated {
+		e.s.notePartial(table)
 	}
 }
 
 // markPartial marks the tables recorded by notePartial in the catalog. It is called after both commit and rollback,
 // because the rejected rows are missing in either case.
-func (s *view) markLacking() {
-	tables := s.lacking
-	s.lacking = nil
+func (s *state) markPartial() {
+	tables := s.partial
+	s.partial = nil
 	// Do not use s.interrupt, because the session may be closing.
-	ctx, cancel := context.WithTimeout(context.Background(), markWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), markPartialTimeout)
 	defer cancel()
 	for range 3 { // Retry, because another session may be marking the same tables.
 		tx := engine.Begin(s.backend.Catalog(), s.database, nil)
@@ -69,7 +69,7 @@ func (s *view) markLacking() {
 }
 
 // readsPartialTable reports whether a plan reads a table that is marked as partial.
-func (s *view) lacksRows(plan *query.Plan) bool {
+func (s *state) readsPartialTable(plan *query.Plan) bool {
 	db := s.db()
 	return slices.ContainsFunc(plan.Tables(), db.LacksRows)
 }

@@ -32,12 +32,12 @@ func (q *quotas) role(oid engine.OID) *quota {
 // quota is a token bucket that limits one role's allocation rate. It holds at most one second's worth of values.
 // Waiting sessions get equal shares, so a large request does not starve small ones.
 type quota struct {
-	mu    sync.Mutex
-	rate  float64 // Values per second, from the setting of the session that called last.
-	free  float64 // Values available now; negative if a session allocated more than it requested.
-	at    time.Time
-	queue []*quotaWaiter // Waiting sessions, served round-robin.
-	gives bool           // The distribute goroutine is running.
+	mu           sync.Mutex
+	rate         float64 // Values per second, from the setting of the session that called last.
+	free         float64 // Values available now; negative if a session allocated more than it requested.
+	at           time.Time
+	queue        []*quotaWaiter // Waiting sessions, served round-robin.
+	distributing bool           // The distribute goroutine is running.
 }
 
 type quotaWaiter struct {
@@ -47,8 +47,8 @@ type quotaWaiter struct {
 
 // Minimum and maximum intervals between two rounds of distribute.
 const (
-	giveSoonest = time.Millisecond
-	giveLatest  = 100 * time.Millisecond
+	minDistributeInterval = time.Millisecond
+	maxDistributeInterval = 100 * time.Millisecond
 )
 
 // take waits until the quota allows n values, and charges them. If ctx is canceled first, nothing is charged.
@@ -62,9 +62,9 @@ func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 	}
 	w := &quotaWaiter{needs: float64(n), done: make(chan struct{})}
 	q.queue = append(q.queue, w)
-	if !q.gives {
-		q.gives = true
-		go q.give()
+	if !q.distributing {
+		q.distributing = true
+		go q.distribute()
 	}
 	q.mu.Unlock()
 	select {
@@ -85,10 +85,10 @@ func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 }
 
 // adjust corrects the quota when the number of values allocated differs from the number that take charged.
-func (q *quota) settle(taken, drawn uint64) {
+func (q *quota) adjust(charged, allocated uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.free += float64(taken) - float64(drawn)
+	q.free += float64(charged) - float64(allocated)
 }
 
 // refill adds the values accrued since the last call, and sets the rate. The caller must hold mu.
@@ -104,7 +104,7 @@ func (q *quota) refill(rate int64) {
 }
 
 // distribute divides newly accrued values among the waiters, until the queue is empty.
-func (q *quota) give() {
+func (q *quota) distribute() {
 	for {
 		q.mu.Lock()
 		q.refill(int64(q.rate))
@@ -120,26 +120,26 @@ func (q *quota) give() {
 			}
 		}
 		if len(q.queue) == 0 {
-			q.gives = false
+			q.distributing = false
 			q.mu.Unlock()
 			return
 		}
 		pause := time.Duration((1 - q.free) / q.rate * float64(time.Second))
 		q.mu.Unlock()
-		time.Sleep(min(max(pause, giveSoonest), giveLatest))
+		time.Sleep(min(max(pause, minDistributeInterval), maxDistributeInterval))
 	}
 }
 
 // awaitQuota implements sessionHooks.
 func (s *Session) awaitQuota(n uint64, rate int64) error {
-	s.activity.waits("Extension", "MaxValuesPerSecond")
-	defer s.activity.waits("", "")
+	s.activity.setWaitEvent("Extension", "MaxValuesPerSecond")
+	defer s.activity.setWaitEvent("", "")
 	return s.directory.quotas.role(s.user.OID).take(s.interrupt, n, rate)
 }
 
 // adjustQuota implements sessionHooks.
-func (s *Session) settleQuota(paid, drawn uint64) {
-	s.directory.quotas.role(s.user.OID).settle(paid, drawn)
+func (s *Session) adjustQuota(charged, allocated uint64) {
+	s.directory.quotas.role(s.user.OID).adjust(charged, allocated)
 }
 
 // chargeFetch waits until the role's quota allows a fetch from a sequence. It returns the number of values charged,
@@ -148,8 +148,8 @@ func (s *Session) settleQuota(paid, drawn uint64) {
 // fetch is at most n, and is limited to about a tenth of a second's worth so that the wait stays short. charged is
 // rounded up to a multiple of CACHE, because values are allocated in such multiples. It is 0 if the role has no
 // quota. Otherwise the caller must call adjustQuota after the fetch.
-func (s *view) pay(oid engine.OID, n uint64) (paid, fetch uint64, err error) {
-	rate := s.inForce().valuesPerSecond
+func (s *state) chargeFetch(oid engine.OID, n uint64) (charged, fetch uint64, err error) {
+	rate := s.cachedSettings().valuesPerSecond
 	if rate == 0 {
 		return 0, n, nil
 	}
@@ -158,15 +158,15 @@ func (s *view) pay(oid engine.OID, n uint64) (paid, fetch uint64, err error) {
 		cache = uint64(seq.Params.Cache)
 	}
 	fetch = min(n, uint64(rate)/10+1)
-	paid = max(fetch, cache)
-	if more := paid % cache; more != 0 {
-		paid += cache - more
+	charged = max(fetch, cache)
+	if more := charged % cache; more != 0 {
+		charged += cache - more
 	}
-	return paid, fetch, s.payFor(paid, rate)
+	return charged, fetch, s.chargeQuota(charged, rate)
 }
 
 // allocatedCount returns the number of values that a fetch allocated, which is 0 if it failed.
-func drawn(b sequence.Block, err error) uint64 {
+func allocatedCount(b sequence.Block, err error) uint64 {
 	if err != nil {
 		return 0
 	}
@@ -174,13 +174,13 @@ func drawn(b sequence.Block, err error) uint64 {
 }
 
 // chargeQuota waits until the role's quota allows n values, and charges them.
-func (s *view) payFor(n uint64, rate int64) error {
-	s.stepAside()
+func (s *state) chargeQuota(n uint64, rate int64) error {
+	s.yieldCPU()
 	err := s.session.awaitQuota(n, rate)
 	if err == nil {
 		return nil
 	}
-	why := *s.explain(err)
+	why := *s.clientError(err)
 	if n > uint64(rate) {
 		why.WithHint("%d values are to be drawn at once (CACHE, or a range), and the role may draw %d in a second "+
 			"(seqd.max_values_per_second).", n, rate)
@@ -191,10 +191,10 @@ func (s *view) payFor(n uint64, rate int64) error {
 // chargePrivate is like chargeQuota, for a sequence whose position is private to the transaction. Temporary
 // sequences are exempt, because using them does not affect other sessions. The caller must call adjust with the
 // result of the allocation.
-func (s *view) payPrivate(oid engine.OID, n uint64) (settle func(sequence.Block, error), err error) {
-	rate := s.inForce().valuesPerSecond
+func (s *state) chargePrivate(oid engine.OID, n uint64) (adjust func(sequence.Block, error), err error) {
+	rate := s.cachedSettings().valuesPerSecond
 	if rate == 0 || engine.IsTemporary(oid) {
 		return func(sequence.Block, error) {}, nil
 	}
-	return func(b sequence.Block, err error) { s.session.settleQuota(n, drawn(b, err)) }, s.payFor(n, rate)
+	return func(b sequence.Block, err error) { s.session.adjustQuota(n, allocatedCount(b, err)) }, s.chargeQuota(n, rate)
 }

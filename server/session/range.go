@@ -9,28 +9,28 @@ import (
 
 // nextvalRange atomically allocates n consecutive values, and returns the first and the last. It allocates fewer if
 // the sequence reaches its limit. The session cache is neither used nor discarded.
-func (s *view) nextvalRange(oid engine.OID, n int64) (first, last int64, err error) {
+func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err error) {
 	if n < 1 {
 		return 0, 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "a range has at least one value, not %d", n)
 	}
-	m, err := s.memory(oid)
+	m, err := s.entryFor(oid)
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := s.may(m, acl.Usage|acl.Update); err != nil {
+	if err := s.checkSequencePrivilege(m, acl.Usage|acl.Update); err != nil {
 		return 0, 0, err
 	}
 	p, own := s.private(oid)
 	if !engine.IsTemporary(oid) {
-		if err := s.writable("nextval_range()"); err != nil {
+		if err := s.checkWritable("nextval_range()"); err != nil {
 			return 0, 0, err
 		}
 	}
 	var block sequence.Block
 	if own {
-		block, err = s.drawPrivate(oid, p, n)
+		block, err = s.allocatePrivate(oid, p, n)
 	} else if block, err = s.rangeShared(m, n); err != nil {
-		next, err := s.successor(m, s.explain(err))
+		next, err := s.successor(m, s.clientError(err))
 		if err != nil {
 			return 0, 0, err
 		}
@@ -43,29 +43,29 @@ func (s *view) nextvalRange(oid engine.OID, n int64) (first, last int64, err err
 		p.Took(block)
 	}
 	m.last, m.defined, s.lastUsed = block.Last, true, m
-	s.tally.values += block.Count()
+	s.counters.values += block.Count()
 	return block.First, block.Last, nil
 }
 
-func (s *view) rangeShared(m *sequenceMemory, n int64) (sequence.Block, error) {
+func (s *state) rangeShared(m *sequenceEntry, n int64) (sequence.Block, error) {
 	if err := s.requireCurrent(); err != nil {
 		return sequence.Block{}, err
 	}
-	rate := s.inForce().valuesPerSecond
+	rate := s.cachedSettings().valuesPerSecond
 	if rate != 0 {
-		if err := s.payFor(uint64(n), rate); err != nil {
+		if err := s.chargeQuota(uint64(n), rate); err != nil {
 			return sequence.Block{}, err
 		}
 	}
 	defer s.limitLockWait()()
-	defer s.asksElsewhere(m.oid)()
-	s.stepAside()
+	defer s.noteLeaderWait(m.oid)()
+	s.yieldCPU()
 	block, _, err := m.handle.NextRange(s.interrupt, uint64(s.pid), uint64(n))
 	if m.audited && err == nil {
 		m.handle.Took(s.pid, block)
 	}
 	if rate != 0 {
-		s.session.settleQuota(uint64(n), drawn(block, err))
+		s.session.adjustQuota(uint64(n), allocatedCount(block, err))
 	}
 	return block, err
 }

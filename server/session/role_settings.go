@@ -32,10 +32,10 @@ func (s *Session) storedSettings() {
 	}
 }
 
-func (s *view) storedSetting(p engine.Parameter, source string) error {
+func (s *state) storedSetting(p engine.Parameter, source string) error {
 	switch strings.ToLower(p.Name) {
 	case "role":
-		if err := s.mayBecome(p.Value); err != nil {
+		if err := s.checkSetRole(p.Value); err != nil {
 			return err
 		}
 	case "session_authorization":
@@ -46,14 +46,14 @@ func (s *view) storedSetting(p engine.Parameter, source string) error {
 
 // startSetting applies a setting from the client's startup message. As in PostgreSQL, session_authorization is
 // validated but has no effect.
-func (s *view) startSetting(p settings.Parameter) error {
+func (s *state) startSetting(p settings.Parameter) error {
 	switch strings.ToLower(p.Name) {
 	case "role":
-		if err := s.mayBecome(p.Value); err != nil {
+		if err := s.checkSetRole(p.Value); err != nil {
 			return err
 		}
 	case "session_authorization":
-		return s.mayStandFor(p.Value)
+		return s.checkSessionAuthorization(p.Value)
 	}
 	return s.settings.SetBase(p.Name, p.Value)
 }

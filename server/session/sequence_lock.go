@@ -9,20 +9,20 @@ import (
 // lockSequence locks a sequence until the transaction ends. It returns the sequence's current definition, which may
 // have changed during the wait, and its exact position. mode is the lock mode that PostgreSQL would use, and only
 // affects pg_locks.
-func (s *view) lock(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error) {
+func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error) {
 	if p, ok := s.private(seq.OID); ok {
 		return seq, engine.Position{State: p.State}, nil
 	}
 	s.tx.locks = true
 	defer s.limitLockWait()()
-	noted := s.locks.asks(s.relationLock(seq.OID, mode.String()), engine.LockKey{}, 0)
-	s.stepAside()
+	noted := s.locks.beginWait(s.relationLock(seq.OID, mode.String()), engine.LockKey{}, 0)
+	s.yieldCPU()
 	pos, err := s.backend.Lock(s.interrupt, uint64(s.pid), engine.SequenceID{Database: s.database, Sequence: seq.OID})
 	noted(err == nil)
 	if err != nil {
-		return nil, pos, s.explain(err)
+		return nil, pos, s.clientError(err)
 	}
-	s.tx.audit.stood(seq.OID, pos.State)
+	s.tx.audit.notePosition(seq.OID, pos.State)
 	if now, ok := s.db().SequenceByOID(seq.OID); ok {
 		return now, pos, nil
 	}
@@ -30,7 +30,7 @@ func (s *view) lock(name parser.RangeVar, seq *engine.Sequence, mode engine.Lock
 }
 
 // unlockSequences releases all of the session's sequence locks.
-func (s *view) unlock() {
-	s.locks.gaveRelations()
+func (s *state) unlockSequences() {
+	s.locks.releaseRelations()
 	s.backend.Unlock(uint64(s.pid))
 }

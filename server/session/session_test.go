@@ -297,16 +297,16 @@ func TestStaleness(t *testing.T) {
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
-	refused := "ERROR 57P03 the catalog of this node is older than seqd.max_staleness allows"
+	reject := "ERROR 57P03 the catalog of this node is older than seqd.max_staleness allows"
 	expect(t, play(t, m, simple("set seqd.max_staleness = '12s'"), ask, simple("select nextval('s')"), simple("show seqd.max_staleness"),
 		simple("set seqd.max_staleness = '1min'"), ask, simple("set seqd.max_staleness = 0"), ask),
-		"CommandComplete SET", "ReadyForQuery I", refused, "ReadyForQuery I",
+		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I",
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "12s"`, "CommandComplete SHOW", "ReadyForQuery I",
 		"CommandComplete SET", "ReadyForQuery I",
 		"WARNING 01000 this node is cut off from the leader of its cluster",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
-		"CommandComplete SET", "ReadyForQuery I", refused, "ReadyForQuery I")
+		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I")
 	m.silence, m.lost, m.asked = 0, nil, 0
 	m.catchUp = func() {
 		m.catchUp, m.follows = nil, false // it happens on the leader

@@ -10,7 +10,7 @@ import (
 
 // settingsCache holds parsed values of the settings that every statement needs. It is rebuilt whenever a setting
 // changes.
-type inForce struct {
+type settingsCache struct {
 	version           uint64 // Version of the settings that the cache was built from; 0 if not built yet.
 	statementTimeout  time.Duration
 	lockTimeout       time.Duration
@@ -21,51 +21,51 @@ type inForce struct {
 	readOnly          bool
 	isolation         isolation
 	bounded           bool // lockTimeout or valuesPerSecond is nonzero.
-	loading           bool // Restore mode. See dump_restore.go.
+	restoringDump     bool // Restore mode. See dump_restore.go.
 	logged            statementLog
 	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
-	plain      bool
+	fastPathOK bool
 	searchPath string
 	// resolution combines search_path and the current role. For a given catalog, names resolve the same way while
 	// it is unchanged. Cached plans and the fast path compare it to check that they are still valid.
 	resolution string
 	style      *pgtypes.Style
 	strings    parser.Strings    // Parser options for string literals.
-	watched    vanishing         // The values last applied to the connection.
+	keepAlive  keepAliveSettings // The values last applied to the connection.
 	encoding   *charset.Encoding // Client encoding; nil if no conversion is needed.
 }
 
 // cachedSettings returns the settings cache, after rebuilding it if a setting has changed.
-func (s *view) inForce() *inForce {
-	if s.forced == nil || s.forced.version != s.settings.Version() {
+func (s *state) cachedSettings() *settingsCache {
+	if s.settingsCache == nil || s.settingsCache.version != s.settings.Version() {
 		s.readSettings()
 	}
-	return s.forced
+	return s.settingsCache
 }
 
-func (s *view) readSettings() {
+func (s *state) readSettings() {
 	role := s.currentRole().Name // Also updates is_superuser.
 	timeout := func(name string) time.Duration {
 		return time.Duration(s.settings.Number(name)) * time.Millisecond
 	}
-	if s.forced == nil {
-		s.forced = new(inForce)
+	if s.settingsCache == nil {
+		s.settingsCache = new(settingsCache)
 	}
 	path, _ := s.settings.Get("search_path")
 	checkBodies, _ := s.settings.Get("check_function_bodies")
 	encoding := s.clientEncoding()
-	if encoding != s.forced.encoding {
-		s.session.speak(encoding)
+	if encoding != s.settingsCache.encoding {
+		s.session.setEncoding(encoding)
 	}
 	literals := s.stringLiterals(encoding)
-	if literals != s.forced.strings {
-		s.session.forgetTexts()
+	if literals != s.settingsCache.strings {
+		s.session.clearTextCaches()
 	}
-	watched := s.vanishing()
-	if watched != s.forced.watched {
-		s.session.watch(watched)
+	keepAlive := s.readKeepAlive()
+	if keepAlive != s.settingsCache.keepAlive {
+		s.session.setKeepAlive(keepAlive)
 	}
-	*s.forced = inForce{
+	*s.settingsCache = settingsCache{
 		version:           s.settings.Version(),
 		statementTimeout:  timeout("statement_timeout"),
 		lockTimeout:       timeout("lock_timeout"),
@@ -75,15 +75,15 @@ func (s *view) readSettings() {
 		valuesPerSecond:   int64(s.settings.Number("seqd.max_values_per_second")),
 		readOnly:          s.transactionSetting("transaction_read_only") == "on",
 		isolation:         isolations[s.transactionSetting("transaction_isolation")],
-		loading:           checkBodies == "off",
+		restoringDump:     checkBodies == "off",
 		searchPath:        path,
 		resolution:        path + "\x00" + role,
 		style:             s.readStyle(),
 		encoding:          encoding,
 		strings:           literals,
-		watched:           watched,
+		keepAlive:         keepAlive,
 		logged:            s.readStatementLog(),
 	}
-	s.forced.bounded = s.forced.lockTimeout != 0 || s.forced.valuesPerSecond != 0
-	s.forced.plain = s.forced.statementTimeout == 0 && s.forced.valuesPerSecond == 0 && !s.forced.logged.on()
+	s.settingsCache.bounded = s.settingsCache.lockTimeout != 0 || s.settingsCache.valuesPerSecond != 0
+	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.on()
 }

@@ -19,31 +19,31 @@ import (
 
 // setvalGuard is the evaluator for a statement that reads a partial table or one that has never had rows. It
 // restricts setval.
-type rowlessEvaluator struct {
+type setvalGuard struct {
 	evaluator
-	partly bool // The statement reads a partial table.
+	partial bool // The statement reads a partial table.
 }
 
 // evaluatorFor returns the query.Session with which to run a plan. That is a setvalGuard if the plan reads a
 // partial table or one that has never had rows.
-func (s *Session) reader(plan *query.Plan) query.Session {
+func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	e := evaluator{s}
-	if len(plan.Tables()) > 0 && s.lacksRows(plan) {
-		return rowlessEvaluator{e, true}
+	if len(plan.Tables()) > 0 && s.readsPartialTable(plan) {
+		return setvalGuard{e, true}
 	}
 	for _, table := range plan.Tables() {
 		if !e.Rows(table).Used() {
-			return rowlessEvaluator{e, false}
+			return setvalGuard{e, false}
 		}
 	}
 	return e
 }
 
 // SetVal implements query.Session.
-func (e rowlessEvaluator) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
-	m, err := e.s.memory(oid)
+func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
+	m, err := e.s.entryFor(oid)
 	if err == nil {
-		err = e.s.may(m, acl.Update)
+		err = e.s.checkSequencePrivilege(m, acl.Update)
 	}
 	if err != nil {
 		return 0, err
@@ -56,12 +56,12 @@ func (e rowlessEvaluator) SetVal(oid engine.OID, value int64, isCalled bool) (in
 	if err != nil {
 		return 0, err
 	}
-	if e.partly {
+	if e.partial {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "setval can't set sequence \"%s\" by a table that has only a part of its rows", seq.Name).
 			WithDetail("There was no room for the others, and their keys may be greater. The sequence is at %d, and setval got %d.", now.LastValue, value).
 			WithHint("Ask the database that has all rows for the value, and give setval the number. After TRUNCATE the table counts as whole.")
 	}
-	if isBehind(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
+	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "setval would move sequence \"%s\" back, by a table that never had a row", seq.Name).
 			WithDetail("The rows of the table seem to be in another database. The sequence is at %d, and setval got %d.", now.LastValue, value).
 			WithHint("Ask the database that has the rows for the value, and give setval the number.")
@@ -70,7 +70,7 @@ func (e rowlessEvaluator) SetVal(oid engine.OID, value int64, isCalled bool) (in
 }
 
 // movesBackward reports whether changing a sequence from state b to state a could make it repeat values.
-func isBehind(a, b sequence.State, increment int64) bool {
+func movesBackward(a, b sequence.State, increment int64) bool {
 	switch {
 	case a.LastValue == b.LastValue:
 		return b.IsCalled && !a.IsCalled

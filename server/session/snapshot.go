@@ -58,7 +58,7 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	if s.tx.queried {
 		return sqlstate.New(sqlstate.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
-	if s.inForce().isolation == readCommitted {
+	if s.cachedSettings().isolation == readCommitted {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
 	id := v.Values[0].(*parser.Const).Text

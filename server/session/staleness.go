@@ -24,7 +24,7 @@ const (
 )
 
 // isCurrent reports whether the node is known to be current, without waiting.
-func (s *view) isCurrent() bool {
+func (s *state) isCurrent() bool {
 	if s.freshness != confirmed && s.backend.Current() {
 		s.freshness = confirmed
 	}
@@ -33,7 +33,7 @@ func (s *view) isCurrent() bool {
 
 // tryCurrent waits until the node is current. If the node cannot reach the leader, it records that the catalog is
 // outdated instead.
-func (s *view) tryCurrent() {
+func (s *state) tryCurrent() {
 	if s.freshness != unchecked {
 		return
 	}
@@ -43,13 +43,13 @@ func (s *view) tryCurrent() {
 }
 
 // awaitCurrent waits until the node is current.
-func (s *view) awaitCurrent() error {
+func (s *state) awaitCurrent() error {
 	if s.isCurrent() {
 		return nil
 	}
-	s.stepAside()
+	s.yieldCPU()
 	if err := s.backend.AwaitCurrent(s.interrupt); err != nil {
-		return s.explain(err)
+		return s.clientError(err)
 	}
 	s.freshness = confirmed
 	return nil
@@ -57,7 +57,7 @@ func (s *view) awaitCurrent() error {
 
 // requireCurrent is like awaitCurrent, for a statement that has already resolved its names. It also fails if the
 // transaction may have resolved them in a catalog that turned out to be outdated.
-func (s *view) requireCurrent() error {
+func (s *state) requireCurrent() error {
 	if err := s.awaitCurrent(); err != nil || s.tx.outdated == nil || s.tx.outdated == s.backend.Catalog() {
 		return err
 	}
@@ -68,12 +68,12 @@ func (s *view) requireCurrent() error {
 
 // refreshFor brings the catalog up to date as far as a statement requires. It is called before the statement's
 // parameters are decoded and its plan is revalidated.
-func (s *view) refreshFor(p *prepared) error {
+func (s *state) refreshFor(p *prepared) error {
 	switch {
 	case p.plan == nil:
-	case asksForValues(p.plan) || p.plan.Changes():
+	case onlyNextval(p.plan) || p.plan.Changes():
 		return s.awaitCurrent()
-	case p.catalogs:
+	case p.readsCatalog:
 		s.tryCurrent()
 	}
 	return nil
@@ -92,15 +92,15 @@ func readsCatalog(stmt parser.Statement) bool {
 
 // staleWarningAfter is how long a node must go without hearing from the leader before it warns clients. An election
 // takes less time, so a normal failover causes no warning.
-const cutOff = 4 * time.Second
+const staleWarningAfter = 4 * time.Second
 
 // checkStaleness rejects a query that reads the catalog if this node's catalog may be older than
 // seqd.max_staleness. It also warns the client once when the node loses contact with the leader. The catalog's age
 // is taken to be the time since the last message from the leader. nextval, setval and sequence positions never come
 // from a stale catalog.
 func (s *Session) checkStaleness(p *prepared) error {
-	limit := s.inForce().maxStaleness
-	if p.plan == nil || !p.catalogs || p.plan.Nextvals() != nil {
+	limit := s.cachedSettings().maxStaleness
+	if p.plan == nil || !p.readsCatalog || p.plan.Nextvals() != nil {
 		return nil
 	}
 	silence := s.backend.Silence()
@@ -114,9 +114,9 @@ func (s *Session) checkStaleness(p *prepared) error {
 		return s.interrupted()
 	}
 	was := s.stale
-	if s.stale = silence > cutOff || s.freshness == outdated; s.stale && !was {
+	if s.stale = silence > staleWarningAfter || s.freshness == outdated; s.stale && !was {
 		s.notice(sqlstate.Warningf(sqlstate.Warning, "this node is cut off from the leader of its cluster").
-			WithDetail("%s What queries show of the catalog may be as old.", sinceWhen(silence)).
+			WithDetail("%s What queries show of the catalog may be as old.", lastContact(silence)).
 			WithHint("Sequences can be used on nodes that reach the leader. SET seqd.max_staleness to be refused old answers."))
 	}
 	return nil
@@ -125,18 +125,18 @@ func (s *Session) checkStaleness(p *prepared) error {
 // tooStale returns the error for a query whose catalog is too old and could not be refreshed. err is the error from
 // CatchUp.
 func (s *Session) tooStale(err error, silence, limit time.Duration) error {
-	e := s.explain(err)
+	e := s.clientError(err)
 	if e.Code != sqlstate.CannotConnectNow {
 		return e // For example, the statement was canceled.
 	}
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
-		WithDetail("%s The limit is %s.", sinceWhen(silence), value).
+		WithDetail("%s The limit is %s.", lastContact(silence), value).
 		WithHint("Ask another node, or raise seqd.max_staleness; -1 sets no limit.")
 }
 
 // lastContact returns a sentence that says when the node last heard from the leader.
-func sinceWhen(silence time.Duration) string {
+func lastContact(silence time.Duration) string {
 	if silence == math.MaxInt64 {
 		return "It has not heard from the leader since it was started."
 	}

@@ -10,22 +10,22 @@ import (
 // counters counts a session's statements, transactions and returned sequence values. The session's goroutine
 // increments plain integers, which is cheaper than atomic operations, and publish copies them to atomics for other
 // goroutines.
-type tally struct {
-	told struct{ statements, values, commits, rollbacks atomic.Uint64 }
+type counters struct {
+	published struct{ statements, values, commits, rollbacks atomic.Uint64 }
 
 	statements, values, commits, rollbacks uint64
 }
 
 // publish makes the counts visible to other goroutines. The session calls it before waiting for its client.
-func (t *tally) tell() {
-	publish(&t.told.statements, t.statements)
-	publish(&t.told.values, t.values)
-	publish(&t.told.commits, t.commits)
-	publish(&t.told.rollbacks, t.rollbacks)
+func (t *counters) publish() {
+	storeIfChanged(&t.published.statements, t.statements)
+	storeIfChanged(&t.published.values, t.values)
+	storeIfChanged(&t.published.commits, t.commits)
+	storeIfChanged(&t.published.rollbacks, t.rollbacks)
 }
 
 // storeIfChanged stores n only if the value differs, because an atomic store costs more than a load.
-func publish(to *atomic.Uint64, n uint64) {
+func storeIfChanged(to *atomic.Uint64, n uint64) {
 	if to.Load() != n {
 		to.Store(n)
 	}
@@ -36,10 +36,10 @@ func publish(to *atomic.Uint64, n uint64) {
 func (d *Directory) Totals() (statements, values uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	statements, values = d.gone.statements, d.gone.values
+	statements, values = d.closedTotals.statements, d.closedTotals.values
 	for _, s := range d.sessions {
-		statements += s.tally.told.statements.Load()
-		values += s.tally.told.values.Load()
+		statements += s.counters.published.statements.Load()
+		values += s.counters.published.values.Load()
 	}
 	return statements, values
 }
@@ -51,19 +51,19 @@ func (d *Directory) DatabaseStatistics(db engine.OID) query.DatabaseStatistics {
 	all := d.databases[db]
 	for _, s := range d.sessions {
 		if s.database == db {
-			all.Commits += int64(s.tally.told.commits.Load())
-			all.Rollbacks += int64(s.tally.told.rollbacks.Load())
+			all.Commits += int64(s.counters.published.commits.Load())
+			all.Rollbacks += int64(s.counters.published.rollbacks.Load())
 		}
 	}
 	return all
 }
 
 // addClosedCounts adds a closed session's counters to the directory's totals. The caller must hold mu.
-func (d *Directory) settle(s *Session) {
-	d.gone.statements += s.tally.statements
-	d.gone.values += s.tally.values
+func (d *Directory) addClosedCounts(s *Session) {
+	d.closedTotals.statements += s.counters.statements
+	d.closedTotals.values += s.counters.values
 	all := d.databases[s.database]
-	all.Commits += int64(s.tally.commits)
-	all.Rollbacks += int64(s.tally.rollbacks)
+	all.Commits += int64(s.counters.commits)
+	all.Rollbacks += int64(s.counters.rollbacks)
 	d.databases[s.database] = all
 }

@@ -6,23 +6,23 @@ import (
 )
 
 // maxPoolName is the maximum length of a worker ID pool's name in bytes, as for any identifier.
-const longestPool = 63
+const maxPoolName = 63
 
 // workers sends a worker ID request to the leader. Like nextval, the request is not undone by ROLLBACK.
-func (s *view) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
+func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	if q.Do == engine.WorkerLease {
-		if err := s.writable("lease()"); err != nil {
+		if err := s.checkWritable("lease()"); err != nil {
 			return nil, err
 		}
 		switch pool := q.ID.Pool; {
 		case pool == "":
 			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "a pool needs a name")
-		case len(pool) > longestPool:
-			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "the name of the pool has %d bytes, and can have %d", len(pool), longestPool)
+		case len(pool) > maxPoolName:
+			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "the name of the pool has %d bytes, and can have %d", len(pool), maxPoolName)
 		}
 		application, _ := s.settings.Get("application_name")
 		q.ID.Holder = engine.Holder{Role: s.currentRole().Name, Application: application, Address: s.address}
 	}
-	s.stepAside()
+	s.yieldCPU()
 	return s.backend.Workers(s.interrupt, s.database, q)
 }

@@ -72,38 +72,38 @@ func (t *Transaction) altered(before, after names, was, is engine.Object, w engi
 	oldFields, newFields := before.fields(was), after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
 	rewritten = rewritten && put.Position != nil
-	var stood sequence.State
+	var oldPosition sequence.State
 	if rewritten {
-		stood = t.Positions[put.Sequence.OID]
-		oldFields, newFields = append(oldFields, position(stood)...), append(newFields, position(*put.Position)...)
+		oldPosition = t.Positions[put.Sequence.OID]
+		oldFields, newFields = append(oldFields, position(oldPosition)...), append(newFields, position(*put.Position)...)
 	}
 	if passwordChanged(was, is) {
 		i := slices.IndexFunc(newFields, func(f field) bool { return f.name == "password" })
 		newFields[i].value = "changed"
 	}
-	var rights, rest [2][]field
+	var privileges, rest [2][]field
 	for _, name := range fieldNames(oldFields, newFields) {
 		o, n := find(oldFields, name), find(newFields, name)
 		if o.value == n.value {
 			continue
 		}
 		to := &rest
-		if o.right || n.right || kindOf(is) == audit.PrivilegeChange {
-			to = &rights
+		if o.privilege || n.privilege || kindOf(is) == audit.PrivilegeChange {
+			to = &privileges
 		}
 		to[0], to[1] = append(to[0], o), append(to[1], n)
 	}
 	line := func(kind audit.Kind, f [2][]field) {
 		list = append(list, Change{kind, audit.Change{Action: "ALTER", Object: before.describe(was), Old: text(f[0]), New: text(f[1])}})
 	}
-	if len(rights[0]) > 0 {
-		line(audit.PrivilegeChange, rights)
+	if len(privileges[0]) > 0 {
+		line(audit.PrivilegeChange, privileges)
 	}
-	if len(rest[0]) > 0 || len(rights[0]) == 0 {
+	if len(rest[0]) > 0 || len(privileges[0]) == 0 {
 		line(kindOf(is), rest)
 	}
 	if rewritten {
-		if moved, ok := MovedBack(put.Sequence.Params, stood, *put.Position); ok {
+		if moved, ok := MovedBack(put.Sequence.Params, oldPosition, *put.Position); ok {
 			moved.Action, moved.Object = "ALTER", before.describe(was)
 			list = append(list, moved)
 		}

@@ -13,7 +13,7 @@ import (
 // field is one property of an object.
 type field struct {
 	name, value string
-	right       bool // A change to the field is logged as a privilege change.
+	privilege   bool // A change to the field is logged as a privilege change.
 }
 
 func yesNo(name string, v bool) field   { return field{name: name, value: strconv.FormatBool(v)} }
@@ -21,7 +21,7 @@ func number(name string, v int64) field { return field{name: name, value: strcon
 func quoted(name, v string) field       { return field{name: name, value: strconv.Quote(v)} }
 func (n names) acl(a acl.ACL) field     { return n.columnACL("acl", a) }
 func (n names) owner(oid engine.OID) field {
-	return field{name: "owner", value: n.role(oid), right: true}
+	return field{name: "owner", value: n.role(oid), privilege: true}
 }
 
 func find(fields []field, name string) field {
@@ -43,13 +43,13 @@ func fieldNames(a, b []field) (list []string) {
 
 func (n names) columnACL(name string, a acl.ACL) field {
 	if a == nil {
-		return field{name: name, value: "default", right: true}
+		return field{name: name, value: "default", privilege: true}
 	}
 	items := make([]string, len(a))
 	for i, item := range a {
 		items[i] = item.Format(n.roleName)
 	}
-	return field{name: name, value: "{" + strings.Join(items, ",") + "}", right: true}
+	return field{name: name, value: "{" + strings.Join(items, ",") + "}", privilege: true}
 }
 
 // fields returns the properties of an object that the audit log shows.

@@ -81,13 +81,13 @@ func (l *Listener) Close() {
 // Waiting reports whether there may be notifications to read. It must load undistributed before waiting: distribute
 // sets waiting and then clears undistributed, so loading them in the other order could see both as false and miss a
 // notification.
-func (l *Listener) Waiting() bool { return l.queue.fresh.Load() || l.waiting.Load() }
+func (l *Listener) Waiting() bool { return l.queue.undistributed.Load() || l.waiting.Load() }
 
 // Next returns the next notification and the ID of its sender (see Queue.Sender). It returns false if there is
 // none.
 func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 	q := l.queue
-	if q.fresh.Load() {
+	if q.undistributed.Load() {
 		q.distribute(l)
 	}
 	if !l.waiting.Load() {

@@ -27,8 +27,8 @@ type Queue struct {
 	newest *entry
 	lost   bool // Notifications have been lost since the last call of distribute.
 	// undistributed is true if distribute has work to do.
-	fresh atomic.Bool
-	wake  chan struct{}
+	undistributed atomic.Bool
+	wake          chan struct{}
 
 	mu       sync.Mutex
 	reached  *entry                             // Last entry that distribute has processed.
@@ -93,7 +93,7 @@ func (q *Queue) Add(c *engine.Commit) {
 		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
 	}
-	q.stir()
+	q.signal()
 }
 
 // Missed records that the node has skipped part of the Raft log without applying it, as when it installs a
@@ -103,12 +103,12 @@ func (q *Queue) Missed() {
 	defer q.adding.Unlock()
 	if q.open {
 		q.lost = true
-		q.stir()
+		q.signal()
 	}
 }
 
-func (q *Queue) stir() {
-	q.fresh.Store(true)
+func (q *Queue) signal() {
+	q.undistributed.Store(true)
 	select {
 	case q.wake <- struct{}{}:
 	default:
@@ -160,12 +160,12 @@ func (q *Queue) distribute(caller *Listener) {
 	q.position.Store(until.end)
 	ended, reason := q.tooSlow(), errTooSlow
 	if lost {
-		ended, reason = q.everybody(), errMissed
+		ended, reason = q.allListeners(), errMissed
 	}
 	for _, l := range ended {
 		q.remove(l)
 	}
-	q.settle()
+	q.finishDistribute()
 	q.mu.Unlock()
 	for _, l := range wake {
 		if l != caller {
@@ -179,10 +179,10 @@ func (q *Queue) distribute(caller *Listener) {
 
 // finishDistribute updates the undistributed flag. The flag must stay set until distribute has finished, so that a
 // concurrent reader calls distribute too, and thereby waits for it.
-func (q *Queue) settle() {
+func (q *Queue) finishDistribute() {
 	q.adding.Lock()
 	defer q.adding.Unlock()
-	q.fresh.Store(q.newest != q.reached || q.lost)
+	q.undistributed.Store(q.newest != q.reached || q.lost)
 }
 
 // findOldest sets q.oldest to the read position of the slowest listener.
@@ -210,7 +210,7 @@ func (q *Queue) tooSlow() (list []*Listener) {
 	return list
 }
 
-func (q *Queue) everybody() (list []*Listener) {
+func (q *Queue) allListeners() (list []*Listener) {
 	for l := range q.all {
 		list = append(list, l)
 	}

@@ -117,7 +117,7 @@ func init() {
 // complete fills in the properties that pg_settings does not provide.
 func (p *parameter) complete() {
 	p.special = hooks[p.key]
-	p.only = served[p.key]
+	p.only = onlySupported[p.key]
 	p.report = slices.Contains(reported, p.key)
 	p.quoted = slices.Contains(nameLists, p.key)
 	p.list = p.quoted || slices.Contains(wordLists, p.key)
@@ -182,7 +182,7 @@ var ownDefaults = map[string]string{
 
 // onlySupported holds the parameters for which seqd supports just one value. Other values are rejected, because
 // seqd does not implement the behavior that they select.
-var served = map[string]string{
+var onlySupported = map[string]string{
 	"array_nulls":           "on",
 	"exit_on_error":         "off",
 	"transform_null_equals": "off",

@@ -24,7 +24,7 @@ func (s *Set) All() []Row {
 }
 
 func (s *Set) row(p *parameter) Row {
-	e, ok := s.inForce(p.key)
+	e, ok := s.lookup(p.key)
 	if !ok {
 		e = entry{p.key, p.Default, "default"}
 	}

@@ -50,7 +50,7 @@ func (s *Set) setBase(e entry) {
 }
 
 // lookup returns a parameter's current entry, or false if the parameter has its built-in default.
-func (s *Set) inForce(key string) (entry, bool) {
+func (s *Set) lookup(key string) (entry, bool) {
 	if e, ok := s.values.get(key); ok {
 		return e, true
 	}
@@ -72,23 +72,23 @@ func (s *Set) readsAll() bool {
 func (s *Set) SetBase(name, value string) error { return s.setAtStart(name, value, "client") }
 
 func (s *Set) setAtStart(name, value, source string) error {
-	p, value, err := s.admit(name, value, atStart)
+	p, value, err := s.validate(name, value, atStart)
 	if err != nil {
 		return err
 	}
-	s.name(p)
+	s.addPlaceholder(p)
 	s.setBase(entry{p.key, value, source})
 	return nil
 }
 
 // validate looks up a parameter, checks that the session may change it, and returns it with the canonical form of
 // value.
-func (s *Set) admit(name, value string, from origin) (*parameter, string, error) {
+func (s *Set) validate(name, value string, from origin) (*parameter, string, error) {
 	p, err := find(name)
 	if err != nil {
 		return nil, "", err
 	}
-	if err := p.changeable(from, s.superuser()); err != nil {
+	if err := p.checkChangeable(from, s.superuser()); err != nil {
 		return nil, "", err
 	}
 	now, _ := s.Get(p.key)
@@ -97,7 +97,7 @@ func (s *Set) admit(name, value string, from origin) (*parameter, string, error)
 }
 
 // addPlaceholder defines a placeholder for p if it is a custom parameter.
-func (s *Set) name(p *parameter) {
+func (s *Set) addPlaceholder(p *parameter) {
 	if _, known := parameters[p.key]; known {
 		return
 	}
@@ -119,7 +119,7 @@ func (s *Set) SetServer(name, value string) error {
 func (s *Set) SetStored(name, value, source string) error {
 	p, err := find(name)
 	if err == nil {
-		err = p.changeable(atStart, true)
+		err = p.checkChangeable(atStart, true)
 	}
 	if err == nil {
 		now, _ := s.Get(p.key)
@@ -128,7 +128,7 @@ func (s *Set) SetStored(name, value, source string) error {
 	if err != nil {
 		return err
 	}
-	s.name(p)
+	s.addPlaceholder(p)
 	s.setBase(entry{p.key, value, source})
 	return nil
 }
@@ -144,7 +144,7 @@ func (s *Set) Storable(name, value string, check bool) (string, error) {
 	if !known && !s.superuser() {
 		return "", sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
 	}
-	if err := p.changeable(bySession, s.superuser()); err != nil {
+	if err := p.checkChangeable(bySession, s.superuser()); err != nil {
 		return "", err
 	}
 	if check {
@@ -168,23 +168,23 @@ func (s *Set) SetFact(key, value string) {
 	s.facts[key] = value
 	s.version++
 	if i := slices.Index(reportedNames, key); i >= 0 && s.reported == nil {
-		s.toldNothing()
-		s.tell(i, value)
+		s.resetReported()
+		s.setReported(i, value)
 	}
 }
 
 // notReported marks the elements of Set.reported that have not been sent to the client. No parameter can have this
 // value.
-const untold = "\x00"
+const notReported = "\x00"
 
-func (s *Set) toldNothing() {
-	s.reported, s.reportedShared = slices.Repeat([]string{untold}, len(reportedNames)), false
+func (s *Set) resetReported() {
+	s.reported, s.reportedShared = slices.Repeat([]string{notReported}, len(reportedNames)), false
 }
 
 // Get returns a parameter's value as SHOW prints it, and reports whether the parameter exists.
 func (s *Set) Get(name string) (string, bool) {
 	key := strings.ToLower(name)
-	if e, ok := s.inForce(key); ok {
+	if e, ok := s.lookup(key); ok {
 		return e.value, true
 	}
 	if v, ok := s.facts[key]; ok {
@@ -222,11 +222,11 @@ func (s *Set) Show(name string) (column, value string, err error) {
 
 // Assign implements SET and SET LOCAL. It returns the new value as SHOW prints it.
 func (s *Set) Assign(name, value string, local bool) (string, error) {
-	p, value, err := s.admit(name, value, bySession)
+	p, value, err := s.validate(name, value, bySession)
 	if err != nil {
 		return "", err
 	}
-	s.name(p)
+	s.addPlaceholder(p)
 	s.store(p.key, &entry{p.key, value, "session"}, local)
 	return value, nil
 }
@@ -237,10 +237,10 @@ func (s *Set) Reset(name string, local bool) error {
 	if err != nil {
 		return err
 	}
-	if err := p.changeable(bySession, s.superuser()); err != nil {
+	if err := p.checkChangeable(bySession, s.superuser()); err != nil {
 		return err
 	}
-	s.name(p)
+	s.addPlaceholder(p)
 	s.store(p.key, nil, local)
 	return nil
 }
@@ -249,7 +249,7 @@ func (s *Set) Reset(name string, local bool) error {
 // not change.
 func (s *Set) ResetAll() {
 	for _, e := range s.values {
-		if p, ok := parameters[e.key]; ok && (p.noResetAll || p.changeable(bySession, s.superuser()) != nil) {
+		if p, ok := parameters[e.key]; ok && (p.noResetAll || p.checkChangeable(bySession, s.superuser()) != nil) {
 			continue
 		}
 		s.store(e.key, nil, false)
@@ -309,7 +309,7 @@ func (s *Set) Report(send func(name, value string)) {
 		return
 	}
 	if s.reported == nil {
-		s.toldNothing()
+		s.resetReported()
 	}
 	s.reportedVersion = s.version
 	for i, key := range reportedNames {
@@ -317,7 +317,7 @@ func (s *Set) Report(send func(name, value string)) {
 		if s.reported[i] == value {
 			continue
 		}
-		s.tell(i, value)
+		s.setReported(i, value)
 		send(parameters[key].Name, value)
 	}
 }
@@ -340,6 +340,6 @@ func (s *Set) Number(key string) int64 {
 
 // Override returns a parameter's value, or false if the parameter has its built-in default.
 func (s *Set) Override(key string) (string, bool) {
-	e, ok := s.inForce(key)
+	e, ok := s.lookup(key)
 	return e.value, ok
 }

@@ -290,7 +290,7 @@ func TestShare(t *testing.T) {
 		s.SetInternal("port", strconv.Itoa(len(common.entries)))
 		s.Share(&common)
 	}
-	if n := len(common.entries) + len(common.told); n > sharedMax+2 {
+	if n := len(common.entries) + len(common.reported); n > sharedMax+2 {
 		t.Errorf("%d lists are kept", n)
 	}
 }

@@ -13,18 +13,18 @@ const sharedMax = 256
 // of an application start with the same settings. The zero value is ready to use, and it is safe for concurrent
 // use.
 type Shared struct {
-	mu      sync.Mutex
-	entries map[string]entries
-	told    map[string][]string
-	key     bytes.Buffer // Scratch buffer for building map keys.
+	mu       sync.Mutex
+	entries  map[string]entries
+	reported map[string][]string
+	key      bytes.Buffer // Scratch buffer for building map keys.
 }
 
 // Share replaces the set's lists with identical interned ones to save memory. It does not change any value.
 func (s *Set) Share(with *Shared) {
 	with.mu.Lock()
 	defer with.mu.Unlock()
-	if len(with.entries)+len(with.told) > sharedMax || with.entries == nil {
-		with.entries, with.told = map[string]entries{}, map[string][]string{}
+	if len(with.entries)+len(with.reported) > sharedMax || with.entries == nil {
+		with.entries, with.reported = map[string]entries{}, map[string][]string{}
 	}
 	s.base = shared(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
 		for _, part := range [...]string{e.key, e.value, e.source} {
@@ -32,7 +32,7 @@ func (s *Set) Share(with *Shared) {
 			b.WriteByte(0)
 		}
 	})
-	s.reported = shared(&with.key, with.told, s.reported, func(b *bytes.Buffer, v string) {
+	s.reported = shared(&with.key, with.reported, s.reported, func(b *bytes.Buffer, v string) {
 		b.WriteString(v)
 		b.WriteByte(0)
 	})
@@ -58,7 +58,7 @@ func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add fu
 }
 
 // setReported records that value was sent to the client for reportedNames[i].
-func (s *Set) tell(i int, value string) {
+func (s *Set) setReported(i int, value string) {
 	if s.reportedShared {
 		s.reported, s.reportedShared = slices.Clone(s.reported), false
 	}

@@ -26,7 +26,7 @@ import (
 //   - The plan is still valid, because the catalog and resolution fields are compared.
 //   - Values come from nextvals, which performs the usual checks.
 //   - fastPathAllowed guarantees that the slow path would do nothing more.
-type hot struct {
+type fastEntry struct {
 	message []byte // The raw Bind or Query message.
 	// message[nameFrom:nameTo] is the sequence name. Both are 0 if the entry cannot be reused for other sequence
 	// names. See fastpath_named.go.
@@ -46,12 +46,12 @@ type hot struct {
 }
 
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
-type shortWay struct {
-	order           hotOrder
-	outside, inside quicks  // Replay entries for use outside and inside a transaction block.
-	portal          *portal // See leavePortal.
+type fastPath struct {
+	order           fastOrder
+	outside, inside replayEntries // Replay entries for use outside and inside a transaction block.
+	portal          *portal       // See leavePortal.
 	named           namedSequences
-	byName          *hot // The latest Query entry that can be reused for other sequence names, or nil.
+	byName          *fastEntry // The latest Query entry that can be reused for other sequence names, or nil.
 	// taken holds values that were allocated together for several units, and left is the number not yet sent.
 	taken  sequence.Block
 	left   uint64
@@ -59,7 +59,7 @@ type shortWay struct {
 }
 
 // maxFastMessage is the size in bytes of the largest message that the fast path caches.
-const hotMessageMax = 1 << 10
+const maxFastMessage = 1 << 10
 
 // These protocol messages never vary. They are constants, so that the compiler inlines comparisons with them.
 const (
@@ -73,10 +73,10 @@ const (
 
 // learnFast creates a fastEntry for the message that the slow path has just handled, if the message is eligible for
 // the fast path.
-func (s *Session) learnHot(p *portal, text string) {
+func (s *Session) learnFast(p *portal, text string) {
 	message := s.conn.Message()
 	control := controlOf(p.stmt.stmt)
-	if p.name != "" || p.single.session == nil && p.series == nil && control == noControl || len(message) == 0 || len(message) > hotMessageMax {
+	if p.name != "" || p.single.session == nil && p.series == nil && control == noControl || len(message) == 0 || len(message) > maxFastMessage {
 		return
 	}
 	for _, f := range p.formats {
@@ -99,7 +99,7 @@ func (s *Session) learnHot(p *portal, text string) {
 	if err != nil {
 		return
 	}
-	h := &hot{
+	h := &fastEntry{
 		message: bytes.Clone(message), text: text, answer: answer,
 		oids:    slices.Clone(p.single.oids), // Copy the slice, so that the entry does not keep the portal alive.
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
@@ -115,15 +115,15 @@ func (s *Session) learnHot(p *portal, text string) {
 	if err != nil {
 		return
 	}
-	if p.stmt.hot = h; s.short == nil {
-		s.short = new(shortWay)
+	if p.stmt.fast = h; s.fast == nil {
+		s.fast = new(fastPath)
 	}
 	s.findName(h, p)
 }
 
 // match reports whether in starts with the entry's message, or with a message that differs only in the sequence
 // name. n is the length of the matched message. name is its sequence name, or nil if the message is identical.
-func (h *hot) match(in []byte) (n int, name []byte, ok bool) {
+func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 	switch {
 	case bytes.HasPrefix(in, h.message):
 		return len(h.message), nil, true
@@ -136,8 +136,8 @@ func (h *hot) match(in []byte) (n int, name []byte, ok bool) {
 // fastUnit is a group of messages that executes one statement on the fast path. It is either a Query, or a Bind, an
 // optional Describe and an Execute. The Bind may be preceded by a Parse of the unnamed statement, and the Execute
 // may be followed by Sync.
-type hotUnit struct {
-	*hot
+type fastUnit struct {
+	*fastEntry
 	single    engine.OID // Like fastEntry.single, but for the sequence that this unit names.
 	text      string     // Like fastEntry.text, but with this unit's sequence name.
 	end       int        // Offset in the input where the unit ends.
@@ -148,7 +148,7 @@ type hotUnit struct {
 }
 
 // appendHead appends the part of the response that precedes the first row.
-func (u *hotUnit) appendHead(out []byte) []byte {
+func (u *fastUnit) appendHead(out []byte) []byte {
 	if u.parsed {
 		out = append(out, parseComplete...)
 	}
@@ -159,20 +159,20 @@ func (u *hotUnit) appendHead(out []byte) []byte {
 }
 
 // maxFastUnits is the maximum number of units that are answered in one batch.
-const hotUnitsMax = 256
+const maxFastUnits = 256
 
-type hotUnits [hotUnitsMax]hotUnit
+type fastUnits [maxFastUnits]fastUnit
 
-var hotUnitsPool = sync.Pool{New: func() any { return new(hotUnits) }}
+var fastUnitsPool = sync.Pool{New: func() any { return new(fastUnits) }}
 
 // fastReady reports whether the session's current state permits the fast path.
-func (s *Session) hotReady() bool {
-	return !s.skipToSync && s.plainDraw() && s.isCurrent()
+func (s *Session) fastReady() bool {
+	return !s.skipToSync && s.fastPathAllowed() && s.isCurrent()
 }
 
 // scanFast splits the start of in into units. It stops at the first message that the fast path cannot handle.
-func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
-	catalog, resolution := s.catalog(), s.inForce().resolution
+func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
+	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
 	open := s.tx.state == txStarted // Messages without Sync have started a transaction, which a Query would commit.
 	queries := false
@@ -183,17 +183,17 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 		case len(rest) == 0:
 			return units[:n]
 		case rest[0] == 'B':
-			s.hotBind(u, rest)
+			s.scanBind(u, rest)
 		case rest[0] == 'P':
-			s.hotParse(u, rest)
+			s.scanParse(u, rest)
 		case rest[0] == 'Q' && !open:
-			s.hotQuery(u, rest)
+			s.scanQuery(u, rest)
 		default:
 			return units[:n]
 		}
-		if u.hot == nil || u.catalog != catalog || u.resolution != resolution ||
+		if u.fastEntry == nil || u.catalog != catalog || u.resolution != resolution ||
 			queries && !u.query && (u.parsed || u.unnamed()) { // An earlier Query in this batch drops the unnamed statement.
-			u.hot = nil
+			u.fastEntry = nil
 			return units[:n]
 		}
 		queries = queries || u.query
@@ -202,7 +202,7 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 		if u.control != noControl {
 			// Leave it to the slow path, which sends a warning for a misplaced BEGIN or COMMIT.
 			if open || block != u.control.endsBlock() {
-				u.hot = nil
+				u.fastEntry = nil
 				return units[:n]
 			}
 			// Stop at the end of a transaction block: undoing SET LOCAL can change the meaning of later messages.
@@ -220,11 +220,11 @@ func (s *Session) scanHot(in []byte, units *hotUnits) []hotUnit {
 const bindNames = 5
 
 // unnamed reports whether the entry's message, which must be a Bind, refers to the unnamed statement.
-func (h *hot) unnamed() bool { return h.message[bindNames+1] == 0 }
+func (h *fastEntry) unnamed() bool { return h.message[bindNames+1] == 0 }
 
 // scanParse fills in u from a Parse message and the Bind that follows it. The Parse must be identical to the one
 // that created the current unnamed statement, so that it has no effect.
-func (s *Session) hotParse(u *hotUnit, in []byte) {
+func (s *Session) scanParse(u *fastUnit, in []byte) {
 	p := s.prepared[""]
 	if p == nil || len(p.message) == 0 || !bytes.HasPrefix(in, p.message) {
 		return
@@ -233,15 +233,15 @@ func (s *Session) hotParse(u *hotUnit, in []byte) {
 	if n == len(in) || in[n] != 'B' {
 		return
 	}
-	s.hotBind(u, in[n:])
+	s.scanBind(u, in[n:])
 	u.parsed, u.end = true, n+u.end
 }
 
 // scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. The next message must
 // already have arrived and must be Sync or another Bind. Any other message could refer to the unnamed portal, which
 // the fast path does not keep.
-func (s *Session) hotBind(u *hotUnit, in []byte) {
-	h, n, name := s.short.order.expected(in)
+func (s *Session) scanBind(u *fastUnit, in []byte) {
+	h, n, name := s.fast.order.expected(in)
 	if h == nil {
 		if len(in) <= bindNames+1 || in[bindNames] != 0 {
 			return
@@ -250,10 +250,10 @@ func (s *Session) hotBind(u *hotUnit, in []byte) {
 		if !ok {
 			return
 		}
-		if h, n, name = hotOf(s.prepared[string(statement)], in); h == nil {
+		if h, n, name = matchStatement(s.prepared[string(statement)], in); h == nil {
 			return
 		}
-		s.short.order.learn(h)
+		s.fast.order.learn(h)
 	}
 	rest := in[n:]
 	described := len(rest) >= len(describeUnnamed) && string(rest[:len(describeUnnamed)]) == describeUnnamed
@@ -271,21 +271,21 @@ func (s *Session) hotBind(u *hotUnit, in []byte) {
 	if synced {
 		rest = rest[len(syncMessage):]
 	}
-	*u = hotUnit{single: h.single, text: h.text, described: described, synced: synced, end: len(in) - len(rest)}
-	s.hotNamed(u, h, in, name)
+	*u = fastUnit{single: h.single, text: h.text, described: described, synced: synced, end: len(in) - len(rest)}
+	s.resolveUnit(u, h, in, name)
 }
 
 // resolveUnit assigns an entry to u. If name is not nil, the unit uses that sequence instead of the entry's own. If
 // the name cannot be resolved, u is left without an entry.
-func (s *Session) hotNamed(u *hotUnit, h *hot, in, name []byte) {
+func (s *Session) resolveUnit(u *fastUnit, h *fastEntry, in, name []byte) {
 	if name == nil {
-		u.hot = h
+		u.fastEntry = h
 	} else if found := s.sequenceNamed(name); found != nil {
-		if u.hot, u.single = h, found.oid; !u.query {
+		if u.fastEntry, u.single = h, found.oid; !u.query {
 			return
 		}
-		if found.like != h {
-			found.like, found.text = h, string(in[queryText:u.end-1])
+		if found.entry != h {
+			found.entry, found.text = h, string(in[queryText:u.end-1])
 		}
 		u.text = found.text
 	}
@@ -295,8 +295,8 @@ func (s *Session) hotNamed(u *hotUnit, h *hot, in, name []byte) {
 const queryText = 5
 
 // scanQuery fills in u from a Query message.
-func (s *Session) hotQuery(u *hotUnit, in []byte) {
-	h, n, name := s.short.order.expected(in)
+func (s *Session) scanQuery(u *fastUnit, in []byte) {
+	h, n, name := s.fast.order.expected(in)
 	if h == nil {
 		if len(in) <= queryText {
 			return
@@ -305,29 +305,29 @@ func (s *Session) hotQuery(u *hotUnit, in []byte) {
 		if !ok {
 			return
 		}
-		if h, n, name = hotOf(s.plans[string(sql)], in); h == nil {
-			if h = s.short.byName; h == nil {
+		if h, n, name = matchStatement(s.plans[string(sql)], in); h == nil {
+			if h = s.fast.byName; h == nil {
 				return
 			}
 			if n, name, ok = h.match(in); !ok {
 				return
 			}
 		}
-		s.short.order.learn(h)
+		s.fast.order.learn(h)
 	}
-	*u = hotUnit{single: h.single, text: h.text, query: true, described: true, synced: true, end: n}
-	s.hotNamed(u, h, in, name)
+	*u = fastUnit{single: h.single, text: h.text, query: true, described: true, synced: true, end: n}
+	s.resolveUnit(u, h, in, name)
 }
 
 // matchStatement returns the fastEntry of p if it matches the start of in, and nil otherwise. See fastEntry.match
 // for n and name.
-func hotOf(p *prepared, in []byte) (h *hot, n int, name []byte) {
-	if p == nil || p.hot == nil {
+func matchStatement(p *prepared, in []byte) (h *fastEntry, n int, name []byte) {
+	if p == nil || p.fast == nil {
 		return nil, 0, nil
 	}
-	n, name, ok := p.hot.match(in)
+	n, name, ok := p.fast.match(in)
 	if !ok {
 		return nil, 0, nil
 	}
-	return p.hot, n, name
+	return p.fast, n, name
 }

@@ -8,12 +8,12 @@ import (
 // waysOut lists the fields by which a view gets at more than data, and says what stands behind
 // each: an interface or a function.
 var waysOut = map[string]string{
-	"view.session":          "what a view may ask of its session",
-	"view.backend":          "the replicated engine",
-	"view.audit":            "the audit log",
-	"sequenceMemory.handle": "a sequence of the backend",
-	"postponedCheck.run":    "the check of a constraint, which the query package made",
-	"interrupt.onWait":      "writes finished answers before a statement waits",
+	"state.session":        "what a view may ask of its session",
+	"state.backend":        "the replicated engine",
+	"state.audit":          "the audit log",
+	"sequenceEntry.handle": "a sequence of the backend",
+	"deferredCheck.run":    "the check of a constraint, which the query package made",
+	"interrupt.onWait":     "writes finished answers before a statement waits",
 }
 
 // reach collects the types of this package that t leads to, and the fields that are interfaces
@@ -25,7 +25,7 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 	if types[t] {
 		return
 	}
-	ours := t.PkgPath() == reflect.TypeFor[view]().PkgPath()
+	ours := t.PkgPath() == reflect.TypeFor[state]().PkgPath()
 	types[t] = ours
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Chan:
@@ -53,13 +53,13 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 
 // DDL statements run on a view, so a view must not reach the client's connection, at portals,
 // plans and cursors, or at other sessions.
-func TestViewIsClosed(t *testing.T) {
+func TestStateIsIsolated(t *testing.T) {
 	ofView, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}
-	reach(reflect.TypeFor[view](), "", ofView, out)
+	reach(reflect.TypeFor[state](), "", ofView, out)
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
 	for _, closed := range []reflect.Type{
 		reflect.TypeFor[Session](), reflect.TypeFor[Conn](), reflect.TypeFor[Directory](), reflect.TypeFor[StatementCache](),
-		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[cursor](), reflect.TypeFor[hot](),
+		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[cursor](), reflect.TypeFor[fastEntry](),
 	} {
 		if ofView[closed] {
 			t.Errorf("a view leads to %s", closed)

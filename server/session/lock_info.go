@@ -10,7 +10,7 @@ import (
 
 // lockInfo records the locks that a session holds and the lock that it is waiting for, for pg_locks. Only the
 // session's goroutine writes it. Other goroutines must hold mu to read it.
-type lockNotes struct {
+type lockInfo struct {
 	mu        sync.Mutex
 	relations map[relationHold]struct{}
 	keys      map[heldLock]struct{}
@@ -34,7 +34,7 @@ type lockRequest struct {
 }
 
 // relationLock returns the pg_locks row for a lock on a relation in the session's database.
-func (s *view) relationLock(oid engine.OID, mode string) query.Lock {
+func (s *state) relationLock(oid engine.OID, mode string) query.Lock {
 	return query.Lock{Type: "relation", Database: s.database, Relation: oid, Mode: mode}
 }
 
@@ -61,7 +61,7 @@ func keyLock(key engine.LockKey, modes engine.LockModes) query.Lock {
 
 // beginWait records that the session is requesting a lock. When the request finishes, the caller must call got,
 // passing true to record the lock as held.
-func (n *lockNotes) asks(l query.Lock, key engine.LockKey, modes engine.LockModes) (got func(bool)) {
+func (n *lockInfo) beginWait(l query.Lock, key engine.LockKey, modes engine.LockModes) (got func(bool)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.wanted = &lockRequest{l, key, modes, time.Now()}
@@ -86,14 +86,14 @@ func (n *lockNotes) asks(l query.Lock, key engine.LockKey, modes engine.LockMode
 }
 
 // releaseKey records that the session has released an advisory lock.
-func (n *lockNotes) gave(l heldLock) {
+func (n *lockInfo) releaseKey(l heldLock) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.keys, l)
 }
 
 // releaseRelations records that the session has released all of its sequence locks.
-func (n *lockNotes) gaveRelations() {
+func (n *lockInfo) releaseRelations() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.relations = nil
@@ -101,10 +101,10 @@ func (n *lockNotes) gaveRelations() {
 
 // noteLeaderWait records for pg_locks that the session is waiting for the leader to answer nextval or setval. It
 // does nothing on the leader, which tracks lock waits itself.
-func (s *view) asksElsewhere(oid engine.OID) (done func()) {
+func (s *state) noteLeaderWait(oid engine.OID) (done func()) {
 	if s.backend.Leads() {
 		return func() {}
 	}
-	noted := s.locks.asks(s.relationLock(oid, engine.RowExclusive.String()), engine.LockKey{}, 0)
+	noted := s.locks.beginWait(s.relationLock(oid, engine.RowExclusive.String()), engine.LockKey{}, 0)
 	return func() { noted(false) }
 }

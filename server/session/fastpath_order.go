@@ -5,14 +5,14 @@ package session
 // the pipeline. Trying these two is faster than looking up the statement by name.
 //
 // Every message that takes the slow path clears the order, because it might drop a statement.
-type hotOrder struct {
-	list []*hot
+type fastOrder struct {
+	list []*fastEntry
 	at   int // Index of the entry that is expected next.
 }
 
 // expected tries the next and the first recorded entries, and returns the one that matches the start of in, or nil.
 // See fastEntry.match for n and name.
-func (o *hotOrder) expected(in []byte) (h *hot, n int, name []byte) {
+func (o *fastOrder) expected(in []byte) (h *fastEntry, n int, name []byte) {
 	for _, at := range [...]int{o.at, 0} {
 		if at >= len(o.list) {
 			continue
@@ -26,8 +26,8 @@ func (o *hotOrder) expected(in []byte) (h *hot, n int, name []byte) {
 }
 
 // learn records an entry at the current position, and discards the recorded entries after it.
-func (o *hotOrder) learn(h *hot) {
-	if o.at >= hotUnitsMax {
+func (o *fastOrder) learn(h *fastEntry) {
+	if o.at >= maxFastUnits {
 		o.at = 0
 	}
 	o.list = append(o.list[:o.at], h)
@@ -36,13 +36,13 @@ func (o *hotOrder) learn(h *hot) {
 
 // resetFastPath clears the recorded statement order and the replay entries. It is called before every slow-path
 // message, because such a message can drop a statement or change any other state that the fast paths depend on.
-func (s *Session) forgetHot() {
-	w := s.short
+func (s *Session) resetFastPath() {
+	w := s.fast
 	if w == nil {
 		return
 	}
 	w.order.forget()
-	for _, q := range [...]*quick{w.outside.values, w.outside.control, w.inside.values, w.inside.control} {
+	for _, q := range [...]*replayEntry{w.outside.values, w.outside.control, w.inside.values, w.inside.control} {
 		if q != nil {
 			q.catalog, q.request = nil, q.request[:0]
 		}
@@ -53,7 +53,7 @@ func (s *Session) forgetHot() {
 	}
 }
 
-func (o *hotOrder) forget() {
+func (o *fastOrder) forget() {
 	clear(o.list)
 	o.list, o.at = o.list[:0], 0
 }

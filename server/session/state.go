@@ -19,59 +19,59 @@ import (
 // A method that needs the connection, a portal, a plan or a cursor belongs to Session. All other methods belong to
 // state. DDL runs on a state, so it cannot access the connection. TestStateIsIsolated fails if a field of state
 // makes the connection reachable.
-type view struct {
+type state struct {
 	backend   Backend
-	session   conversation
+	session   sessionHooks
 	pid       uint32
 	database  engine.OID
 	within    engine.OID // The schema whose elements CREATE SCHEMA is creating, or 0.
 	caughtUp  bool       // The current statement has caught up with the leader.
 	freshness freshness
 
-	interrupt *interrupt
-	settings  *settings.Set
-	forced    *inForce // Access it through cachedSettings.
+	interrupt     *interrupt
+	settings      *settings.Set
+	settingsCache *settingsCache // Access it through cachedSettings.
 
-	user   *engine.Role // The login role.
-	roles  roles
-	acting *engine.Role // The role as which CREATE SCHEMA is creating its elements, or nil.
-	dbName string
-	home   *engine.Catalog // The last catalog in which the session's database was found.
-	path   *searchPath     // Cached result of resolvedPath, or nil.
-	temp   *engine.Temp    // Temporary objects; nil until the first is created.
+	user           *engine.Role // The login role.
+	roles          roles
+	acting         *engine.Role // The role as which CREATE SCHEMA is creating its elements, or nil.
+	dbName         string
+	databaseSeenIn *engine.Catalog // The last catalog in which the session's database was found.
+	path           *searchPath     // Cached result of resolvedPath, or nil.
+	temp           *engine.Temp    // Temporary objects; nil until the first is created.
 
 	tx        *transaction // Nil only between trim and the next Run.
 	statement time.Time    // Start time of the current statement; zero until statementTime reads the clock.
 
-	sequences map[engine.OID]*sequenceMemory
-	lastUsed  *sequenceMemory // The sequence that lastval refers to.
-	tally     tally
+	sequences map[engine.OID]*sequenceEntry
+	lastUsed  *sequenceEntry // The sequence that lastval refers to.
+	counters  counters
 
 	advisory advisoryLocks
-	locks    lockNotes
+	locks    lockInfo
 
 	audit   audit.Sink
 	address string // Client address, as written to the audit log.
 
-	lacking []engine.OID         // Partial tables that markPartial has not marked yet.
+	partial []engine.OID         // Partial tables that markPartial has not marked yet.
 	omitted map[ddl.Omission]int // Number of omissions of each kind in restore mode; nil if there are none.
 
 	budget      *budget.Node
 	tableMemory *TableMemory
-	turn        *budget.Turn // CPU time slice; nil until a statement needs one.
+	slice       *budget.Turn // CPU time slice; nil until a statement needs one.
 }
 
 // sessionHooks lists the only Session methods that a state can call.
-type conversation interface {
+type sessionHooks interface {
 	// sendNotice sends a NOTICE or WARNING to the client.
-	tell(*sqlstate.Error)
+	sendNotice(*sqlstate.Error)
 	// setEncoding sets the client encoding; nil means UTF-8.
-	speak(*charset.Encoding)
+	setEncoding(*charset.Encoding)
 	// clearTextCaches discards the caches that are keyed by SQL text or message bytes. It is called when a setting
 	// changes how those bytes are interpreted.
-	forgetTexts()
+	clearTextCaches()
 	// setKeepAlive applies TCP keepalive settings to the connection.
-	watch(vanishing)
+	setKeepAlive(keepAliveSettings)
 	// Terminate closes the session. It can be called from any goroutine.
 	Terminate(cause *sqlstate.Error)
 	// evaluator returns the interface that package query uses to look up names and evaluate expressions.
@@ -86,9 +86,9 @@ type conversation interface {
 	awaitQuota(n uint64, rate int64) error
 	// adjustQuota corrects the quota when the number of values allocated differs from the number that awaitQuota
 	// charged.
-	settleQuota(paid, drawn uint64)
+	adjustQuota(charged, allocated uint64)
 	// terminateOthers terminates the other sessions in a database.
 	terminateOthers(database engine.OID)
 }
 
-var _ conversation = (*Session)(nil)
+var _ sessionHooks = (*Session)(nil)

@@ -117,13 +117,13 @@ func (p *int8Pattern) append(b []byte, v int64) []byte {
 
 // appendJoined appends one DataRow for each value, with separator between the rows. This forms the response to a
 // pipeline.
-func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, joint []byte) []byte {
+func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, separator []byte) []byte {
 	for v := values.First; ; v += values.Increment {
 		from := len(b)
 		if b = p.append(b, v); v == values.Last {
 			return b
 		}
-		if b = append(b, joint...); values.Increment != 1 || v < 1000 {
+		if b = append(b, separator...); values.Increment != 1 || v < 1000 {
 			continue
 		}
 		ends := threeDigits[v%1000+1:]

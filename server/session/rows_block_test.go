@@ -60,7 +60,7 @@ func TestRunsOfRows(t *testing.T) {
 }
 
 func BenchmarkRunsOfRows(b *testing.B) {
-	values := sequence.Block{First: 123456, Last: 123456 + seriesTogether - 1, Increment: 1}
+	values := sequence.Block{First: 123456, Last: 123456 + seriesBatch - 1, Increment: 1}
 	for _, format := range []int16{pgproto3.TextFormat, pgproto3.BinaryFormat} {
 		b.Run(fmt.Sprint("format ", format), func(b *testing.B) {
 			p := &portal{formats: []int16{format}}
@@ -69,7 +69,7 @@ func BenchmarkRunsOfRows(b *testing.B) {
 			for b.Loop() {
 				out = appendInt8Rows(out[:0], values, p)
 			}
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*seriesTogether), "ns/row")
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*seriesBatch), "ns/row")
 		})
 	}
 }

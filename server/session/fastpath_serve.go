@@ -8,42 +8,42 @@ import (
 
 // serveFast answers buffered messages up to the first one that the fast path cannot handle. It reports whether it
 // answered any.
-func (s *Session) serveHot() (bool, error) {
-	if s.short == nil {
+func (s *Session) serveFast() (bool, error) {
+	if s.fast == nil {
 		return false, nil
 	}
 	in := s.conn.Ahead()
-	if len(in) == 0 || in[0] != 'B' && in[0] != 'Q' && in[0] != 'P' || !s.hotReady() {
+	if len(in) == 0 || in[0] != 'B' && in[0] != 'Q' && in[0] != 'P' || !s.fastReady() {
 		return false, nil
 	}
-	buffer := hotUnitsPool.Get().(*hotUnits)
-	units := s.scanHot(in, buffer)
+	buffer := fastUnitsPool.Get().(*fastUnits)
+	units := s.scanFast(in, buffer)
 	var err error
 	if len(units) > 0 {
 		s.interrupt.begin()
-		err = s.answerHot(units, in)
+		err = s.answerFast(units, in)
 	}
 	clear(units) // Otherwise the pool would keep the entries alive.
-	hotUnitsPool.Put(buffer)
+	fastUnitsPool.Put(buffer)
 	return len(units) > 0, err
 }
 
 // answerFast answers the units that scanFast found in in. After an error, the remaining messages stay in the input
 // buffer and are processed later. The caller must have called s.interrupt.begin.
-func (s *Session) answerHot(units []hotUnit, in []byte) error {
-	known := s.quicks()
+func (s *Session) answerFast(units []fastUnit, in []byte) error {
+	known := s.replayEntries()
 	s.statement, s.caughtUp = time.Time{}, false
-	if s.short.portal = nil; len(s.portals) > 0 {
+	if s.fast.portal = nil; len(s.portals) > 0 {
 		s.dropPortal("")
 	}
-	s.tally.statements += uint64(len(units))
-	answered, err := s.hotAnswers(units)
+	s.counters.statements += uint64(len(units))
+	answered, err := s.writeFastAnswers(units)
 	s.interrupt.end()
 	if err != nil {
-		return s.failHot(&units[answered], err)
+		return s.failFast(&units[answered], err)
 	}
 	last := &units[len(units)-1]
-	s.learnQuick(known, units, in)
+	s.learnReplay(known, units, in)
 	s.conn.Skip(last.end)
 	s.leavePortal(last)
 	if last.synced {
@@ -56,19 +56,19 @@ func (s *Session) answerHot(units []hotUnit, in []byte) error {
 // leavePortal records the state of the unnamed portal after u. In a transaction block, the portal of a Bind
 // outlives the unit, and later messages can refer to it. Those messages take the slow path, so the portal is added
 // to s.portals only when resetFastPath is called.
-func (s *Session) leavePortal(u *hotUnit) {
-	if s.short.portal = nil; s.tx.state == txBlock && !u.query {
+func (s *Session) leavePortal(u *fastUnit) {
+	if s.fast.portal = nil; s.tx.state == txBlock && !u.query {
 		u.portal.made, u.portal.cursor = s.directory.clock.Load(), nil
-		s.short.portal = &u.portal
+		s.fast.portal = &u.portal
 	}
 }
 
 // failFast handles an error in the Execute or Query message of u in the same way as the slow path.
-func (s *Session) failHot(u *hotUnit, err error) error {
+func (s *Session) failFast(u *fastUnit, err error) error {
 	s.leavePortal(u)
-	s.forgetHot()
+	s.resetFastPath()
 	s.activity.begin(u.text)
-	s.short.left = 0
+	s.fast.left = 0
 	fail := func() error { return err }
 	switch {
 	case u.query:
@@ -83,59 +83,59 @@ func (s *Session) failHot(u *hotUnit, err error) error {
 }
 
 // fastAnswerSize is the approximate size in bytes of the response to one unit.
-const hotAnswerSize = 80
+const fastAnswerSize = 80
 
 // writeFastAnswers appends the responses to the output, and returns the number of units answered. An error belongs
 // to units[answered], whose response has then been written up to its first row.
-func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
-	told := false
+func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
+	reported := false
 	var pattern int8Pattern
-	out := s.conn.Output(len(units) * hotAnswerSize)
+	out := s.conn.Output(len(units) * fastAnswerSize)
 	for i := range units {
 		u := &units[i]
-		s.hotStart(u)
+		s.startUnit(u)
 		var err error
 		switch {
 		case u.control != noControl:
 			s.conn.SetOutput(out)
-			err = s.hotControl(u)
+			err = s.runFastControl(u)
 			out = s.conn.Output(0)
-		case u.series == nil && (u.single == 0 || s.short.left == 0):
+		case u.series == nil && (u.single == 0 || s.fast.left == 0):
 			s.conn.SetOutput(out) // The allocation may block, in which case aboutToWait flushes the responses so far.
-			err = s.hotTake(units[i:])
+			err = s.allocateForUnits(units[i:])
 			out = s.conn.Output(0)
 		}
 		out = u.appendHead(out)
 		if u.series != nil {
 			s.conn.SetOutput(out)
-			err = s.hotSeries(u)
+			err = s.sendFastSeries(u)
 			out = s.conn.Output(0)
 		}
 		if err != nil {
 			s.conn.SetOutput(out)
-			return i, s.explain(err)
+			return i, s.clientError(err)
 		}
 		switch {
 		case u.control != noControl:
 			out = append(out, u.complete...)
 		case u.series == nil:
-			out = append(s.appendHotRow(out, u, &pattern), selectOne...)
+			out = append(s.appendFastRow(out, u, &pattern), selectOne...)
 		}
 		if !u.synced {
 			continue
 		}
 		s.conn.SetOutput(out)
 		if s.tx.state == txNone && u.control == noControl {
-			s.tally.commits++ // Count the implicit transaction that startUnit skipped.
+			s.counters.commits++ // Count the implicit transaction that startUnit skipped.
 		}
 		if err := s.finish(); err != nil {
 			return i, err
 		}
-		if s.tx.state == txNone && s.unheard() {
-			s.tellNotifications()
+		if s.tx.state == txNone && s.hasNotifications() {
+			s.sendNotifications()
 		}
-		if !told || u.control != noControl {
-			told = true
+		if !reported || u.control != noControl {
+			reported = true
 			s.reportSettings()
 		}
 		out, s.unflushed = s.appendReady(s.conn.Output(0)), awaitedAnswers
@@ -143,8 +143,8 @@ func (s *Session) hotAnswers(units []hotUnit) (answered int, err error) {
 	s.conn.SetOutput(out)
 	last := &units[len(units)-1]
 	s.ready = last.synced
-	if s.unnoted = ""; last.synced {
-		s.activity.ran(last.text, s.tx.status())
+	if s.unpublished = ""; last.synced {
+		s.activity.beginAndEnd(last.text, s.tx.status())
 	} else {
 		s.activity.begin(last.text)
 	}
@@ -157,10 +157,10 @@ func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0,
 // startUnit applies the effects that a unit's messages have on the session before the statement runs. A unit that
 // ends with ReadyForQuery does not start an implicit transaction. It would commit that transaction immediately, and
 // a transaction that only calls nextval has no observable effect.
-func (s *Session) hotStart(u *hotUnit) {
+func (s *Session) startUnit(u *fastUnit) {
 	if u.query && s.prepared[""] != nil {
 		delete(s.prepared, "")
-		s.forgetHot()
+		s.resetFastPath()
 	}
 	if u.control != noControl {
 		return
@@ -169,33 +169,33 @@ func (s *Session) hotStart(u *hotUnit) {
 		s.start()
 	}
 	if s.tx.state != txNone {
-		s.beginDraw()
+		s.beginNextval()
 	}
 }
 
 // allocateForUnits allocates the values for units[0]. If that unit returns a single value, the same call also
 // allocates for the immediately following units that use the same sequence. This is safe because all of them have
 // already arrived and none has been answered.
-func (s *Session) hotTake(units []hotUnit) error {
+func (s *Session) allocateForUnits(units []fastUnit) error {
 	u, n := &units[0], 1
-	s.unnoted = u.text
+	s.unpublished = u.text
 	if u.single == 0 {
-		return s.hotTakeRow(u)
+		return s.allocateRow(u)
 	}
 	for n < len(units) && units[n].single == u.single {
 		n++
 	}
-	run, err := s.nextvals(u.single, uint64(n))
+	block, err := s.nextvals(u.single, uint64(n))
 	if err == nil {
-		s.short.taken, s.short.left = run, run.Count()
+		s.fast.taken, s.fast.left = block, block.Count()
 	}
 	return err
 }
 
 // sendFastSeries sends the rows of a generate_series statement, followed by CommandComplete.
-func (s *Session) hotSeries(u *hotUnit) error {
-	defer s.turn.Begin() // Reset the time slice, or the next statement would count as long-running.
-	s.unnoted = u.text
+func (s *Session) sendFastSeries(u *fastUnit) error {
+	defer s.slice.Begin() // Reset the time slice, or the next statement would count as long-running.
+	s.unpublished = u.text
 	u.series.left = u.series.count
 	if _, err := u.series.send(&u.portal, 0); err != nil {
 		return err
@@ -205,26 +205,26 @@ func (s *Session) hotSeries(u *hotUnit) error {
 }
 
 // allocateRow allocates the values for a row with several columns.
-func (s *Session) hotTakeRow(u *hotUnit) error {
-	s.short.values = s.short.values[:0]
+func (s *Session) allocateRow(u *fastUnit) error {
+	s.fast.values = s.fast.values[:0]
 	for _, oid := range u.oids {
 		v, err := s.nextval(oid)
 		if err != nil {
 			return err
 		}
-		s.short.values = append(s.short.values, v)
+		s.fast.values = append(s.fast.values, v)
 	}
 	return nil
 }
 
 // appendFastRow appends a DataRow with the values from allocateForUnits.
-func (s *Session) appendHotRow(out []byte, u *hotUnit, pattern *int8Pattern) []byte {
+func (s *Session) appendFastRow(out []byte, u *fastUnit, pattern *int8Pattern) []byte {
 	if u.single == 0 {
-		return appendInt8Row(out, s.short.values, &u.portal)
+		return appendInt8Row(out, s.fast.values, &u.portal)
 	}
-	v := s.short.taken.First
-	s.short.taken.First += s.short.taken.Increment
-	s.short.left--
+	v := s.fast.taken.First
+	s.fast.taken.First += s.fast.taken.Increment
+	s.fast.left--
 	if u.portal.format(0) == pgproto3.TextFormat {
 		return pattern.append(out, v)
 	}

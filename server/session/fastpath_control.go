@@ -49,26 +49,28 @@ func (s *Session) learnControl(p *portal, text string, control txControl, answer
 		answer, _ = (&pgproto3.NoData{}).Encode(answer) // Cannot fail.
 	}
 	complete, _ := (&pgproto3.CommandComplete{CommandTag: []byte(tag)}).Encode(nil) // Cannot fail.
-	p.stmt.hot = &hot{
+	p.stmt.fast = &fastEntry{
 		message: bytes.Clone(message), text: text, answer: answer, complete: complete, control: control,
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: tag},
-		catalog: s.catalog(), resolution: s.inForce().resolution,
+		catalog: s.catalog(), resolution: s.cachedSettings().resolution,
 	}
 	if message[0] == 'Q' {
 		s.keepPlan(text, p.stmt)
 	}
-	if s.short == nil {
-		s.short = new(shortWay)
+	if s.fast == nil {
+		s.fast = new(fastPath)
 	}
 }
 
 // beginsBare reports whether a transaction block started on a fast path needs no cleanup, which requires READ
 // COMMITTED and no temporary objects. See transaction.bare.
-func (s *Session) beginsBare() bool { return s.temp == nil && s.inForce().isolation == readCommitted }
+func (s *Session) beginsBare() bool {
+	return s.temp == nil && s.cachedSettings().isolation == readCommitted
+}
 
 // runFastControl executes the BEGIN, COMMIT or ROLLBACK of a unit.
-func (s *Session) hotControl(u *hotUnit) error {
-	s.unnoted = u.text
+func (s *Session) runFastControl(u *fastUnit) error {
+	s.unpublished = u.text
 	switch u.control {
 	case begins:
 		s.start()

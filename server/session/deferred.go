@@ -13,8 +13,8 @@ import (
 
 // deferred holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. Savepoints
 // keep shallow copies, so existing slice elements and maps must never be modified in place.
-type postponed struct {
-	checks []postponedCheck
+type deferred struct {
+	checks []deferredCheck
 	// each holds the mode of the constraints that SET CONSTRAINTS named, where true means DEFERRED. all is the mode
 	// of all other constraints, or nil if they keep their declared mode.
 	each map[engine.OID]bool
@@ -22,14 +22,14 @@ type postponed struct {
 }
 
 // deferredCheck is a pending constraint check on one row. It corresponds to a pending trigger event in PostgreSQL.
-type postponedCheck struct {
+type deferredCheck struct {
 	constraint *engine.Constraint
 	table      engine.OID
 	run        func(query.Session) error
 }
 
 // isDeferred reports whether a constraint is currently checked at the end of the transaction.
-func (p *postponed) deferred(c *engine.Constraint) bool {
+func (p *deferred) isDeferred(c *engine.Constraint) bool {
 	if !c.Deferrable {
 		return false
 	}
@@ -43,27 +43,27 @@ func (p *postponed) deferred(c *engine.Constraint) bool {
 }
 
 // Postponed implements query.Session.
-func (e evaluator) Postponed(c *engine.Constraint) bool { return e.s.tx.postponed.deferred(c) }
+func (e evaluator) Postponed(c *engine.Constraint) bool { return e.s.tx.deferred.isDeferred(c) }
 
 // Postpone implements query.Session.
 func (e evaluator) Postpone(c *engine.Constraint, table engine.OID, check func(query.Session) error) {
-	p := &e.s.tx.postponed
-	p.checks = append(p.checks, postponedCheck{c, table, check})
+	p := &e.s.tx.deferred
+	p.checks = append(p.checks, deferredCheck{c, table, check})
 }
 
 // checkDeferred runs the pending checks of constraints that are no longer deferred. If atEnd is true, it runs all
 // pending checks.
-func (s *view) checkPostponed(atEnd bool) error {
-	p := &s.tx.postponed
-	var left []postponedCheck
+func (s *state) checkDeferred(atEnd bool) error {
+	p := &s.tx.deferred
+	var left []deferredCheck
 	for i := 0; i < len(p.checks); i++ { // A check may append more checks.
 		c := p.checks[i]
-		if !atEnd && p.deferred(c.constraint) {
+		if !atEnd && p.isDeferred(c.constraint) {
 			left = append(left, c)
 			continue
 		}
 		if err := c.run(s.session.evaluator()); err != nil {
-			return s.explain(err)
+			return s.clientError(err)
 		}
 	}
 	p.checks = left
@@ -72,8 +72,8 @@ func (s *view) checkPostponed(atEnd bool) error {
 
 // checkTableNotInUse returns an error if a table has pending constraint checks, like PostgreSQL's
 // CheckTableNotInUse.
-func (s *view) unused(r engine.Relation, statement string) error {
-	for _, c := range s.tx.postponed.checks {
+func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
+	for _, c := range s.tx.deferred.checks {
 		if c.table == r.Key().OID {
 			_, name := r.Where()
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
@@ -83,13 +83,13 @@ func (s *view) unused(r engine.Relation, statement string) error {
 }
 
 // setConstraints executes SET CONSTRAINTS. Making a constraint IMMEDIATE runs its pending checks.
-func (s *view) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
+func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 	const tag = "SET CONSTRAINTS"
 	s.warnOutsideBlock(tag)
-	p := &s.tx.postponed
+	p := &s.tx.deferred
 	if c.Constraints == nil {
 		p.all, p.each = &c.Deferred, nil
-		return tag, s.checkPostponed(false)
+		return tag, s.checkDeferred(false)
 	}
 	named := maps.Clone(p.each)
 	if named == nil {
@@ -110,12 +110,12 @@ func (s *view) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 		}
 	}
 	p.each = named
-	return tag, s.checkPostponed(false)
+	return tag, s.checkDeferred(false)
 }
 
 // constraintsNamed returns the constraints with the given name, from the first schema in the search path that has
 // any. Several tables in a schema can use the same constraint name.
-func (s *view) constraintsNamed(name parser.RangeVar) (found []*engine.Constraint, err error) {
+func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constraint, err error) {
 	if err := s.checkDatabase(name); err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (s *view) constraintsNamed(name parser.RangeVar) (found []*engine.Constrain
 }
 
 // savepoint returns a copy of p that later changes do not affect.
-func (p *postponed) savepoint() postponed {
+func (p *deferred) savepoint() deferred {
 	p.checks = slices.Clip(p.checks)
 	return *p
 }

@@ -20,43 +20,43 @@ import (
 //
 // learnReplay checks the conditions that only a slow-path message can change. Every such message calls
 // resetFastPath, which invalidates all entries. serveReplay checks the remaining conditions for each request.
-type quick struct {
+type replayEntry struct {
 	catalog *engine.Catalog // The catalog that the entry is valid for; nil if the entry is invalid.
 	request []byte
 	// The response is separator[head:], then the rows with separator between them, then end.
-	joint, end []byte
-	head       int
-	binary     bool
-	commits    uint64          // Number of implicit transactions in the request.
-	memory     *sequenceMemory // The requested sequence.
-	row        int8Pattern
-	units      []hotUnit // The request, as split by scanFast.
+	separator, end []byte
+	head           int
+	binary         bool
+	commits        uint64         // Number of implicit transactions in the request.
+	sequence       *sequenceEntry // The requested sequence.
+	row            int8Pattern
+	units          []fastUnit // The request, as split by scanFast.
 }
 
 // replayEntries holds the entries for the last nextval request and the last txControl request. Either may be nil.
-type quicks struct{ values, control *quick }
+type replayEntries struct{ values, control *replayEntry }
 
 // maxReplayRequest is the size in bytes of the largest request that the replay fast path caches.
-const quickRequestMax = 16 << 10
+const maxReplayRequest = 16 << 10
 
 // replayEntries returns the entries for the current transaction state, or nil if the replay fast path cannot be
 // used in that state.
-func (s *Session) quicks() *quicks {
+func (s *Session) replayEntries() *replayEntries {
 	switch {
 	case s.tx.state == txNone:
-		return &s.short.outside
+		return &s.fast.outside
 	case s.tx.state == txBlock && s.tx.bare:
-		return &s.short.inside
+		return &s.fast.inside
 	}
 	return nil
 }
 
 // learnReplay caches the request that the ordinary fast path has just answered, if it is eligible for replay. in is
 // all input that had arrived. to is the result of replayEntries from before the request ran.
-func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
+func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
-	if to == nil || !last.synced || last.end != len(in) || len(in) > quickRequestMax || !alike(units) ||
-		u.control != noControl && !s.beginsBare() || s.temp != nil || len(s.portals) > 0 || !s.plainDraw() {
+	if to == nil || !last.synced || last.end != len(in) || len(in) > maxReplayRequest || !replayable(units) ||
+		u.control != noControl && !s.beginsBare() || s.temp != nil || len(s.portals) > 0 || !s.fastPathAllowed() {
 		return
 	}
 	place := &to.values
@@ -64,10 +64,10 @@ func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
 		place = &to.control
 	}
 	if *place == nil {
-		*place = new(quick)
+		*place = new(replayEntry)
 	}
 	q := *place
-	q.catalog, q.memory = u.catalog, s.sequences[u.single]
+	q.catalog, q.sequence = u.catalog, s.sequences[u.single]
 	q.request, q.units = append(q.request[:0], in...), append(q.units[:0], units...)
 	if u.control != noControl {
 		q.end = s.appendReady(append(u.appendHead(q.end[:0]), u.complete...))
@@ -78,12 +78,12 @@ func (s *Session) learnQuick(to *quicks, units []hotUnit, in []byte) {
 	if q.head, q.commits = len(selectOne), 1; u.synced {
 		q.head, q.commits = len(q.end), uint64(len(units))
 	}
-	q.joint = u.appendHead(append(q.joint[:0], q.end[:q.head]...))
+	q.separator = u.appendHead(append(q.separator[:0], q.end[:q.head]...))
 }
 
 // replayable reports whether units is a single txControl statement, or a list of units whose responses differ only
 // in the values of one sequence. The last unit must end with ReadyForQuery.
-func alike(units []hotUnit) bool {
+func replayable(units []fastUnit) bool {
 	a := &units[0]
 	if a.single == 0 {
 		return a.control != noControl && len(units) == 1
@@ -99,8 +99,8 @@ func alike(units []hotUnit) bool {
 }
 
 // serveReplay answers the buffered input if it is identical to a request that learnReplay has cached.
-func (s *Session) serveQuick() (served bool, err error) {
-	known := s.quicks()
+func (s *Session) serveReplay() (served bool, err error) {
+	known := s.replayEntries()
 	if known == nil {
 		return false, nil
 	}
@@ -112,78 +112,78 @@ func (s *Session) serveQuick() (served bool, err error) {
 		}
 	}
 	// A change of leadership or a pending notification needs extra messages. See readyForQuery.
-	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.unheard() {
+	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.hasNotifications() {
 		return false, nil
 	}
-	s.silence.end()
+	s.idleTimer.end()
 	last := &q.units[len(q.units)-1]
 	if q == known.control {
-		s.quickControl(last.control)
+		s.replayControl(last.control)
 		s.conn.SetOutput(append(s.conn.Output(len(q.end)), q.end...))
-	} else if done, err := s.quickValues(q); !done {
+	} else if done, err := s.replayValues(q); !done {
 		return true, err
 	}
-	s.tally.statements += uint64(len(q.units))
+	s.counters.statements += uint64(len(q.units))
 	s.leavePortal(last)
-	s.activity.ran(last.text, s.tx.status())
+	s.activity.beginAndEnd(last.text, s.tx.status())
 	s.ready, s.unflushed = true, noAnswers
 	s.conn.Skip(len(in))
 	return true, s.conn.FlushSoon()
 }
 
 // replayControl starts a transaction block, or ends one that needs no cleanup (see transaction.bare).
-func (s *Session) quickControl(c txControl) {
+func (s *Session) replayControl(c txControl) {
 	switch c {
 	case begins:
 		s.tx.state, s.tx.bare, s.tx.started = txBlock, true, time.Now()
 		return
 	case commits:
-		s.tally.commits++
+		s.counters.commits++
 	case rollsBack:
-		s.tally.rollbacks++
+		s.counters.rollbacks++
 	}
 	s.tx.state, s.tx.bare, s.tx.queried, s.tx.started = txNone, false, false, time.Time{}
 }
 
 // replayValues allocates the values for a request and appends the response to the output. If the allocation fails
 // or returns too few values, the ordinary fast path finishes the request, and done is false.
-func (s *Session) quickValues(q *quick) (done bool, err error) {
+func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	first, n := &q.units[0], len(q.units)
 	s.interrupt.begin()
-	s.unnoted = first.text
-	values, err := s.draw(q.memory, uint64(n))
+	s.unpublished = first.text
+	values, err := s.allocateShared(q.sequence, uint64(n))
 	if err != nil {
-		return false, s.failQuick(first, s.explain(err))
+		return false, s.failReplay(first, s.clientError(err))
 	}
 	if n > 1 && values.Count() < uint64(n) {
-		s.short.taken, s.short.left = values, values.Count()
-		return false, s.answerHot(q.units, s.conn.Ahead())
+		s.fast.taken, s.fast.left = values, values.Count()
+		return false, s.answerFast(q.units, s.conn.Ahead())
 	}
 	s.interrupt.end()
-	if s.unnoted = ""; s.tx.state == txNone {
-		s.tally.commits += q.commits
+	if s.unpublished = ""; s.tx.state == txNone {
+		s.counters.commits += q.commits
 	} else {
 		s.tx.queried = true
 	}
-	out := append(s.conn.Output(n*(len(q.joint)+int8RowMax)+len(q.end)), q.joint[q.head:]...)
+	out := append(s.conn.Output(n*(len(q.separator)+int8RowMax)+len(q.end)), q.separator[q.head:]...)
 	if q.binary {
 		for v := values.First; v != values.Last; v += values.Increment {
-			out = append(appendBinaryRow(out, v), q.joint...)
+			out = append(appendBinaryRow(out, v), q.separator...)
 		}
 		out = appendBinaryRow(out, values.Last)
 	} else {
-		out = q.row.appendJoined(out, values, q.joint)
+		out = q.row.appendJoined(out, values, q.separator)
 	}
 	s.conn.SetOutput(append(out, q.end...))
 	return true, nil
 }
 
 // failReplay handles an error in the first unit in the same way as the ordinary fast path.
-func (s *Session) failQuick(u *hotUnit, cause error) error {
+func (s *Session) failReplay(u *fastUnit, cause error) error {
 	s.interrupt.end()
-	s.tally.statements++
-	s.short.portal = nil
-	s.hotStart(u)
-	s.conn.SetOutput(u.appendHead(s.conn.Output(hotAnswerSize)))
-	return s.failHot(u, cause)
+	s.counters.statements++
+	s.fast.portal = nil
+	s.startUnit(u)
+	s.conn.SetOutput(u.appendHead(s.conn.Output(fastAnswerSize)))
+	return s.failFast(u, cause)
 }

@@ -14,7 +14,7 @@ import (
 // serve all of them if the name is looked up each time. This file locates the name in a message and resolves it.
 
 // maxNamed is the maximum number of sequence names that a session caches.
-const namedMax = 4096
+const maxNamed = 4096
 
 // namedSequences caches the resolution of sequence names. It is valid while catalog and resolution match the
 // session's current values.
@@ -29,8 +29,8 @@ type namedSequence struct {
 	oid engine.OID
 	// text caches the SQL text of the last Query that used this name, for pg_stat_activity. It is valid for
 	// messages that match entry.
-	text string
-	like *hot
+	text  string
+	entry *fastEntry
 }
 
 // plainNameMax is NAMEDATALEN - 1. Longer names are truncated with a notice, which only the slow path sends.
@@ -53,8 +53,8 @@ func (s *Session) sequenceNamed(name []byte) *namedSequence {
 	if s.temp != nil {
 		return nil
 	}
-	n := &s.short.named
-	if catalog, resolution := s.catalog(), s.inForce().resolution; n.catalog != catalog || n.resolution != resolution {
+	n := &s.fast.named
+	if catalog, resolution := s.catalog(), s.cachedSettings().resolution; n.catalog != catalog || n.resolution != resolution {
 		*n = namedSequences{catalog: catalog, resolution: resolution, known: map[string]*namedSequence{}}
 	}
 	if found := n.known[string(name)]; found != nil {
@@ -67,7 +67,7 @@ func (s *Session) sequenceNamed(name []byte) *namedSequence {
 	if !ok {
 		return nil
 	}
-	if len(n.known) >= namedMax {
+	if len(n.known) >= maxNamed {
 		clear(n.known)
 	}
 	found := &namedSequence{oid: oid}
@@ -85,11 +85,11 @@ func lengthOf(in []byte) int {
 }
 
 // matchNamed is the part of match that handles a message with a different sequence name.
-func (h *hot) matchNamed(in []byte) (n int, name []byte, ok bool) {
+func (h *fastEntry) matchNamed(in []byte) (n int, name []byte, ok bool) {
 	n = lengthOf(in)
 	from, tail := h.nameFrom, h.message[h.nameTo:]
 	to := n - len(tail)
-	if n > len(in) || n > hotMessageMax || to <= from || in[0] != h.message[0] || !bytes.Equal(in[to:n], tail) {
+	if n > len(in) || n > maxFastMessage || to <= from || in[0] != h.message[0] || !bytes.Equal(in[to:n], tail) {
 		return 0, nil, false
 	}
 	head := from
@@ -103,8 +103,8 @@ func (h *hot) matchNamed(in []byte) (n int, name []byte, ok bool) {
 
 // findName locates the sequence name in the entry's message, and sets nameFrom and nameTo. It does nothing unless
 // the statement returns a single value and the name satisfies plainName.
-func (s *Session) findName(h *hot, p *portal) {
-	if h.single == 0 || s.inForce().encoding != nil && !charset.IsASCII(h.text) {
+func (s *Session) findName(h *fastEntry, p *portal) {
+	if h.single == 0 || s.cachedSettings().encoding != nil && !charset.IsASCII(h.text) {
 		return // Non-ASCII SQL text would need an encoding conversion for each new name.
 	}
 	from, to := nameInQuery(h.message)
@@ -120,7 +120,7 @@ func (s *Session) findName(h *hot, p *portal) {
 	if found := s.sequenceNamed(h.message[from:to]); found != nil && found.oid == h.single {
 		h.nameFrom, h.nameTo = from, to
 		if h.message[0] == 'Q' {
-			s.short.byName = h
+			s.fast.byName = h
 		}
 	}
 }
