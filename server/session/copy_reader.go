@@ -63,7 +63,8 @@ func (r *copyReader) next() ([]copyField, error) {
 			return nil, err
 		}
 	}
-	if r.text = string(line); r.format.csv {
+	r.text = string(line)
+	if r.format.csv {
 		return r.csvFields(line)
 	}
 	if bytes.HasPrefix(line, []byte(`\.`)) { // For example, an editor added a space after the end marker.

@@ -58,7 +58,8 @@ func (s *Session) terminateOthers(database engine.OID) { s.directory.terminate(d
 func (d *Directory) others(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if n = d.occupants[database]; except.database == database {
+	n = d.occupants[database]
+	if except.database == database {
 		n--
 	}
 	if n > 0 && d.departed == nil {

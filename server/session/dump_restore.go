@@ -124,7 +124,8 @@ func (s *state) internalSavepoint() (undo func()) {
 		at = overlay.Savepoint()
 	}
 	return func() {
-		if s.tx.overlay = overlay; overlay != nil {
+		s.tx.overlay = overlay
+		if overlay != nil {
 			overlay.RollbackTo(at)
 		}
 		s.releaseRows(locks)

@@ -115,7 +115,8 @@ func (s *Session) learnFast(p *portal, text string) {
 	if err != nil {
 		return
 	}
-	if p.stmt.fast = h; s.fast == nil {
+	p.stmt.fast = h
+	if s.fast == nil {
 		s.fast = new(fastPath)
 	}
 	s.findName(h, p)
@@ -281,7 +282,8 @@ func (s *Session) resolveUnit(u *fastUnit, h *fastEntry, in, name []byte) {
 	if name == nil {
 		u.fastEntry = h
 	} else if found := s.sequenceNamed(name); found != nil {
-		if u.fastEntry, u.single = h, found.oid; !u.query {
+		u.fastEntry, u.single = h, found.oid
+		if !u.query {
 			return
 		}
 		if found.entry != h {

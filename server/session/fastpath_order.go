@@ -47,7 +47,8 @@ func (s *Session) resetFastPath() {
 			q.catalog, q.request = nil, q.request[:0]
 		}
 	}
-	if s.tx.bare = false; w.portal != nil {
+	s.tx.bare = false
+	if w.portal != nil {
 		s.keepPortal(w.portal)
 		w.portal = nil
 	}

@@ -75,7 +75,8 @@ func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	}
 	q.binary = u.portal.format(0) == pgproto3.BinaryFormat
 	q.end = s.appendReady(append(q.end[:0], selectOne...))
-	if q.head, q.commits = len(selectOne), 1; u.synced {
+	q.head, q.commits = len(selectOne), 1
+	if u.synced {
 		q.head, q.commits = len(q.end), uint64(len(units))
 	}
 	q.separator = u.appendHead(append(q.separator[:0], q.end[:q.head]...))
@@ -160,7 +161,8 @@ func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 		return false, s.answerFast(q.units, s.conn.Ahead())
 	}
 	s.interrupt.end()
-	if s.unpublished = ""; s.tx.state == txNone {
+	s.unpublished = ""
+	if s.tx.state == txNone {
 		s.counters.commits += q.commits
 	} else {
 		s.tx.queried = true

@@ -33,7 +33,8 @@ func (s *Session) serveFast() (bool, error) {
 func (s *Session) answerFast(units []fastUnit, in []byte) error {
 	known := s.replayEntries()
 	s.statement, s.caughtUp = time.Time{}, false
-	if s.fast.portal = nil; len(s.portals) > 0 {
+	s.fast.portal = nil
+	if len(s.portals) > 0 {
 		s.dropPortal("")
 	}
 	s.counters.statements += uint64(len(units))
@@ -57,7 +58,8 @@ func (s *Session) answerFast(units []fastUnit, in []byte) error {
 // outlives the unit, and later messages can refer to it. Those messages take the slow path, so the portal is added
 // to s.portals only when resetFastPath is called.
 func (s *Session) leavePortal(u *fastUnit) {
-	if s.fast.portal = nil; s.tx.state == txBlock && !u.query {
+	s.fast.portal = nil
+	if s.tx.state == txBlock && !u.query {
 		u.portal.made, u.portal.cursor = s.directory.clock.Load(), nil
 		s.fast.portal = &u.portal
 	}
@@ -143,7 +145,8 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	s.conn.SetOutput(out)
 	last := &units[len(units)-1]
 	s.ready = last.synced
-	if s.unpublished = ""; last.synced {
+	s.unpublished = ""
+	if last.synced {
 		s.activity.beginAndEnd(last.text, s.tx.status())
 	} else {
 		s.activity.begin(last.text)

@@ -143,7 +143,8 @@ func (i *interrupt) Done() <-chan struct{} {
 	defer i.mu.Unlock()
 	i.forgetOld()
 	if i.done == nil {
-		if i.done = make(chan struct{}); i.cause != nil {
+		i.done = make(chan struct{})
+		if i.cause != nil {
 			close(i.done)
 		}
 	}

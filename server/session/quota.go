@@ -113,7 +113,8 @@ func (q *quota) distribute() {
 			part := min(w.needs, max(1, float64(int64(q.free)/int64(len(q.queue)))))
 			w.needs -= part
 			q.free -= part
-			if q.queue = q.queue[1:]; w.needs > 0 {
+			q.queue = q.queue[1:]
+			if w.needs > 0 {
 				q.queue = append(q.queue, w)
 			} else {
 				close(w.done)

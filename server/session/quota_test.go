@@ -37,7 +37,8 @@ func TestQuotaIsShared(t *testing.T) {
 	sum := 0
 	for range 3 {
 		n := <-got
-		if sum += n; n < 50 {
+		sum += n
+		if n < 50 {
 			t.Errorf("a session got %d values", n)
 		}
 	}

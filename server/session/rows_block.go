@@ -53,7 +53,8 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 	var pattern int8Pattern
 	for v := values.First; n > 0; v += values.Increment {
 		at = pattern.put(b, at, v)
-		if n--; values.Increment == 1 && v >= 1000 {
+		n--
+		if values.Increment == 1 && v >= 1000 {
 			rest := threeDigits[v%1000+1:]
 			rest = rest[:min(n, len(rest))]
 			at = pattern.repeat(b, at, rest)
@@ -120,10 +121,12 @@ func (p *int8Pattern) append(b []byte, v int64) []byte {
 func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, separator []byte) []byte {
 	for v := values.First; ; v += values.Increment {
 		from := len(b)
-		if b = p.append(b, v); v == values.Last {
+		b = p.append(b, v)
+		if v == values.Last {
 			return b
 		}
-		if b = append(b, separator...); values.Increment != 1 || v < 1000 {
+		b = append(b, separator...)
+		if values.Increment != 1 || v < 1000 {
 			continue
 		}
 		ends := threeDigits[v%1000+1:]

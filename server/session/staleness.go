@@ -37,7 +37,8 @@ func (s *state) tryCurrent() {
 	if s.freshness != unchecked {
 		return
 	}
-	if s.freshness = confirmed; !s.backend.TryCurrent(s.interrupt) {
+	s.freshness = confirmed
+	if !s.backend.TryCurrent(s.interrupt) {
 		s.freshness, s.tx.outdated = outdated, cmp.Or(s.tx.outdated, s.backend.Catalog())
 	}
 }

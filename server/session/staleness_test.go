@@ -75,7 +75,8 @@ func TestNodeThatIsCutOffAllocatesNothingFromAnOldCatalog(t *testing.T) {
 		{"select setval('s', 7)", true, "ERROR 40001"},
 	} {
 		m := newMemory()
-		if m.cutOff = true; !c.reconnect {
+		m.cutOff = true
+		if !c.reconnect {
 			m.lost = sqlstate.New(sqlstate.CannotConnectNow, "no leader")
 		}
 		got := afterMissedDDL(t, m, "create sequence s", swap, false, simple(c.sql))

@@ -146,7 +146,8 @@ func Describe(c *engine.Catalog, database engine.OID, o engine.Object) string {
 // OfDatabase returns the change for creating or dropping a database. action is "CREATE" or "DROP".
 func OfDatabase(action string, c *engine.Catalog, info *engine.DatabaseInfo) Change {
 	change := created(names{catalog: c}, info)
-	if change.Action = action; action == "DROP" {
+	change.Action = action
+	if action == "DROP" {
 		change.Old, change.New = change.New, ""
 	}
 	return change

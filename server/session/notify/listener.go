@@ -155,7 +155,8 @@ func (q *Queue) openOrClose() {
 	}
 	q.adding.Lock()
 	defer q.adding.Unlock()
-	if q.open = open; !open { // Discard the remaining entries, because no listener needs them.
+	q.open = open
+	if !open { // Discard the remaining entries, because no listener needs them.
 		q.reached, q.lost = q.newest, false
 		q.position.Store(q.newest.end)
 	}

@@ -167,7 +167,8 @@ func TestCrowd(t *testing.T) {
 			for n := 0; n < senders*each; {
 				for _, text := range l.read() {
 					sender, i, _ := strings.Cut(text, "/")
-					if n++; i <= last[sender] {
+					n++
+					if i <= last[sender] {
 						t.Errorf("%s after %s", text, last[sender])
 					}
 					last[sender] = i
