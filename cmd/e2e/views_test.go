@@ -45,7 +45,7 @@ func TestViewsLeftOut(t *testing.T) {
 	}
 	text := clientRun(t, pg, program(t, "pg_dump"), "postgres") + "CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
 	out := clientRunAs(t, seqd, "postgres", text, psql, "-Xq")
-	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that need what is missing are left out") {
+	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that depend on missing objects or features are skipped") {
 		t.Error(out)
 	}
 	if got := clientRun(t, seqd, psql, "-XAtc", "SELECT viewname FROM pg_views WHERE schemaname = 'public'"); got != "good\n" {

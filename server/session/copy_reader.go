@@ -38,7 +38,7 @@ func (r *copyReader) fill() (bool, error) {
 		return false, nil
 	}
 	if len(r.data) > maxCopyLine {
-		return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a line of COPY is longer than %d bytes", maxCopyLine)
+		return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "COPY line exceeds the maximum length of %d bytes", maxCopyLine)
 	}
 	more, err := r.more()
 	if err == io.EOF {

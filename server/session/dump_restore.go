@@ -25,18 +25,18 @@ import (
 // omissions holds the warning for the first omission of each kind. %s is replaced by the error that the statement
 // would return outside restore mode.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
-	ddl.OmitRows: {"%s: such rows are left out of this load",
-		"Tables here are for few rows: keep data in your database. Sequences come in with their positions."},
-	ddl.OmitStatement: {"%s: such statements are left out of this load",
-		"Sequences and tables come in. Each statement that is left out is answered by SKIPPED."},
-	ddl.OmitMissing: {"%s: statements on what is not there are left out of this load", ""},
-	ddl.OmitRole: {"%s: owners and privileges of missing roles are left out of this load",
-		"To have them, load the roles first: pg_dumpall --roles-only writes them."},
-	ddl.OmitView:     {"%s: views that need what is missing are left out of this load", ""},
-	ddl.OmitEncoding: {"%s: it is made as UTF8", ""},
-	ddl.OmitType:     {"%s: columns of missing types are declared as text", ""},
-	ddl.OmitTable:    {"%s: such tables are declared as plain ones", ""},
-	ddl.OmitPart:     {"%s: such defaults, constraints and expressions are left out of this load", ""},
+	ddl.OmitRows: {"%s: such rows are skipped in this restore",
+		"seqd is designed for small tables; keep application data in your main database. Sequences and their positions are still restored."},
+	ddl.OmitStatement: {"%s: such statements are skipped in this restore",
+		"Sequences and tables are still restored. Each skipped statement returns the command tag SKIPPED."},
+	ddl.OmitMissing: {"%s: statements that refer to missing objects are skipped in this restore", ""},
+	ddl.OmitRole: {"%s: ownership and privileges of missing roles are skipped in this restore",
+		"To keep them, first restore the roles from the output of pg_dumpall --roles-only."},
+	ddl.OmitView:     {"%s: views that depend on missing objects or features are skipped in this restore", ""},
+	ddl.OmitEncoding: {"%s: the database is created with encoding UTF8 instead", ""},
+	ddl.OmitType:     {"%s: columns of missing types are created with type text instead", ""},
+	ddl.OmitTable:    {"%s: such tables are created as ordinary tables instead", ""},
+	ddl.OmitPart:     {"%s: such defaults, constraints and expressions are skipped in this restore", ""},
 }
 
 // omittable lists the errors that restore mode tolerates. They indicate that seqd lacks a feature or an object, not
@@ -149,5 +149,5 @@ func (s *Session) logOmissions() {
 	for _, what := range slices.Sorted(maps.Keys(s.omitted)) {
 		attrs = append(attrs, names[what], s.omitted[what])
 	}
-	s.log.Info("a dump was loaded; left out, by number of statements", attrs...)
+	s.log.Info("skipped parts of a restored dump", attrs...)
 }

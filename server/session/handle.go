@@ -91,8 +91,8 @@ func (s *Session) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("panic in a statement", "pid", s.pid, "panic", p, "stack", string(debug.Stack()))
-			err = sqlstate.New(sqlstate.InternalError, "the statement ended by an internal error").
-				WithHint("This is a bug of seqd: its log has the details.")
+			err = sqlstate.New(sqlstate.InternalError, "statement failed because of an internal error").
+				WithHint("This is a bug in seqd. See the server log for details.")
 		}
 	}()
 	return f()

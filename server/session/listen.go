@@ -74,7 +74,7 @@ func (s *state) notify(channel, payload string) error {
 	}
 	if a.size += len(channel) + len(payload) + notifiedExtra; a.size > maxNotified {
 		return sqlstate.New(sqlstate.ProgramLimitExceeded, "too many notifications in one transaction").
-			WithDetail("A transaction can send %d MiB.", maxNotified>>20)
+			WithDetail("A transaction can send at most %d MiB of notifications.", maxNotified>>20)
 	}
 	a.known[n] = struct{}{}
 	a.sent = append(a.sent, n)
@@ -91,7 +91,7 @@ func (s *Session) listen(channel string, end bool) error {
 		return nil
 	}
 	if known >= maxChannels && !end {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session can listen to %d channels", maxChannels)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session cannot listen on more than %d channels", maxChannels)
 	}
 	s.tx.async.actions = append(s.tx.async.actions, listenAction{channel, end})
 	return nil

@@ -12,7 +12,7 @@ import (
 func TestRowsWithoutRoom(t *testing.T) {
 	const load = "insert into t select i, repeat('x', 1000) from generate_series(%, % + 9) i"
 	rows := func(from string) string { return strings.ReplaceAll(load, "%", from) }
-	const reset, marked = "select setval('t_id_seq', (select max(id) from t))", "ERROR 55000 setval can't set sequence \"t_id_seq\" by a table that has only a part of its rows"
+	const reset, marked = "select setval('t_id_seq', (select max(id) from t))", "ERROR 55000 cannot set sequence \"t_id_seq\" from a table that is missing rows"
 	for name, x := range map[string][][2]string{
 		"statement by statement": {{rows("1"), "INSERT"}, {rows("11"), "INSERT"}, {rows("21"), "ERROR 53200"}, {"select setval('t_id_seq', 30)", "SELECT 1"},
 			{reset, marked}, {"select nextval('t_id_seq')", "SELECT 1"}, {"select setval('t_id_seq', 31)", "SELECT 1"},

@@ -183,7 +183,7 @@ func (s *state) chargeQuota(n uint64, rate int64) error {
 	}
 	why := *s.clientError(err)
 	if n > uint64(rate) {
-		why.WithHint("%d values are to be drawn at once (CACHE, or a range), and the role may draw %d in a second "+
+		why.WithHint("The statement allocates %d values at once (because of CACHE or a range), but the role is limited to %d per second "+
 			"(seqd.max_values_per_second).", n, rate)
 	}
 	return &why

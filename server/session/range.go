@@ -11,7 +11,7 @@ import (
 // the sequence reaches its limit. The session cache is neither used nor discarded.
 func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err error) {
 	if n < 1 {
-		return 0, 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "a range has at least one value, not %d", n)
+		return 0, 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "range size must be at least 1, not %d", n)
 	}
 	m, err := s.entryFor(oid)
 	if err != nil {

@@ -173,7 +173,7 @@ func TestAPanicIsItsStatementsError(t *testing.T) {
 	m.catchUp = func() { panic("a bug") }
 	expect(t, play(t, m, simple("begin; create sequence s"), simple("select nextval('nowhere')"), simple("rollback"), simple("select 1")),
 		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "ReadyForQuery T",
-		"ERROR XX000 the statement ended by an internal error", "ReadyForQuery E",
+		"ERROR XX000 statement failed because of an internal error", "ReadyForQuery E",
 		"CommandComplete ROLLBACK", "ReadyForQuery I",
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
@@ -293,7 +293,7 @@ func TestStaleness(t *testing.T) {
 	ask := simple("select 's'::regclass")
 	expect(t, play(t, m, simple("select 1"), ask, ask, simple("select nextval('s')")),
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I",
-		"WARNING 01000 this node is cut off from the leader of its cluster",
+		"WARNING 01000 this node cannot reach the cluster leader",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
@@ -304,7 +304,7 @@ func TestStaleness(t *testing.T) {
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "12s"`, "CommandComplete SHOW", "ReadyForQuery I",
 		"CommandComplete SET", "ReadyForQuery I",
-		"WARNING 01000 this node is cut off from the leader of its cluster",
+		"WARNING 01000 this node cannot reach the cluster leader",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I")
 	m.silence, m.lost, m.asked = 0, nil, 0

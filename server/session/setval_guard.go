@@ -57,14 +57,14 @@ func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, 
 		return 0, err
 	}
 	if e.partial {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "setval can't set sequence \"%s\" by a table that has only a part of its rows", seq.Name).
-			WithDetail("There was no room for the others, and their keys may be greater. The sequence is at %d, and setval got %d.", now.LastValue, value).
-			WithHint("Ask the database that has all rows for the value, and give setval the number. After TRUNCATE the table counts as whole.")
+		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
+			WithDetail("Some rows could not be stored, and they may have larger keys. The sequence is at %d, and setval was called with %d.", now.LastValue, value).
+			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. Truncating the table removes this restriction.")
 	}
 	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "setval would move sequence \"%s\" back, by a table that never had a row", seq.Name).
-			WithDetail("The rows of the table seem to be in another database. The sequence is at %d, and setval got %d.", now.LastValue, value).
-			WithHint("Ask the database that has the rows for the value, and give setval the number.")
+		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
+			WithDetail("The table's rows are probably stored in another database. The sequence is at %d, and setval was called with %d.", now.LastValue, value).
+			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
 	}
 	return e.evaluator.SetVal(oid, value, isCalled)
 }

@@ -63,7 +63,7 @@ func (s *state) requireCurrent() error {
 		return err
 	}
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access because the catalog was outdated").
-		WithDetail("This node was cut off from the leader when the transaction read the catalog.").
+		WithDetail("This node could not reach the leader when the transaction read the catalog.").
 		WithHint("The transaction might succeed if retried.")
 }
 
@@ -116,9 +116,9 @@ func (s *Session) checkStaleness(p *prepared) error {
 	}
 	was := s.stale
 	if s.stale = silence > staleWarningAfter || s.freshness == outdated; s.stale && !was {
-		s.notice(sqlstate.Warningf(sqlstate.Warning, "this node is cut off from the leader of its cluster").
-			WithDetail("%s What queries show of the catalog may be as old.", lastContact(silence)).
-			WithHint("Sequences can be used on nodes that reach the leader. SET seqd.max_staleness to be refused old answers."))
+		s.notice(sqlstate.Warningf(sqlstate.Warning, "this node cannot reach the cluster leader").
+			WithDetail("%s Queries may not show catalog changes made since then.", lastContact(silence)).
+			WithHint("To use sequences, connect to a node that can reach the leader. To get an error instead of stale results, set seqd.max_staleness."))
 	}
 	return nil
 }
@@ -133,13 +133,13 @@ func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
 		WithDetail("%s The limit is %s.", lastContact(silence), value).
-		WithHint("Ask another node, or raise seqd.max_staleness; -1 sets no limit.")
+		WithHint("Connect to another node, or increase seqd.max_staleness (-1 disables the limit).")
 }
 
 // lastContact returns a sentence that says when the node last heard from the leader.
 func lastContact(silence time.Duration) string {
 	if silence == math.MaxInt64 {
-		return "It has not heard from the leader since it was started."
+		return "The node has not heard from the leader since it started."
 	}
-	return "It heard from the leader " + silence.Round(100*time.Millisecond).String() + " ago."
+	return "The node last heard from the leader " + silence.Round(100*time.Millisecond).String() + " ago."
 }

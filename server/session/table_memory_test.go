@@ -44,7 +44,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 				t.Fatalf("%s: %s", x.sql, got)
 			}
 		}
-		if n := strings.Count(log.String(), "tables are nearly full"); n != x.warnings {
+		if n := strings.Count(log.String(), "table memory is nearly full"); n != x.warnings {
 			t.Fatalf("after %s: %d warnings, want %d\n%s", x.sql, n, x.warnings, &log)
 		}
 	}

@@ -16,9 +16,9 @@ func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 		}
 		switch pool := q.ID.Pool; {
 		case pool == "":
-			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "a pool needs a name")
+			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "worker ID pool name cannot be empty")
 		case len(pool) > maxPoolName:
-			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "the name of the pool has %d bytes, and can have %d", len(pool), maxPoolName)
+			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "worker ID pool name is too long (%d bytes, maximum %d)", len(pool), maxPoolName)
 		}
 		application, _ := s.settings.Get("application_name")
 		q.ID.Holder = engine.Holder{Role: s.currentRole().Name, Application: application, Address: s.address}

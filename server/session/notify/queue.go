@@ -218,13 +218,13 @@ func (q *Queue) allListeners() (list []*Listener) {
 }
 
 func errTooSlow() *sqlstate.Error {
-	return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded, "terminating connection because too many notifications wait for it").
-		WithDetail("The queue of this node is full, and this session has read the least of it.").
-		WithHint("A session that listens must end its transactions, and read what it is sent.")
+	return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded, "terminating connection because it has too many unread notifications").
+		WithDetail("The notification queue of this node is full, and this session is the furthest behind.").
+		WithHint("A listening session must read its notifications promptly and must not stay in a transaction for long.")
 }
 
 func errMissed() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.CrashShutdown, "terminating connection because it may have missed notifications").
-		WithDetail("This node was behind, and has caught up without them.").
-		WithHint("Connect again, LISTEN, and look at what has changed meanwhile.")
+		WithDetail("This node fell behind and skipped some notifications while catching up.").
+		WithHint("Reconnect, run LISTEN again, and check for changes that you may have missed.")
 }

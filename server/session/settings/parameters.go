@@ -145,11 +145,11 @@ var unlisted = []parameter{
 // extension.
 var own = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
-		Description: "Sets how old the catalog may be that a node without contact to the leader answers from.",
-		extra:       "0 asks the leader before every query that reads the catalog. -1 sets no limit."},
+		Description: "Sets the maximum age of the catalog that queries can read when the node cannot reach the leader.",
+		extra:       "0 checks with the leader before every query that reads the catalog. -1 disables the limit."},
 	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0", maxText: "2147483647", context: superuser,
-		Description: "Sets how many sequence values the sessions of a role on this node may draw in a second, together.",
-		extra:       "More wait. 0 sets no limit."},
+		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
+		extra:       "The limit is shared by all sessions of the role. Requests above it wait. 0 disables the limit."},
 }
 
 // reported lists the parameters that PostgreSQL reports to clients in ParameterStatus (GUC_REPORT).
