@@ -12,15 +12,15 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A member may come back with another address or version than the log has. It can reach the
-// others, whom it knows from its own log, but the leader would look for it at the old address. So
-// the member tells the leader, which changes the entry in raft's configuration. Removing and
-// adding the member would leave it without a vote for a while.
+// A member may restart with an address or version that differs from the one in the Raft log. It can still reach the
+// other members, whose addresses are in its own log, but the leader would keep dialing its old address. The member
+// therefore announces itself to the leader, which updates the Raft configuration in place. Removing and re-adding
+// the member would leave it without a vote for a while.
 
-// announce looks every announceEvery election timeouts whether the cluster knows this node.
+// announceEvery is the interval between two announcements, in election timeouts.
 const announceEvery = 2
 
-// announce tells the leader about this node until the cluster knows its address and version.
+// announce sends this node's address and version to the leader until the cluster has recorded them.
 func (n *Node) announce() {
 	look := time.NewTicker(announceEvery * n.timing.Election)
 	defer look.Stop()
@@ -31,7 +31,7 @@ func (n *Node) announce() {
 			return
 		}
 		if n.Serving() {
-			continue // introduce does it
+			continue // The leader records its own address in registerSelf.
 		}
 		if err := n.tellLeader(); err != nil {
 			n.config.Logger.Debug("the leader could not be told about this node", "error", err)
@@ -43,8 +43,8 @@ func (n *Node) self() peer.Announcement {
 	return peer.Announcement{ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.knows()}
 }
 
-// known tells whether the cluster has this node's address and version, as far as this node has
-// applied the log.
+// isRegistered reports whether the cluster has recorded this node's current address and version, according to the
+// log entries applied on this node.
 func (n *Node) known() bool {
 	self := n.self()
 	return slices.ContainsFunc(n.servers(), func(x raft.Server) bool {
@@ -54,8 +54,7 @@ func (n *Node) known() bool {
 	})
 }
 
-// tellLeader sends this node's address and version to each member in turn, until one has passed
-// them on to the leader.
+// notifyLeader sends this node's address and version to each member in turn, until one request reaches the leader.
 func (n *Node) tellLeader() (err error) {
 	self := n.self()
 	for _, x := range n.servers() {
@@ -108,7 +107,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	return err
 }
 
-// readdress changes a member's address and nothing else.
+// readdress changes a member's address without changing its voting status.
 func (n *Node) readdress(x raft.Server, addr string) error {
 	if x.Suffrage == raft.Voter {
 		return n.raft.AddVoter(x.ID, raft.ServerAddress(addr), 0, enqueueTimeout).Error()
@@ -116,8 +115,8 @@ func (n *Node) readdress(x raft.Server, addr string) error {
 	return n.raft.AddNonvoter(x.ID, raft.ServerAddress(addr), 0, enqueueTimeout).Error()
 }
 
-// answersAt returns an error unless node id answers at addr. If cluster is not "" the node must
-// also belong to it.
+// checkNodeAt returns an error unless the node with the given ID responds at addr. If cluster is not empty, the
+// node must also belong to that cluster.
 func (n *Node) answersAt(ctx context.Context, id, addr, cluster string) error {
 	ask, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -16,18 +16,18 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// This file has what sessions ask of a node, directly or by way of raftfsm/forward.
+// This file contains the methods that sessions call on a node, either directly or through raftfsm/forward.
 
-// Catalog is the newest applied catalog.
+// Catalog returns the most recently applied catalog.
 func (n *Node) Catalog() *engine.Catalog { return n.fsm.Catalog() }
 
-// Contents returns the newest applied catalog with the rows of its tables.
+// Contents returns the most recently applied catalog together with the rows of its tables.
 func (n *Node) Contents() *engine.Contents { return n.fsm.Contents() }
 
-// Sequence returns the handle of a sequence, nil if there is none.
+// Sequence returns the handle of a sequence, or nil if the sequence does not exist.
 func (n *Node) Sequence(id engine.SequenceID) *allocator.Sequence { return n.allocator.Sequence(id) }
 
-// Commit makes a transaction's changes durable and visible here, or none of them.
+// Commit atomically makes a transaction's changes durable, and visible on this node.
 func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error) {
 	r, err := n.Execute(ctx, codec.Request{}, allocator.Held{Owner: owner}, codec.Fit(c, n.Format()))
 	if err == nil && r.Err != nil {
@@ -36,13 +36,13 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 	return r, err
 }
 
-// Execute proposes a command for a session that holds the locks in h, and returns the log's answer.
-// If a lock was lost, that answer is allocator.ErrLocksLost. The request may come again, to this leader
-// or to another one: the log executes it once, and gives the same answer each time. A Commit must have
-// been fitted to the cluster's format (codec.Fit).
+// Execute proposes a command on behalf of a session that holds the locks in h, and returns the result of applying
+// it. If a lock was lost, the result's error is allocator.ErrLocksLost. The request may be retried, on this leader
+// or on another: the state machine executes it once and returns the same result every time. A Commit must already
+// have been converted to the cluster's format with codec.Fit.
 //
-// After a change that other nodes must not miss, Execute returns only when each of them has applied it
-// or has lost its grant (lease.Grants).
+// If the change invalidates state that other nodes cache, Execute returns only after each node has applied the
+// change or its cache lease has expired.
 func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
 	var r raftfsm.Response
 	var err error
@@ -69,7 +69,7 @@ func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, 
 	return r.Result, n.awaitNodes(r)
 }
 
-// CheckLocks returns allocator.ErrLocksLost unless a session holds the locks in h.
+// CheckLocks returns allocator.ErrLocksLost unless the session still holds the locks in h.
 func (n *Node) CheckLocks(ctx context.Context, h allocator.Held) error {
 	if err := n.allocator.Confirm(ctx); err != nil {
 		return err
@@ -81,10 +81,10 @@ func (n *Node) CheckLocks(ctx context.Context, h allocator.Held) error {
 	return err
 }
 
-// Uses returns what has happened to sequences since the last call, while this node led.
+// Uses returns the sequence usage that this node has recorded as leader since the previous call.
 func (n *Node) Uses() []allocator.Use { return n.allocator.Uses() }
 
-// Replicated returns the position that the log has of a sequence.
+// Replicated returns the replicated position of a sequence, and reports whether the sequence exists.
 func (n *Node) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	_, pos, ok := n.fsm.Sequence(id)
 	return pos, ok
@@ -98,7 +98,7 @@ func (n *Node) Workers(ctx context.Context, database engine.OID, q engine.Worker
 	return n.workers.Do(ctx, database, q)
 }
 
-// sweepWorkers removes worker IDs whose time is over.
+// sweepWorkers periodically removes expired worker ID leases, until the leadership ends.
 func (n *Node) sweepWorkers(l *leadership) {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -114,8 +114,8 @@ func (n *Node) sweepWorkers(l *leadership) {
 
 const sweepEvery = 10 * time.Second
 
-// Lock keeps everybody but owner from using a sequence until Unlock, on any node, and
-// returns its exact position.
+// Lock locks a sequence for owner and returns its exact position. No other session, on any node, can use the
+// sequence until Unlock is called.
 func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	pos, err := n.allocator.Lock(ctx, owner, id)
 	if err == nil {
@@ -124,13 +124,12 @@ func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (en
 	return pos, err
 }
 
-// haveAsked returns when no node hands out kept values of a locked sequence any more without
-// asking the leader first. Kept values are those that a node has in stock, and those that sessions
-// have cached. Lock relies on this; allocator/recheck.go says how it works.
+// awaitRecheck waits until no node can return cached values of a locked sequence without first checking with the
+// leader. This covers both node caches and session caches. See allocator/recheck.go for the protocol.
 func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 	s := n.allocator.Sequence(id)
 	if s == nil || n.grants.Barred() || n.fsm.Format() < 3 {
-		return nil // a member that does not know Recheck would not ask either
+		return nil // There are no other nodes, or the cluster's format predates Recheck.
 	}
 	unheard, kept, index := s.Unheard()
 	if !kept || n.config.Seams.Mistakes.NoRecheck {
@@ -152,28 +151,28 @@ func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
 	return nil
 }
 
-// Rechecked returns the index of the last engine.Recheck that this node has applied, or of a
-// snapshot that may have contained one. After it, this node asks the leader once for each sequence
-// before it hands out values of it that the node or its sessions have kept.
+// Rechecked returns the index of the last engine.Recheck that this node has applied, or of a snapshot that may have
+// contained one. After a Recheck, the node must check with the leader once per sequence before it returns values
+// from its node cache or session caches.
 func (n *Node) Rechecked() uint64 { return n.rechecked.Load() }
 
-// AwaitUnlock waits until nobody but owner has the sequence locked.
+// AwaitUnlock waits until no session other than owner holds a lock on the sequence.
 func (n *Node) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
 }
 
-// Unlock gives back every lock of owner.
+// Unlock releases all of owner's locks.
 func (n *Node) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 
-// Locks lists the locks that owners hold or wait for. It is empty on a node that does not lead.
+// Locks lists the locks that are held or awaited. The list is empty unless this node is the leader.
 func (n *Node) Locks() []engine.LockState { return n.allocator.Locks() }
 
-// LockKey gives owner a key; see allocator.LockKey.
+// LockKey acquires an advisory lock for owner. See allocator.Allocator.LockKey.
 func (n *Node) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error) {
 	return n.allocator.LockKey(ctx, owner, key, r)
 }
 
-// UnlockKey gives a key back.
+// UnlockKey releases an advisory lock.
 func (n *Node) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
@@ -181,27 +180,27 @@ func (n *Node) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 // KeysReclaimed records that a node has reclaimed the advisory locks of its sessions.
 func (n *Node) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
 
-// oids counts the OIDs that this leader gives to new objects. Each leadership begins anew at the
-// catalog's next OID, because OIDs that were given out and never committed belong to nobody.
+// oids is the counter from which the leader assigns OIDs to new objects. Each leadership restarts it from the
+// catalog's next OID, because OIDs that were assigned but never committed are unused.
 //
-// A CREATE that is under way while the leader changes keeps its OID, however. Until it commits,
-// the new leader may have given the same OID to something that was dropped again. So each
-// leadership among several nodes begins in a range of its own.
+// However, a CREATE that is in progress during a leader change keeps its OID. Before it commits, the new leader
+// could assign the same OID to another object and drop that object again. To prevent this, each leadership of a
+// multi-node cluster starts in a different range.
 type oids struct {
 	mu   sync.Mutex
-	term uint64 // of the leadership that next belongs to
+	term uint64 // The term for which next is valid.
 	next engine.OID
 }
 
-// A leadership's range begins oidRange × (1 + term modulo oidTurns) behind the catalog's next OID.
-// This assumes that fewer than oidRange CREATEs are under way at a time, and that the leader
-// changes fewer than oidTurns times during one of them.
+// A leadership's first OID is the catalog's next OID plus oidRange × (1 + term mod oidRangeCount). This assumes
+// that fewer than oidRange CREATE statements are in progress at once, and that the leader changes fewer than
+// oidRangeCount times during any of them.
 const (
 	oidRange = 1 << 10
 	oidTurns = 16
 )
 
-// AllocateOID returns an OID that no object has or had.
+// AllocateOID returns an OID that no object has ever used.
 func (n *Node) AllocateOID(context.Context) (engine.OID, error) {
 	if n.gate.current() == 0 {
 		return 0, allocator.ErrNotServing
@@ -223,8 +222,8 @@ func (n *Node) AllocateOID(context.Context) (engine.OID, error) {
 	return oid, nil
 }
 
-// Checkpoint compacts the log into a snapshot. After it the next nextval of every sequence writes
-// to the log, as after a checkpoint of PostgreSQL.
+// Checkpoint compacts the Raft log into a snapshot. As in PostgreSQL, the first nextval of each sequence after a
+// checkpoint writes to the log.
 func (n *Node) Checkpoint(ctx context.Context) error {
 	if err := n.disk.check(); err != nil {
 		return err
@@ -244,14 +243,14 @@ func (n *Node) snapshot() error {
 	return err
 }
 
-// Confirm returns nil if this node was the leader at some moment during the call. That Serving
-// says yes is no proof, since a deposed leader may not have heard of its successor yet.
+// Confirm returns nil if this node was the leader at some point during the call. Serving does not prove this,
+// because a deposed leader may not have learned of its successor yet.
 func (n *Node) Confirm(ctx context.Context) error { return n.allocator.Confirm(ctx) }
 
-// Applied is the index of the last log entry that was executed here.
+// Applied returns the index of the last log entry applied on this node.
 func (n *Node) Applied() uint64 { return n.fsm.Applied() }
 
-// WaitApplied waits until the log entry at index has been executed here.
+// WaitApplied waits until this node has applied the log entry at index.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	return n.fsm.WaitApplied(ctx, index)
 }
@@ -259,21 +258,22 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 // Status describes the state of a node.
 type Status struct {
 	NodeID, ClusterID string
-	Leader            string // node ID, "" if unknown
+	Leader            string // The leader's node ID; empty if unknown.
 	Serving           bool
 	Term              uint64
-	LastIndex         uint64 // of the log
+	LastIndex         uint64 // Index of the last entry in the Raft log.
 	Commit            uint64
-	Applied           uint64 // by the state machine
-	Snapshot          uint64 // index of the last snapshot
+	Applied           uint64 // Index of the last entry applied by the state machine.
+	Snapshot          uint64 // Index of the last snapshot.
 	SnapshotTime      time.Time
-	DiskFull          bool // nothing can be written to the log
+	DiskFull          bool // The Raft log cannot be written for lack of disk space.
 }
 
-// Refilled returns how many reservations this node has made as leader, and of how many values.
+// Refilled returns the number of reservations that this node has made as leader, and the total number of values in
+// them.
 func (n *Node) Refilled() (refills, values uint64) { return n.allocator.Refilled() }
 
-// Status tells how the node is doing.
+// Status returns the current state of the node.
 func (n *Node) Status() Status {
 	_, leader := n.raft.LeaderWithID()
 	s := Status{
@@ -287,15 +287,16 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// LockRows answers a request about the locks that a transaction has on tables and rows.
+// LockRows handles a request that acquires or releases a transaction's table and row locks.
 func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 
-// Announce has followers hear soon that the log is committed up to an index. Raft tells them with the next
-// entry, or after Timing.Commit. A session there that has a row locked would keep all others waiting so long.
+// Announce makes followers learn promptly that the log is committed up to index. Otherwise Raft would send the
+// commit index only with the next entry, or after Timing.Commit. A session on a follower that holds a row lock
+// would block all other sessions for that long.
 func (n *Node) Announce(index uint64) {
 	if told := n.announced.Load(); index > told && n.announced.CompareAndSwap(told, index) {
-		go n.raft.Barrier(n.timing.Commit) // an entry without content, for which nobody waits
+		go n.raft.Barrier(n.timing.Commit) // Append an empty entry without waiting for it.
 	}
 }

@@ -13,20 +13,20 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A backup is captured in constant time and then sent in parts, each when it is asked for. Its
-// positions are those of the log, which are beyond all values that any node handed out before the
-// backup was begun. That is so because a value is handed out only after it was reserved in the
-// log, and because the node catches up with the leader first.
+// A backup is captured in constant time and then sent in parts, one per request. It contains the replicated
+// positions, which are past every value that any node returned before the backup started. This holds because a
+// value is returned only after it has been reserved in the Raft log, and because the node catches up with the
+// leader before it captures the backup.
 
 const (
 	backupPart = 1 << 20 // bytes
-	// backupsMax is how many are under way at a time, and backupPatience how long one
-	// waits for the next part to be asked for.
+	// backupsMax is the maximum number of concurrent backups. A backup is aborted if its next part is not requested
+	// within backupIdleTimeout.
 	backupsMax     = 8
 	backupPatience = 30 * time.Second
 )
 
-// backups are those under way.
+// backups tracks the backups in progress.
 type backups struct {
 	mu   sync.Mutex
 	open map[uint64]*backupSource
@@ -51,8 +51,7 @@ func (a admin) Index(ctx context.Context) (uint64, error) {
 	return a.n.Applied(), nil
 }
 
-// catchUp waits until this node has applied everything that was acknowledged by
-// anybody before the call.
+// catchUp waits until this node has applied every change that any node acknowledged before the call.
 func (n *Node) catchUp(ctx context.Context) error {
 	index, err := n.Admin().Index(ctx)
 	var elsewhere *peer.NotLeader
@@ -78,7 +77,7 @@ func (a admin) Backup(ctx context.Context, r peer.BackupRequest) (peer.BackupPar
 	info := codec.BackupInfo{Created: uint64(now.Unix()), Node: a.n.identity.Node}
 	if statistics := a.n.config.Usage; statistics != nil {
 		if a.n.Serving() {
-			statistics.Count(a.n.Uses) // include the current second
+			statistics.Count(a.n.Uses) // Include the usage of the current second.
 		}
 		info.Rates = statistics.Rates(h.Cluster, a.n.fsm, now)
 	}
@@ -107,7 +106,7 @@ func (b *backups) begin(write func(io.Writer) error) (token uint64, err error) {
 	return token, nil
 }
 
-// end forgets a backup; what writes it ends.
+// end discards a backup and stops the goroutine that writes it.
 func (b *backups) end(token uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,12 +11,12 @@ import (
 	"os"
 )
 
-// This file checks a bolt file without trusting it. bolt itself maps the file and believes it. On
-// a damaged one it panics, or reads beyond the map. Worst of all, it may quietly take the older of
-// its two meta pages. The log then lacks its newest entries, and their values would be handed out
-// again.
+// This file validates a bolt file that may be corrupt. bolt itself maps the file into memory and trusts its
+// contents, so a corrupt file can make it panic or read past the mapping. Worse, bolt may silently fall back to the
+// older of its two meta pages. The Raft log would then lack its newest entries, and seqd would return duplicate
+// values.
 
-// The format, as go.etcd.io/bbolt writes it, in the machine's byte order.
+// Constants of the file format of go.etcd.io/bbolt, which uses the machine's native byte order.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -28,7 +28,7 @@ const (
 
 	boltBranch = 0x01
 	boltLeaf   = 0x02
-	boltBucket = 0x01 // flag of a leaf element
+	boltBucket = 0x01 // Flag of a leaf element that holds a bucket.
 
 	boltMaxDepth = 64
 )
@@ -39,16 +39,16 @@ type boltMeta struct {
 	pageSize, root, high, tx uint64
 }
 
-// boltFile walks a bolt file.
+// boltFile traverses the B+tree of a bolt file.
 type boltFile struct {
 	in   io.ReaderAt
 	meta boltMeta
 	seen map[uint64]bool
-	// visit is called for every key and value, in order, with the bucket's name.
+	// visit is called for every key-value pair, in key order, with the name of its bucket.
 	visit func(bucket string, key, value []byte) error
 }
 
-// checkBolt reads the whole tree of a bolt file.
+// checkBolt validates the entire tree of a bolt file, and calls visit for every record.
 func checkBolt(path string, visit func(bucket string, key, value []byte) error) error {
 	in, err := os.Open(path)
 	if err != nil {
@@ -69,8 +69,8 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
 
-// readMetas reads both meta pages. It returns an error unless both are whole: a write never leaves
-// half a meta page, since a meta lies within one sector.
+// readMetas reads both meta pages and returns an error unless both are intact. A crash cannot leave a meta page
+// half written, because its data fits in one sector.
 func (f *boltFile) readMetas() error {
 	first, err := f.readMeta(0, 0)
 	if err != nil {
@@ -110,8 +110,8 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	return m, nil
 }
 
-// page checks the subtree at a page. The subtree's keys must lie in [low, below); nil means no
-// bound.
+// page validates the subtree rooted at page id. The subtree's keys must be in [low, below), where nil means
+// unbounded.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
 	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
 		return fmt.Errorf("%w: reference to page %d", errDamagedFile, id)
@@ -147,7 +147,7 @@ func (f *boltFile) read(b []byte, id uint64) error {
 	return nil
 }
 
-// elements walks the elements of a page, which may be inline in a bucket.
+// elements validates and visits the elements of a page. The page may be inlined in a bucket.
 func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byte) error {
 	order := binary.NativeEndian
 	flags, count := order.Uint16(b[8:]), uint64(order.Uint16(b[10:]))
@@ -157,9 +157,8 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 	if flags == boltBranch && count == 0 {
 		return fmt.Errorf("%w: empty branch page", errDamagedFile)
 	}
-	// In a page that bolt wrote, the first key lies right behind the last element, and everything
-	// else follows without a gap. This is checked, so that a page can't have lost elements
-	// unnoticed, for example the log's newest entries.
+	// bolt writes the first key directly after the last element header, and the remaining keys and values without
+	// gaps. Checking this layout detects a page that has lost elements, such as the newest log entries.
 	next := boltPageHeader + count*boltElement
 	if rest := b[boltPageHeader:]; count == 0 && !bytes.Equal(rest[:min(len(rest), boltElement)], make([]byte, min(len(rest), boltElement))) {
 		return fmt.Errorf("%w: a page has lost its elements", errDamagedFile)
@@ -226,7 +225,7 @@ func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) err
 	return f.elements(v, string(k), depth+1, nil, nil)
 }
 
-// part is b[at:at+n].
+// part returns b[at:at+n], or an error if that is out of bounds.
 func part(b []byte, at, n uint64) ([]byte, error) {
 	if at > uint64(len(b)) || n > uint64(len(b))-at {
 		return nil, fmt.Errorf("%w: element beyond its page", errDamagedFile)

@@ -16,10 +16,10 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// foundCluster writes the log and the snapshot of a node that begins a cluster of its own with a
-// given state. They look as if the node had just compacted its log. Every sequence in the state
-// has been set ahead already (foundOn). An entry in the log that did it later could be missing
-// after a crash, and values could come twice.
+// bootstrap writes the Raft log and the snapshot for a new one-node cluster with the given state. The files look as
+// if the node had just compacted its log. The state's sequences have already been advanced by newBootstrapState.
+// Advancing them with a later log entry would be unsafe, because a crash could lose that entry and cause duplicate
+// values.
 func (d *dataDir) foundCluster(state *founding) error {
 	snapshots, err := openSnapshots(d.path, keepSnapshots, hclog.NewNullLogger())
 	if err != nil {
@@ -44,34 +44,34 @@ func (d *dataDir) foundCluster(state *founding) error {
 		return err
 	}
 	s := newLogStore(b, func(error) {}, func(error) {})
-	s.stopWaiting() // a full disk is an error here
+	s.stopWaiting() // Fail instead of waiting if the disk is full.
 	return errors.Join(s.SetUint64(keyCurrentTerm, h.Term), s.Close())
 }
 
-// founding is what a cluster begins with.
+// bootstrapState is the initial state of a cluster created by a restore or a recovery.
 type founding struct {
 	header  codec.Header
 	store   *engine.Store
-	largest uint64 // the size of the largest reservation of the old cluster
-	address string // of its first node, until that announces another one
+	largest uint64 // Size of the old cluster's largest reservation, in values.
+	address string // The first node's address, until it advertises a new one.
 	skipped *skip.Report
 	lease   lease.Record
 }
 
-// foundOn returns a state that another cluster had, with every sequence set ahead, as if by the
-// next log entry.
+// newBootstrapState derives a new cluster's initial state from the state of an old cluster. It advances every
+// sequence as if the next log entry had done so.
 func foundOn(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *founding {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
 	return &founding{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
 }
 
-// cluster returns the replicated state beside the engine's. The members and the requests of the old
-// cluster are not part of it.
+// cluster returns the replicated state that is kept outside the engine. The old cluster's members and request
+// results are omitted.
 func (f *founding) cluster() *codec.Cluster {
 	return &codec.Cluster{Format: codec.EntryVersion, Largest: f.largest, Lease: f.lease}
 }
 
-// Founded tells what a new cluster begins with.
+// Founded describes the new cluster that a restore or a recovery creates.
 type Founded struct {
 	Node, Cluster string
 	DataDir       string
@@ -82,8 +82,8 @@ func (f *founding) report(id identity, path string) Founded {
 	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped}
 }
 
-// ChecklistFile is the file in a restored or recovered data directory that lists all sequences and
-// tables to check. The node does not read it.
+// ChecklistFile is the name of the file, in a restored or recovered data directory, that lists the sequences and
+// tables for the operator to check. The node does not read its contents.
 const ChecklistFile = "checklist.tsv"
 
 // WriteChecklist writes ChecklistFile, and returns its path.
@@ -94,13 +94,13 @@ func (f Founded) WriteChecklist() (string, error) {
 		return "", err
 	}
 	if err := errors.Join(f.Skipped.WriteChecklist(out), out.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(path)) // a partial list would look complete
+		return "", errors.Join(err, os.Remove(path)) // A partial list would be mistaken for a complete one.
 	}
 	return path, nil
 }
 
-// Restore makes a data folder from a backup, for a node that begins a new cluster. The caller must
-// have read the whole backup before, so that a damaged one leaves no trace.
+// Restore creates the data directory of a new one-node cluster from a backup. The caller must read the entire
+// backup first, so that a corrupt backup leaves no files behind.
 func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine.Store, c *codec.Cluster, steps *uint64) (Founded, error) {
 	d, err := openDataDir(path, node)
 	if err != nil {

@@ -2,27 +2,27 @@ package node
 
 import "github.com/hashicorp/raft"
 
-// remindCandidate makes raft a follower again if it is a candidate that has a leader. Such a
-// candidate votes for nobody, because of its leader, and never notices that the leader is gone: only
-// followers listen for that. If the other nodes need its vote, the cluster is without a leader until
-// the old one comes back.
+// demoteStuckCandidate turns this node back into a follower if it is a Raft candidate that also has a known leader.
+// Such a candidate rejects all vote requests because it has a leader, and it never notices that the leader has
+// failed because only followers time out on heartbeats. If the other nodes need its vote, the cluster has no leader
+// until the old one returns.
 //
-// raft gets there in two ways: a candidate installs a snapshot of its own term, or a node to which
-// the leadership was to be handed hears from a leader of its own term. The next heartbeat would
-// make it a follower. If the leader is lost before that, this does. It gives raft that heartbeat anew,
-// and raft asks for votes after the usual timeout, without a leader.
+// hashicorp/raft reaches this state in two ways: a candidate installs a snapshot from its own term, or the target
+// of a leadership transfer hears from a leader of its own term. Normally the next heartbeat makes the node a
+// follower. If the leader fails before sending it, this function injects a synthetic heartbeat. The node then times
+// out as usual, forgets the leader, and starts an election.
 func (t *transport) remindCandidate() {
 	r := t.raft.Load()
 	if r == nil {
 		return
 	}
-	term := r.CurrentTerm() // before the state, so that this is no message to a later term
+	term := r.CurrentTerm() // Read the term before the state, so that the heartbeat cannot carry a later term.
 	if r.State() != raft.Candidate {
 		return
 	}
 	address, id := r.LeaderWithID()
 	if id == "" || address == t.LocalAddr() {
-		return // nothing is wrong, or this node has just been elected
+		return // This is an ordinary candidate, or it has just been elected.
 	}
 	t.deliver(raft.RPC{
 		Command:  &raft.AppendEntriesRequest{RPCHeader: t.header(id, address), Term: term},

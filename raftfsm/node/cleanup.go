@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tidy removes snapshots that don't count, and logs damage by which nothing is lost.
+// cleanUp removes incomplete and corrupt snapshots, and logs any corruption that caused no data loss.
 func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
 	for _, note := range c.notes {
 		logger.Warn("the data directory is damaged", "damage", note)
@@ -23,7 +23,7 @@ func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
 			c.litter = append(c.litter, e.Name())
 		}
 	}
-	litter, _ := filepath.Glob(d.file(arriving + "*")) // the pattern is right
+	litter, _ := filepath.Glob(d.file(arriving + "*")) // Glob fails only on a malformed pattern.
 	for _, name := range c.litter {
 		litter = append(litter, filepath.Join(d.file(snapshotsDir), name))
 	}
@@ -35,9 +35,9 @@ func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
 	return nil
 }
 
-// tidyLog removes the log entries that don't count. If a snapshot from the leader has replaced old
-// entries, some of them may never have been committed. If this node led later, it would send them
-// to a follower that lags behind.
+// cleanUpLog deletes the log entries that verify found to be obsolete. Entries that a snapshot from the leader has
+// replaced may never have been committed. If they were kept and this node later became leader, it would send them
+// to lagging followers.
 func (c *contents) tidyLog(logs raft.LogStore) error {
 	if c == nil {
 		return nil
@@ -55,7 +55,7 @@ func (c *contents) tidyLog(logs raft.LogStore) error {
 	return logs.DeleteRange(from, to)
 }
 
-// entrySizes returns the index of the last entry that tidyLog keeps, and the sizes of all that it keeps.
+// entrySizes returns the index of the last entry that cleanUpLog keeps, and the sizes of all kept entries.
 func (c *contents) entrySizes() (last uint64, sizes []int) {
 	if c == nil || c.first == 0 {
 		return 0, nil

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Names in the data folder. The identity is written last when a folder is made:
-// while initFile is there and identityFile is not, nothing in it ever counted.
+// Names of the files in the data directory. The identity file is written last when a directory is initialized. If
+// initFile exists and identityFile does not, the directory has never held valid data.
 const (
 	identityFile = "identity.json"
 	lockFile     = "lock"
@@ -25,10 +25,10 @@ const (
 	snapshotsDir = "snapshots"
 )
 
-// FolderVersion is the layout of the data folder that this program writes.
+// DataDirVersion is the version of the data directory layout that this release writes.
 const FolderVersion = 1
 
-// identity tells whose a data folder is.
+// identity records the node and the cluster that a data directory belongs to. It is stored as JSON in identityFile.
 type identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
@@ -42,18 +42,19 @@ func newIdentity(node string) identity {
 	return identity{Format: FolderVersion, Cluster: strings.ToLower(rand.Text()), Node: node}
 }
 
-// dataDir is a data folder that this process has to itself.
+// dataDir is a data directory that this process has locked for exclusive use.
 type dataDir struct {
 	path     string
 	lock     *os.File
 	identity identity
-	fresh    bool // nothing in it yet: finish must be called when there is
-	joining  bool // its node has joined a cluster, and may not have heard from it yet
+	fresh    bool // The directory is new, and is not valid until finish is called.
+	joining  bool // The node has joined a cluster but may not have received any data from it yet.
 }
 
 func (d *dataDir) file(name string) string { return filepath.Join(d.path, name) }
 
-// openDataDir locks a data folder, or makes a new one. A folder that it refuses is left untouched.
+// openDataDir locks a data directory, creating it if necessary. If it rejects the directory, it leaves the data
+// unchanged.
 func openDataDir(path, node string) (_ *dataDir, err error) {
 	defer func() { err = unreachable(err) }()
 	d := &dataDir{path: path}
@@ -73,7 +74,7 @@ func openDataDir(path, node string) (_ *dataDir, err error) {
 	return d, nil
 }
 
-// inspect refuses a folder that is not seqd's.
+// inspect rejects a non-empty directory that seqd did not create.
 func (d *dataDir) inspect() error {
 	entries, err := os.ReadDir(d.path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -87,7 +88,7 @@ func (d *dataDir) inspect() error {
 		switch e.Name() {
 		case identityFile, initFile:
 			return nil
-		case lockFile, "lost+found": // the latter: a file system of its own
+		case lockFile, "lost+found": // lost+found exists if the directory is a mount point.
 		default:
 			foreign = e.Name()
 		}
@@ -113,7 +114,7 @@ func (d *dataDir) takeLock() error {
 			return fmt.Errorf("data directory %s can't be locked: %w", d.path, err)
 		}
 		var holder [32]byte
-		n, _ := f.ReadAt(holder[:], 0) // an empty answer will do, too
+		n, _ := f.ReadAt(holder[:], 0) // The PID is only for the error message, so it may be empty.
 		pid := strings.TrimSpace(string(holder[:n]))
 		return fmt.Errorf("data directory %s is in use by another seqd (process %s)", d.path, pid)
 	}
@@ -123,12 +124,12 @@ func (d *dataDir) takeLock() error {
 		_, err = fmt.Fprintf(f, "%d\n", os.Getpid())
 	}
 	if outOfSpace(err) {
-		return nil // the lock holds without saying whose it is
+		return nil // The lock is valid even if the PID cannot be written.
 	}
 	return err
 }
 
-// identify reads the folder's identity, or begins a new folder if there is none.
+// identify reads the identity file, or starts initializing the directory if there is none.
 func (d *dataDir) identify(node string) error {
 	b, err := os.ReadFile(d.file(identityFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -149,13 +150,13 @@ func (d *dataDir) identify(node string) error {
 	case node != "" && node != id.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass it to seqd restore as well", d.path, id.Node, node)
 	}
-	_ = os.Remove(d.file(initFile)) // left over if the process ended just after the identity was there
+	_ = os.Remove(d.file(initFile)) // Left over if the process exited right after writing the identity file.
 	_, err = os.Stat(d.file(joiningFile))
 	d.joining = err == nil
 	return nil
 }
 
-// begin marks the folder as unfinished, and removes what an earlier attempt to make it has left.
+// begin marks the directory as being initialized, and removes the files of any earlier, interrupted attempt.
 func (d *dataDir) begin(node string) error {
 	d.identity, d.fresh = newIdentity(node), true
 	if err := os.WriteFile(d.file(initFile), nil, 0o600); err != nil {
@@ -173,8 +174,8 @@ func (d *dataDir) isFresh() bool { return d.fresh }
 
 func (d *dataDir) ownedBy(id identity) { d.identity = id }
 
-// finish makes a new folder valid. joining says that the node has joined a cluster, and that its
-// log is empty until arrived is called.
+// finish makes a new directory valid by writing its identity file. If joining is true, the node has joined a
+// cluster, and its Raft log is allowed to be empty until markJoined is called.
 func (d *dataDir) finish(joining bool) error {
 	if joining {
 		if err := os.WriteFile(d.file(joiningFile), nil, 0o600); err != nil {
@@ -207,7 +208,8 @@ func (d *dataDir) finish(joining bool) error {
 	return err
 }
 
-// arrived notes that the log of a node that joined is not empty any more.
+// markJoined records that a joining node has received the cluster's state, so its Raft log must not be empty from
+// now on.
 func (d *dataDir) arrived() error {
 	if !d.joining {
 		return nil
@@ -221,11 +223,11 @@ func (d *dataDir) arrived() error {
 
 func (d *dataDir) close() {
 	if d.lock != nil {
-		_ = d.lock.Close() // gives the lock back, whatever it says
+		_ = d.lock.Close() // Closing releases the lock even if it returns an error.
 	}
 }
 
-// syncDir makes the names in a directory durable. Tests replace it.
+// syncDir makes the entries of a directory durable. It is a variable so that tests can replace it.
 var syncDir = func(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -252,7 +254,7 @@ func syncParents(path string) error {
 	return err
 }
 
-// snapshotDirs lists the finished snapshots, newest last. Their names are
+// snapshotDirs lists the directories of finished snapshots, oldest first. Their names have the form
 // term-index-milliseconds.
 func (d *dataDir) snapshotDirs() ([]string, error) {
 	entries, err := os.ReadDir(d.file(snapshotsDir))
@@ -275,7 +277,7 @@ func (d *dataDir) snapshotDirs() ([]string, error) {
 func numbers(name string) []uint64 {
 	var list []uint64
 	for part := range strings.SplitSeq(name, "-") {
-		n, _ := strconv.ParseUint(part, 10, 64) // a name that is not raft's has no snapshot to match it
+		n, _ := strconv.ParseUint(part, 10, 64) // A malformed name parses as 0; it cannot be a valid snapshot.
 		list = append(list, n)
 	}
 	return list

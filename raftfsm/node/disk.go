@@ -9,15 +9,15 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// The log must not fill the last part of a file system: bolt needs that room to compact the log,
-// and a snapshot needs some, too.
+// The Raft log must leave some of the file system free, because compacting the log and writing a snapshot both need
+// space. The reserve is reserveBytes or 1/reserveFraction of the file system, whichever is smaller.
 const (
 	reserveBytes    = 64 << 20
-	reserveFraction = 20 // 5 %
+	reserveFraction = 20 // 5%
 	spaceFor        = 100 * time.Millisecond
 )
 
-// diskGuard refuses writes while the file system is all but full.
+// diskGuard rejects writes while the file system is almost full.
 type diskGuard struct {
 	free func() (free, total uint64, err error)
 
@@ -26,7 +26,7 @@ type diskGuard struct {
 	full    bool
 }
 
-// freeSpace returns what unprivileged users may still write below dir.
+// freeSpace returns the bytes available to unprivileged users on the file system of dir, and its total size.
 func freeSpace(dir string) (free, total uint64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
@@ -36,8 +36,8 @@ func freeSpace(dir string) (free, total uint64, err error) {
 	return st.Bavail * size, st.Blocks * size, nil
 }
 
-// Space returns how much can still be written to the file system of the data folder, and its size. It
-// returns false if there is none, or nobody can tell.
+// Space returns the free and total bytes of the file system that holds the data directory. ok is false if the node
+// has no data directory or the file system cannot be queried.
 func (n *Node) Space() (free, total uint64, ok bool) {
 	if n.disk == nil {
 		return 0, 0, false
@@ -46,8 +46,8 @@ func (n *Node) Space() (free, total uint64, ok bool) {
 	return free, total, err == nil
 }
 
-// check returns 53100 if there is too little space. If the file system can't be asked check
-// returns nil: the write itself will show whether there is space.
+// check returns SQLSTATE 53100 (disk_full) if too little space is free. If the file system cannot be queried, check
+// returns nil and leaves it to the write to fail.
 func (g *diskGuard) check() error {
 	if g == nil {
 		return nil

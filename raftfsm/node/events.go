@@ -7,22 +7,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// events tells an operator who leads and who does not answer: once when it begins and
-// once when it ends, where raft would say so several times a second. It belongs to
-// watchRaft's goroutine.
+// events logs the loss of the leader and unreachable followers. It logs each condition once when it starts and once
+// when it ends, whereas hashicorp/raft logs it several times per second. Only the goroutine of handleObservations
+// uses it.
 type events struct {
 	log    *slog.Logger
 	node   raft.ServerID
 	leader raft.ServerID
-	lost   time.Time                   // since when there is no leader; zero: there is one, or was none yet
-	silent map[raft.ServerID]time.Time // who does not answer this leader
+	lost   time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
+	silent map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
 }
 
 func newEvents(log *slog.Logger, node string) *events {
 	return &events{log: log, node: raft.ServerID(node), silent: map[raft.ServerID]time.Time{}}
 }
 
-// observe hears of everything that raft tells.
+// observe handles one Raft observation.
 func (e *events) observe(o raft.Observation) {
 	switch x := o.Data.(type) {
 	case raft.LeaderObservation:
@@ -45,7 +45,7 @@ func (e *events) leads(leader raft.ServerID) {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()
 		e.log.Warn("there is no leader", "before", e.leader)
-		clear(e.silent) // who leads next finds out anew
+		clear(e.silent) // The next leader tracks unreachable followers from scratch.
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
 		e.log.Info("there is a leader again", "node", leader, "after", time.Since(e.lost).Round(time.Millisecond))
 	}
@@ -55,13 +55,12 @@ func (e *events) leads(leader raft.ServerID) {
 	e.leader = leader
 }
 
-// onlyForDebugging has warnings of raft that are logged as DEBUG. Either events tells the same
-// better, or they are a part of every change of leaders, and of use only to somebody who debugs
-// elections.
+// onlyForDebugging lists the warnings of hashicorp/raft that are demoted to DEBUG. Some duplicate a clearer message
+// from events. The others accompany every leader change and are useful only for debugging elections.
 var onlyForDebugging = map[string]bool{
 	"failed to contact": true,
 	"failed to contact quorum of nodes, stepping down":           true,
-	"found temporary snapshot":                                   true, // one that is being written
+	"found temporary snapshot":                                   true, // The snapshot is still being written.
 	"failed to heartbeat to":                                     true,
 	"failed to appendEntries to":                                 true,
 	"failed to make requestVote RPC":                             true,

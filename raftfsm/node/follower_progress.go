@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reach is what a leader knows of the others from their answers: when each was heard last,
-// and how far its log is. raft knows that too, and keeps it to itself.
+// followerProgress tracks, on the leader, when each follower last responded and how much of the log it has.
+// hashicorp/raft has the same information but does not expose it.
 type reach struct {
 	mu    sync.Mutex
 	term  uint64
@@ -17,14 +17,13 @@ type reach struct {
 
 type reached struct {
 	heard time.Time
-	since time.Time     // it has answered every message since then
-	index uint64        // of the last entry that is known to be in the node's log
-	told  uint64        // the commit index that the node has been told
-	trip  time.Duration // the shortest time lately from a message to its answer
+	since time.Time     // Start of the current streak of successful requests; zero after a failure.
+	index uint64        // Index of the last entry known to be in the follower's log.
+	told  uint64        // The highest commit index that the follower has acknowledged.
+	trip  time.Duration // Estimate of the recent minimum round-trip time.
 }
 
-// answered notes the answer to a message of this node as the leader of a term, and how long
-// it took.
+// answered records a follower's response to an AppendEntries request, and the request's round-trip time.
 func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, trip time.Duration) {
 	if answer.Term > a.Term {
 		return
@@ -45,7 +44,7 @@ func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer 
 		x.trip = trip
 	}
 	x.trip += (trip - x.trip) / 64
-	if answer.Success { // a heartbeat names no entry, nor what is committed: 0
+	if answer.Success { // In a heartbeat, both indexes are 0.
 		x.index, x.told = max(x.index, a.PrevLogEntry), max(x.told, a.LeaderCommitIndex)
 		if n := len(a.Entries); n > 0 {
 			x.index = max(x.index, a.Entries[n-1].Index)
@@ -54,11 +53,11 @@ func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer 
 	r.nodes[id] = x
 }
 
-// A node counts as far away if the trip to it and back takes more than farTrip.
+// farRTT is the round-trip time above which a follower is considered distant.
 const farTrip = 10 * time.Millisecond
 
-// knows tells whether transport need not send a message: the node is far away, has answered
-// lately, and knows all that the message says.
+// isRedundant reports whether the transport can skip a request: the follower is distant, it has responded within
+// the given window, and the request carries neither new entries nor a new commit index.
 func (r *reach) knows(id raft.ServerID, a *raft.AppendEntriesRequest, lately time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false
@@ -67,8 +66,7 @@ func (r *reach) knows(id raft.ServerID, a *raft.AppendEntriesRequest, lately tim
 	return x.trip > farTrip && !x.since.IsZero() && time.Since(x.heard) < lately && x.index == a.PrevLogEntry && x.told == a.LeaderCommitIndex
 }
 
-// failed notes a message that had no answer. The node may have been started anew, and know
-// nothing of what is committed.
+// failed records that a request got no response. The follower may have restarted and lost its commit index.
 func (r *reach) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +76,7 @@ func (r *reach) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
 	}
 }
 
-// of returns what is known of a node since this one leads in term.
+// of returns the progress of a follower in the given term, or the zero value if it is unknown.
 func (r *reach) of(term uint64, id raft.ServerID) reached {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,18 +8,16 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// A command, or a field of one, that the release before did not know may be proposed only when
-// every member understands it, because a member that does not has to stop. The cluster's format
-// says what all members understand. The leader raises it by an entry in the log, once every member
-// has said at that moment that it knows a newer one. What members said earlier does not count,
-// since somebody may have put an old program back. The format never falls. A member that can't be
-// reached holds it up, and one that is gone for good has to be removed.
+// A node stops if it encounters a command or field that it does not understand, so a new command or field may be
+// proposed only when every member supports it. The cluster's format is the newest format version that all members
+// support. The leader raises it with a log entry, after asking every member for its current version. Versions
+// reported earlier are not trusted, because a member may have been downgraded since. The format never decreases. An
+// unreachable member blocks the upgrade until it returns or is removed.
 
-// organize tries to raise the format every formatEvery ticks.
+// formatEvery is the number of ticks of manageMembership between attempts to raise the format.
 const formatEvery = 6
 
-// Format is the newest format of log entries that all members know, as far as this node
-// has heard.
+// Format returns the cluster's format version, according to the log entries applied on this node.
 func (n *Node) Format() uint64 {
 	if n.config.Seams.Mistakes.OldMoves {
 		return 2
@@ -27,8 +25,8 @@ func (n *Node) Format() uint64 {
 	return n.fsm.Format()
 }
 
-// raiseFormat makes the newest format that all members know the cluster's. The
-// error says who is in the way.
+// raiseFormat raises the cluster's format to the newest version that all members support. If a member prevents an
+// upgrade, the error names it.
 func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	now := n.fsm.Format()
 	if now >= uint64(n.config.knows()) {
@@ -42,7 +40,8 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	return errors.Join(failed, err)
 }
 
-// commonFormat asks all members, and is 0 if one does not answer.
+// commonFormat asks every member for its version and returns the lowest. It returns 0 if any member does not
+// respond.
 func (n *Node) commonFormat() (common uint64, err error) {
 	common = uint64(n.config.knows())
 	for _, x := range n.servers() {
@@ -66,7 +65,8 @@ func (n *Node) commonFormat() (common uint64, err error) {
 	return common, err
 }
 
-// require returns nil if the cluster has the format, or can have it now.
+// require returns an error unless the cluster has at least the given format. It first tries to raise the format if
+// necessary.
 func (n *Node) require(format, term uint64) error {
 	if n.fsm.Format() >= format {
 		return nil

@@ -8,18 +8,18 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// This file has the leader's part in grants (see lease.Grants).
+// This file implements the leader's side of cache leases. See package lease for the protocol.
 
-// Grant allows a gateway, which is one run of a node's process, to use its catalog and its cached
-// values without asking the leader. The gateway may do so from when it has applied index.
-// It must stop a little less than d (lease.Serve) after it read
-// its clock, which it did before it asked. applied is the last index that the gateway has applied.
-// Only a leader that holds its lease may give a grant.
+// Grant issues a cache lease, which lets a gateway use its catalog and cached values without contacting the leader.
+// A gateway is one run of a node's process, and applied is the last index that it has applied. The cache lease
+// takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.Serve)
+// after the gateway sent its request, by the gateway's clock. Only a leader that holds the leader lease can issue a
+// cache lease.
 func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
-	// The order matters. The grant is noted before the lease is confirmed, because a successor
-	// waits for grants that were noted before this node's lease ended. It is noted before the
-	// index is read, so that a change that is applied after that finds it.
+	// The order matters. The cache lease is recorded before the leader lease is confirmed, because the next leader
+	// waits only for cache leases recorded before this leader lease ended. It is also recorded before the index is
+	// read, so that any change applied later waits for this gateway.
 	if n.gate.current() == 0 || !n.grants.Note(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
@@ -32,7 +32,7 @@ func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64
 	return index, d, nil
 }
 
-// awaitApplied waits until every node has applied index or has lost its grant. It returns false if this
+// awaitApplied waits until every node has either applied index or lost its cache lease. It returns false if this
 // node shuts down first.
 func (n *Node) awaitApplied(index uint64) bool {
 	if n.grants.Left() > 0 {
@@ -41,29 +41,29 @@ func (n *Node) awaitApplied(index uint64) bool {
 	return n.grants.Wait(index, n.down)
 }
 
-// Holds tells whether this node leads, and nobody else can.
+// Holds reports whether this node is serving and holds the leader lease, so that no other node can be serving.
 func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
 
-// Now is a clock that goes on while the machine is suspended.
+// Now returns the time of a monotonic clock that keeps running while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }
 
-// Voided returns the last log index that changed the catalog or ended an epoch. next is closed when
-// there is another one.
+// Voided returns the index of the last log entry that changed the catalog or ended an epoch. next is closed when
+// another such entry is applied.
 func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.voids.last() }
 
-// openGrants prepares the table of grants for a new leadership. serve calls it when nobody else
-// can serve any more.
+// openGrants initializes the table of cache leases for a new leadership. serve calls it after the previous leader's
+// lease has expired.
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
 	n.grants.Bar(alone)
 	if alone {
-		return // no other node has a grant: the last one was removed only after its grant had ended
+		return // No other node has a cache lease: the last peer was removed only after its cache lease expired.
 	}
 	n.grants.Open(n.waiter.Ended() + n.timing.Lease)
 }
 
-// awaitGrants stops giving grants, and returns when all that were given are over. If ctx ends
-// before, grants are given again.
+// awaitGrants stops issuing cache leases and waits until all existing ones have expired. If ctx is canceled first,
+// it resumes issuing them.
 func (n *Node) awaitGrants(ctx context.Context) error {
 	n.grants.Bar(true)
 	for left := n.grants.Left(); left > 0; left = n.grants.Left() {
@@ -77,7 +77,8 @@ func (n *Node) awaitGrants(ctx context.Context) error {
 	return nil
 }
 
-// voids is the result of Voided, and who waits for the next one.
+// invalidations tracks the last log entry that invalidated cached state, and wakes the goroutines that wait for the
+// next one.
 type voids struct {
 	mu    sync.Mutex
 	index uint64

@@ -11,27 +11,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A cluster that gets nothing done says so on every node: in the log, on /readyz, where load
-// balancers ask, and in the errors of statements that have waited in vain. The leader finds out by
-// looking at its log, and the others ask the leader.
+// When the cluster cannot make progress, every node reports it: in the server log, on /readyz for load balancers,
+// and in the errors of statements that time out. The leader detects the condition from its commit index, and
+// followers ask the leader.
 //
-// A leader that the others hear, but that gets nothing committed, keeps them from electing one
-// that could. So it gives its leadership up. That helps where messages get lost because of their
-// length, where raft is stuck in some state, and against causes that nobody has thought of.
+// A leader that sends heartbeats but cannot commit prevents the followers from electing a working leader, so it
+// steps down. This recovers from networks that drop large messages, from a stuck Raft state, and from unforeseen
+// causes.
 
-// In election timeouts:
+// These durations are in election timeouts.
 const (
-	// tellAfter is how long the cluster may get nothing done before that is called trouble. It is
+	// unavailableAfter is how long the cluster may make no progress before it is reported as unavailable. It is
 	// longer than an election takes.
 	tellAfter = 4
-	// resignAfter is how long a leader may get nothing done.
+	// resignAfter is how long a leader may commit nothing before it steps down.
 	resignAfter = 8
 )
 
-// trouble is the reason why the cluster gets nothing done; nil: it works.
+// health holds the reason why the cluster is unavailable, or nil if the cluster is healthy.
 type trouble struct{ why atomic.Pointer[string] }
 
-// Trouble tells why this node can't serve clients, "" if it can as far as it knows.
+// UnavailableReason returns the reason why this node cannot serve clients, or "" if it knows of none.
 func (n *Node) Trouble() string {
 	if why := n.trouble.why.Load(); why != nil {
 		return *why
@@ -39,7 +39,7 @@ func (n *Node) Trouble() string {
 	return ""
 }
 
-// watchTrouble looks after the node until it ends, and tells the log of changes.
+// monitorHealth checks the cluster's health periodically and logs changes, until the node shuts down.
 func (n *Node) watchTrouble() {
 	look := time.NewTicker(n.timing.Election / 2)
 	defer look.Stop()
@@ -66,17 +66,17 @@ func (n *Node) watchTrouble() {
 	}
 }
 
-// progressWatch has what watchTrouble remembers between two looks.
+// healthMonitor is the state that monitorHealth keeps between checks.
 type progressWatch struct {
 	n      *Node
 	commit uint64
 	term   uint64
-	moved  time.Time // the last time that the log got on, or had no need to
-	led    time.Time // the last time that there was a leader
-	full   bool      // the disk guard refused writes
+	moved  time.Time // Last time the commit index advanced, or no entry was pending.
+	led    time.Time // Last time the cluster had a leader.
+	full   bool      // The disk guard was rejecting writes at the last check.
 }
 
-// tellDisk tells the log when the disk guard begins to refuse writes, and when it ends to.
+// logDiskState logs a message when the disk guard starts or stops rejecting writes.
 func (w *progressWatch) tellDisk() {
 	full := w.n.disk.check() != nil
 	switch logger := w.n.config.Logger; {
@@ -111,8 +111,8 @@ func (w *progressWatch) look() string {
 	return ""
 }
 
-// lead tells why nothing that this leader has logged gets committed, "" if it does. After
-// resignAfter it gives the leadership up.
+// checkLeader runs on the leader. It returns a reason if pending entries are not being committed, and "" otherwise.
+// If that lasts longer than resignAfter, the leader steps down.
 func (w *progressWatch) lead() string {
 	n, now := w.n, time.Now()
 	term, last, commit := n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
@@ -130,16 +130,16 @@ func (w *progressWatch) lead() string {
 	return ""
 }
 
-// resign ends this node's leadership of a term for good. The node sends nothing more as its
-// leader, until raft steps down and the others elect one of them.
+// resign permanently gives up this node's leadership of a term. The transport stops sending that term's
+// AppendEntries requests, so Raft steps down and the other nodes elect a new leader.
 func (n *Node) resign(term uint64, why string) {
 	if n.trans.resigned.Swap(term) != term {
 		n.config.Logger.Warn("this node gives its leadership up", "term", term, "why", why)
 	}
 }
 
-// askTrouble asks the leader for its trouble. A leader that does not answer, or does not know the
-// question, counts as having none.
+// askLeaderHealth asks the leader why the cluster is unavailable. It returns "" if the leader is healthy, does not
+// respond, or does not support the request.
 func (n *Node) askTrouble(addr string) string {
 	if n.config.Peer == nil || addr == "" {
 		return ""
@@ -161,7 +161,7 @@ func (a admin) Trouble(context.Context) (string, error) {
 	return a.n.Trouble(), nil
 }
 
-// whyNobodyLeads says which voters do not answer.
+// noLeaderReason returns a message that says there is no leader and names the unreachable voters.
 func (n *Node) whyNobodyLeads() string {
 	missing, voters := n.missing()
 	if len(missing) == 0 {
@@ -170,7 +170,7 @@ func (n *Node) whyNobodyLeads() string {
 	return fmt.Sprintf("there is no leader: of %d voters %s can't be reached", voters, strings.Join(missing, ", "))
 }
 
-// missing returns the voters that do not answer, and how many voters there are.
+// unreachableVoters returns the IDs of the voters that do not respond, and the total number of voters.
 func (n *Node) missing() (missing []string, voters int) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()

@@ -8,25 +8,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// installable is a log store that makes raft throw the old log away when a snapshot from the
-// leader has taken its place. raft would keep the last entries, although some may never have been
-// committed. If this node led later, it would send them to followers that lag behind, as if the
-// cluster had agreed to them.
+// installable is a log store that makes hashicorp/raft discard the old log after it installs a snapshot from the
+// leader. By default raft keeps the last entries, although some of them may never have been committed. If this node
+// later became leader, it would send them to lagging followers as if they were committed.
 //
-// raft goes on believing in the last entry that it has written, though. That matters if this node
-// had led, was cut off, and logged more for itself than the snapshot has: raft would compare what
-// the leader sends with entries that are gone, and ask for the snapshot again, for ever. So
-// installable has a ghost for each of them, of term 0, which differs from whatever the leader has.
-// raft then puts the leader's entries in their place, as it does with any that were never
-// committed. In elections the ghosts give this node no advantage: the snapshot was committed in a
-// later term than theirs, and most voters have an entry of that term.
+// However, raft still caches the index of the last entry that it wrote. That is a problem if this node was a
+// partitioned leader and appended entries beyond the snapshot's index: raft would compare the new leader's entries
+// with the deleted ones, fail, and request the snapshot again forever. installable therefore returns a placeholder
+// for each deleted entry. A placeholder has term 0, so it conflicts with any entry from the leader, and raft
+// overwrites it like any uncommitted entry. The deleted entries give this node no advantage in elections, because
+// the snapshot was committed in a later term and a quorum has an entry of that term.
 type installable struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
 
 	mu     sync.Mutex
-	end    raft.Log // the entry that the snapshot ends with, as far as its index and its term
-	ghosts uint64   // the last one; 0: there are none
+	end    raft.Log // The last entry covered by the snapshot. Only Index and Term are set.
+	ghosts uint64   // Index of the last placeholder entry; 0 if there are none.
 }
 
 func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installable, error) {
@@ -38,9 +36,9 @@ func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installa
 	return s, err
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. raft asks it for one reason: whether to
-// remove the whole log, now that a snapshot has been installed. That is right unless the
-// log goes on from the snapshot's last entry, which it may have compacted away itself.
+// IsMonotonic implements raft.MonotonicLogStore. raft calls it only after installing a snapshot, to decide whether
+// to delete the entire log. The result is true unless the log continues from the snapshot's last entry, which may
+// itself have been compacted away.
 func (s *installable) IsMonotonic() bool {
 	list, err := s.snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -67,8 +65,8 @@ func (s *installable) IsMonotonic() bool {
 	return true
 }
 
-// endsWith tells whether the snapshot ends with an entry. The transport asks it, so that raft does
-// not look for that entry in the log, which begins behind it.
+// endsWith reports whether the snapshot's last entry has the given index and term. The transport uses it to keep
+// raft from looking up that entry in the log, which starts after it.
 func (s *installable) endsWith(index, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +90,7 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The first entries after the snapshot end the ghosts.
+// StoreLogs implements raft.LogStore. Storing the first entries after the snapshot removes the placeholders.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	s.mu.Lock()
 	haunted, next := s.ghosts > 0, s.end.Index+1

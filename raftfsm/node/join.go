@@ -10,15 +10,15 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// lookAgain is how long a node waits before it asks again for a cluster to join.
-// If something else than a node listens there, it asks less and less often: that server may log each
-// attempt.
+// A node waits joinRetryMin between attempts to join a cluster. If the address belongs to a server that is not a
+// seqd node, the delay doubles up to joinRetryMax, because that server may log every attempt.
 const (
 	lookAgain     = 200 * time.Millisecond
 	lookAgainMost = 30 * time.Second
 )
 
-// pauseAfter returns how long to wait after an attempt, given the wait before it.
+// retryDelay returns the delay before the next attempt to join, given the last attempt's error and the previous
+// delay.
 func pauseAfter(err error, last time.Duration) time.Duration {
 	if errors.Is(err, peer.ErrNoNode) {
 		return min(2*last, lookAgainMost)
@@ -26,9 +26,9 @@ func pauseAfter(err error, last time.Duration) time.Duration {
 	return lookAgain
 }
 
-// joinOrBegin finds a cluster for a new node: one that it was told to join, or a new one. With
-// BootstrapExpect the nodes that were told of each other wait until all are there. Then the one
-// with the lowest ID begins the cluster, and the others join it.
+// joinOrBootstrap makes a new node join one of the clusters in Config.Join, or bootstrap a new cluster. With
+// BootstrapExpect, the nodes wait until the expected number are running. The node with the lowest ID then
+// bootstraps the cluster, and the others join it.
 func (n *Node) joinOrBegin(ctx context.Context) error {
 	what := "this node looks for a cluster to join at " + strings.Join(n.config.Join, ", ")
 	if n.config.BootstrapExpect > 0 {
@@ -56,12 +56,12 @@ func (n *Node) joinOrBegin(ctx context.Context) error {
 	}
 }
 
-// join asks each address of Config.Join to take this node in, until one does.
+// join sends a join request to each address in Config.Join until one succeeds.
 func (n *Node) join(ctx context.Context) (bool, error) {
 	var failed error
 	for _, addr := range n.config.Join {
 		if addr == n.config.Peer.Addr() {
-			continue // one list for all nodes
+			continue // All nodes may share one list, which then includes this node.
 		}
 		ask, cancel := context.WithTimeout(ctx, 4*askTimeout)
 		reply, err := n.config.Peer.Admin(addr).Join(ask, peer.JoinRequest{
@@ -81,8 +81,8 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 	return false, failed
 }
 
-// shallBegin tells whether this node has to begin the cluster: all expected nodes are there, none
-// of them is in a cluster, and this one has the lowest ID.
+// shouldBootstrap reports whether this node must bootstrap the cluster: all expected nodes are running, none of
+// them belongs to a cluster, and this node has the lowest ID.
 func (n *Node) shallBegin(ctx context.Context) bool {
 	there := map[string]bool{n.identity.Node: true}
 	for _, addr := range n.config.Join {
@@ -100,7 +100,7 @@ func (n *Node) shallBegin(ctx context.Context) bool {
 	return len(there) >= n.config.BootstrapExpect
 }
 
-// identified tells the cluster port who this node is.
+// publishIdentity passes this node's identity to its storage and to the cluster port.
 func (n *Node) identified() {
 	if n.home != nil {
 		n.home.ownedBy(n.identity)
@@ -110,7 +110,8 @@ func (n *Node) identified() {
 	}
 }
 
-// arrive waits until this node, which has joined a cluster, has received the cluster's state.
+// awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks it
+// ready.
 func (n *Node) arrive(ctx context.Context) {
 	defer n.awaits("this node has joined its cluster, and waits for what the cluster has").end()
 	for ctx.Err() == nil {
@@ -132,5 +133,5 @@ func (n *Node) arrive(ctx context.Context) {
 	}
 }
 
-// nowReady lets Open return.
+// markReady unblocks Open.
 func (n *Node) nowReady() { n.once.Do(func() { close(n.ready) }) }

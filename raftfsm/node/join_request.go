@@ -12,12 +12,11 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node that was started alone and has nothing of its own yet may be told to become a member of
-// another cluster. It ends, forgets its own cluster, and begins again like a node that was started
-// to join. So there is only one way into a cluster.
+// A standalone node that holds no data can be told to join another cluster. It shuts down, discards its own
+// cluster, and restarts as if it had been started with --join. This way, only one code path joins a cluster.
 
-// Enter implements peer.Admin. It checks whether this node can move to the other cluster, and then
-// has Config.Enter do it.
+// Enter implements peer.Admin. It checks that this node can move to the other cluster, and then calls Config.Enter
+// to do so.
 func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply, error) {
 	n := a.n
 	reply := peer.EnterReply{Node: n.identity.Node}
@@ -57,7 +56,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	return reply, nil
 }
 
-// Blank tells whether the node has what a new cluster has, and nothing else.
+// Blank reports whether the node's state is identical to that of a newly created cluster.
 func (n *Node) Blank() bool {
 	_, store, _ := n.fsm.State()
 	fresh := engine.NewStore()
@@ -75,15 +74,15 @@ func (n *Node) Blank() bool {
 	return have != nil && bytes.Equal(have, content(fresh))
 }
 
-// Forget makes a data folder look as if no node had ever used it. Its node must not run, and must
-// have been Blank.
+// Forget resets a data directory, so that the next start treats it as new. The node must be stopped, and Blank must
+// have returned true for it.
 func Forget(path string) error {
 	d, err := openDataDir(path, "")
 	if err != nil {
 		return err
 	}
 	defer d.close()
-	err = os.WriteFile(d.file(initFile), nil, 0o600) // the rest is cleared by the next start
+	err = os.WriteFile(d.file(initFile), nil, 0o600) // The next start removes the remaining files.
 	if err == nil {
 		err = os.Remove(d.file(identityFile))
 	}

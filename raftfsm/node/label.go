@@ -14,16 +14,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raft writes a checksum for a snapshot's content, but none for its label, which has the members
-// of the cluster. labelFile has the label's. It lies beside the label. Releases before it did not
-// write it, and ignore it.
+// hashicorp/raft checksums a snapshot's contents but not its metadata, which includes the cluster membership. seqd
+// stores a checksum of the metadata in metaSumFile, in the snapshot's directory. Older releases neither write nor
+// read that file.
 const (
 	labelFile = "label.crc32c"
-	stateFile = "state.bin" // raft's name for the content
-	tmpSuffix = ".tmp"      // of a snapshot that is being written
+	stateFile = "state.bin" // The file in which raft stores a snapshot's contents.
+	tmpSuffix = ".tmp"      // Suffix of a snapshot directory that is still being written.
 )
 
-// labelSum returns the checksum of those parts of a label that raft uses.
+// metaSum returns the checksum of the snapshot metadata fields that raft uses.
 func labelSum(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64) string {
 	var b []byte
 	for _, x := range []uint64{uint64(version), index, term, membersIndex} {
@@ -33,7 +33,7 @@ func labelSum(version raft.SnapshotVersion, index, term uint64, members raft.Con
 	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, castagnoli)))
 }
 
-// sealLabel writes the checksum for a snapshot that is being made in dir.
+// writeMetaSum writes the metadata checksum of the snapshot that is being created in dir.
 func sealLabel(dir, sum string) error {
 	f, err := os.OpenFile(filepath.Join(dir, labelFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -43,7 +43,7 @@ func sealLabel(dir, sum string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// checkLabel checks a snapshot's size, and its label if there is a checksum.
+// checkMeta verifies a snapshot's size and, if it has a checksum file, its metadata.
 func checkLabel(dir string, m *raft.SnapshotMeta) error {
 	state, err := os.Stat(filepath.Join(dir, stateFile))
 	if err != nil {

@@ -13,33 +13,33 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// A leadership lasts from raft's election of this node to the moment at which the node stops
-// serving.
+// A leadership lasts from this node's election until the node stops serving.
 //
-// A new leader serves and proposes nothing, setval and Commit included, before its predecessor's
-// lease is over. Otherwise the predecessor could hand out values that are older than what was
-// acknowledged here. For the same reason a new leader proposes no lease of its own before that.
+// Invariant: a new leader serves no request and proposes no command, including setval and Commit, until the
+// previous leader's lease has expired. Otherwise the previous leader could return values that are older than a
+// change acknowledged by the new one. For the same reason, the new leader does not propose its own lease any
+// earlier.
 //
-// A node that is the only voter needs no lease. Nobody else can be elected unless this node adds a
-// voter first, and before it does that it takes a lease (promote). Such a node still waits for the
-// end of somebody else's lease, since the last other voter may have been removed while it served.
+// A sole voter needs no leader lease. No other node can be elected until this node adds a voter, and promote
+// acquires a lease before doing that. A sole voter still waits for another node's lease to expire, because that
+// node may have been removed while it was serving.
 
-// leadership is one time of serving in one term.
+// leadership is one continuous period during which this node serves as leader, within one term.
 type leadership struct {
 	term   uint64
-	stop   chan struct{} // closed at its end; renewLease and organize return then
+	stop   chan struct{} // Closed when the leadership ends, to stop its background goroutines.
 	beside sync.WaitGroup
 }
 
-// watchLeadership begins and ends leaderships as raft elects and deposes this node, and runs what
-// order gives it. Its goroutine is the leadership goroutine: it alone changes whether this node
-// serves.
+// leadershipLoop starts and stops serving as this node gains and loses Raft leadership, and runs the functions
+// passed to onLeadershipLoop. Its goroutine is called the leadership goroutine. While it runs, no other goroutine
+// changes whether this node is serving.
 func (n *Node) watchLeadership() {
 	defer close(n.left)
 	for {
 		select {
 		case leads := <-n.raft.LeaderCh():
-			// Changes may have been merged: whatever came before is over.
+			// Notifications may be coalesced, so always end the previous leadership first.
 			n.stopServing()
 			if leads {
 				n.serve()
@@ -52,8 +52,8 @@ func (n *Node) watchLeadership() {
 	}
 }
 
-// order runs do on the leadership goroutine, between two changes of leadership, and returns its
-// error.
+// onLeadershipLoop runs do on the leadership goroutine, so that it is serialized with leadership changes, and
+// returns its error.
 func (n *Node) order(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	select {
@@ -64,9 +64,9 @@ func (n *Node) order(ctx context.Context, do func() error) error {
 		return raft.ErrRaftShutdown
 	}
 	select {
-	case err := <-done: // ctx does not end what was begun
+	case err := <-done: // Once do has started, ctx cannot cancel it.
 		return err
-	case <-n.left: // the node ended first: Fatal need not return
+	case <-n.left: // The loop exited first, possibly because Config.Fatal did not return.
 	}
 	select {
 	case err := <-done:
@@ -76,31 +76,31 @@ func (n *Node) order(ctx context.Context, do func() error) error {
 	}
 }
 
-// leads tells whether this node is still the leader of a term.
+// leads reports whether this node is still the Raft leader of the given term.
 func (n *Node) leads(term uint64) bool {
 	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
-// serve begins a leadership when three things are certain: everything logged before is applied,
-// nobody else can serve any more, and this node has led all the while in one term.
+// serve starts a leadership once three conditions hold: all earlier log entries are applied, the previous leader's
+// lease has expired, and this node has remained the leader of the same term throughout.
 func (n *Node) serve() {
 	term, elected := n.raft.CurrentTerm(), time.Now()
 	if !n.applyAll(term) {
-		return // leadership is gone again, or the node is closing
+		return // The node lost leadership or is shutting down.
 	}
 	applied := time.Now()
 	if !n.waitForLease(term) {
-		return // raft has deposed this node and is about to say so, or the node is closing
+		return // The node lost leadership or is shutting down.
 	}
 	waited := time.Now()
-	last := n.waiter.Record() // a leader ends its lease in the entry that commits the exact positions
+	last := n.waiter.Record() // A leader that stops cleanly ends its lease in the entry that commits the exact positions.
 	released := last.Holder != "" && last.Millis == 0 && !n.onlyVoter()
 	n.allocator.SetPredecessor(n.succession.began.Load())
 	if !n.takeLease(term) {
 		return
 	}
 	if len(n.servers()) == 1 {
-		_ = n.raiseFormat(term, n.leave) // if this fails, organize tries again later
+		_ = n.raiseFormat(term, n.leave) // On failure, manageMembership retries later.
 	}
 	n.openGrants()
 	l := &leadership{term: term, stop: make(chan struct{})}
@@ -125,13 +125,12 @@ func (n *Node) serve() {
 	}
 }
 
-// retryAfter is the pause before raft is asked again what it refused.
+// retryAfter is the delay before retrying a Raft operation that failed.
 const retryAfter = 10 * time.Millisecond
 
-// applyAll waits until everything that was logged before is applied. It asks raft for as long as
-// this node leads, since nothing else would ever make the node serve. But raft may refuse for ever
-// (hashicorp/raft issue 696). Then this node gives its leadership up, so that another one can
-// lead.
+// applyAll waits until all earlier log entries are applied, and reports whether it succeeded. It retries for as
+// long as this node is the leader, because nothing else would make the node start serving. If raft keeps rejecting
+// the barrier (hashicorp/raft issue 696), the node steps down so that another node can take over.
 func (n *Node) applyAll(term uint64) bool {
 	for begun := time.Now(); n.leads(term); {
 		err := n.await(func() error { return n.raft.Barrier(0).Error() }, n.leave)
@@ -151,7 +150,8 @@ func (n *Node) applyAll(term uint64) bool {
 	return false
 }
 
-// waitForLease waits until nobody else can serve.
+// waitForLease waits until the previous leader's lease has expired. It returns false if the node loses leadership
+// or shuts down first.
 func (n *Node) waitForLease(term uint64) bool {
 	const look = 5 * time.Millisecond
 	for n.leads(term) {
@@ -171,8 +171,8 @@ func (n *Node) waitForLease(term uint64) bool {
 	return false
 }
 
-// takeLease lets the lease's holder begin with this term, and gets a lease, unless this node is
-// the only voter. It is false if the node leads no more, or closes.
+// takeLease acquires the leader lease for the term. A sole voter is exempt and needs no log entry. takeLease
+// returns false if the node loses leadership or shuts down first.
 func (n *Node) takeLease(term uint64) bool {
 	alone := n.onlyVoter()
 	n.holder.Open(term, alone || n.config.Seams.Mistakes.NoLease)
@@ -194,15 +194,15 @@ func (n *Node) takeLease(term uint64) bool {
 	return false
 }
 
-// newLease returns a lease for this node that counts from now. The clock is read here, before the
-// entry is proposed: package lease relies on that order.
+// newLease returns a leader lease for this node that starts now. Package lease requires that the clock be read
+// before the entry is proposed, which is why it is read here.
 func (n *Node) newLease(term uint64) *codec.Lease {
 	l := n.endedLease(term)
 	l.Millis, l.Asked = uint64(n.timing.Lease/time.Millisecond), uint64(n.clock())
 	return l
 }
 
-// endedLease returns the record by which this node gives its lease back.
+// endedLease returns the record that releases this node's leader lease.
 func (n *Node) endedLease(term uint64) *codec.Lease {
 	return &codec.Lease{Record: lease.Record{Holder: n.identity.Node, Boot: n.boot, Term: term}}
 }
@@ -212,7 +212,7 @@ func (n *Node) proposeLease(term uint64, stop <-chan struct{}) error {
 	return err
 }
 
-// renewLease renews the lease during a leadership, while it is in use.
+// renewLease renews the leader lease whenever it is in use and due for renewal, until the leadership ends.
 func (n *Node) renewLease(l *leadership) {
 	tick := time.NewTicker(n.timing.Renew / 5)
 	defer tick.Stop()
@@ -223,16 +223,15 @@ func (n *Node) renewLease(l *leadership) {
 			return
 		}
 		if n.holder.Due(n.timing.Renew) {
-			// If this fails the lease lapses, and the next request that needs it has a new one
-			// proposed.
+			// If this fails, the lease expires, and the next request that needs it triggers a new proposal.
 			_ = n.proposeLease(l.term, l.stop)
 		}
 	}
 }
 
-// stopServing ends the leadership and returns its term, 0 if there was none. When it returns,
-// nothing is served from memory any more. Of this leadership's proposals only those of SetVal and
-// Commit can still be under way; awaitProposals waits for them.
+// stopServing ends the current leadership and returns its term, or 0 if the node was not serving. After it returns,
+// no values are served from memory. Only proposals of SetVal and Commit can still be in flight; awaitProposals
+// waits for them.
 func (n *Node) stopServing() (term uint64) {
 	n.gate.close()
 	n.holder.Close()
@@ -253,11 +252,11 @@ func (n *Node) stopServing() (term uint64) {
 	return term
 }
 
-// release commits the exact positions and gives the lease back. Serving must have been stopped
-// before, or two leaders could serve. release does not wait for disk space.
+// release commits the exact positions and releases the leader lease. The node must already have stopped serving, or
+// two leaders could serve at once. release does not wait for disk space.
 //
-// over is closed when raft has finished with the entry. This node must not serve again before
-// that: the entry would set back positions from which the node has gone on.
+// over is closed when Raft has finished processing the entry. The node must not resume serving before then, because
+// the entry would move sequences back to positions that the node has already passed.
 func (n *Node) release(term uint64) (over <-chan struct{}) {
 	done := make(chan struct{})
 	e := codec.Entry{Term: term}

@@ -10,20 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raft limits its log by the number of entries, but an entry can have any size. This file adds limits in
-// bytes. They are based on a budget: logBudget, or the size of the newest snapshot if that is larger, so
+// hashicorp/raft limits its log by the number of entries, but an entry can have any size. This file adds limits in
+// bytes, based on a budget. The budget is logBudget or the size of the newest snapshot, whichever is larger, so
 // that writing snapshots never costs much more than writing the log.
 //
-//   - A snapshot leaves only the newest entries that fit in the budget in the log.
-//   - A snapshot is taken when the applied entries before those exceed the budget.
+//   - After a snapshot, the log keeps only the newest entries that fit in the budget.
+//   - A snapshot is taken when the applied entries that it would remove exceed the budget.
 //
-// The log therefore holds at most twice the budget, plus what is written during a snapshot.
+// The log therefore holds at most twice the budget, plus the entries written during a snapshot.
 const (
 	logBudget       = 32 << 20 // bytes
 	logCacheBytes   = 16 << 20
 	logCacheEntries = 1024
 
-	// The delay between two checks of a full log doubles between these bounds while snapshots fail.
+	// While snapshots keep failing, the delay between attempts doubles from compactDelayMin to compactDelayMax.
 	compactDelayMin = 10 * time.Millisecond
 	compactDelayMax = 10 * time.Second
 )
@@ -31,23 +31,24 @@ const (
 // boundedLog is a log store that knows the size of its entries and caches the newest ones.
 type boundedLog struct {
 	raft.LogStore
-	// onChange is called under mu when the result of trailing changes. It is nil before raft has started.
+	// onChange is called with mu held when the result of trailing changes. It is nil until Raft has started.
 	onChange func(trailing uint64)
-	full     chan struct{} // signals that the log may need a snapshot
+	full     chan struct{} // Signals that the log may need a snapshot.
 
 	mu       sync.Mutex
-	first    uint64    // index of slots[0]
-	slots    []logSlot // the newest entries of the log, without a gap
+	first    uint64    // Log index of slots[0].
+	slots    []logSlot // One slot for each of the newest consecutive log entries.
 	budget   int64     // bytes
-	reported uint64    // the last argument of onChange
+	reported uint64    // The value last passed to onChange.
 }
 
 type logSlot struct {
-	start, end int64     // offsets in the concatenation of all entries, in bytes
-	cached     *raft.Log // nil if only the store has the entry
+	start, end int64     // Byte offsets of the entry within the concatenation of all entries.
+	cached     *raft.Log // The entry, or nil if it is not cached.
 }
 
-// newBoundedLog wraps a store. sizes has the sizes of its newest entries, up to the index last.
+// newBoundedLog wraps a log store. sizes lists the sizes in bytes of the store's newest entries, ending at index
+// last.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int) *boundedLog {
 	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, first: last + 1 - uint64(len(sizes))}
 	for _, size := range sizes {
@@ -64,13 +65,13 @@ func (b *boundedLog) add(size int, l *raft.Log) {
 	b.slots = append(b.slots, logSlot{start, start + int64(size), l})
 }
 
-// position returns the number of slots before an index.
+// position returns the number of slots that precede the given log index.
 func (b *boundedLog) position(index uint64) int {
 	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
 }
 
-// older returns the number of slots before the newest ones that fit in limit bytes. The newest slot always
-// counts as fitting, because raft reads that entry for every message that it sends.
+// older returns the number of old slots that must be dropped for the rest to fit in limit bytes. The newest slot is
+// always kept, because raft reads that entry for every message that it sends.
 func (b *boundedLog) older(limit int64) int {
 	last := len(b.slots) - 1
 	return sort.Search(max(last, 0), func(i int) bool { return b.slots[last].end-b.slots[i].start <= limit })
@@ -84,13 +85,13 @@ func (b *boundedLog) trailing() uint64 {
 	return 0
 }
 
-// overBudget reports whether a snapshot at index would remove more than the budget.
+// overBudget reports whether a snapshot at index would remove more bytes from the log than the budget.
 func (b *boundedLog) overBudget(index uint64) bool {
 	n := min(b.older(b.budget), b.position(index+1))
 	return n > 0 && b.slots[n-1].end-b.slots[0].start > b.budget
 }
 
-// changed must follow every change of the slots or the budget.
+// changed must be called, with mu held, after every change to slots or budget.
 func (b *boundedLog) changed() {
 	if n := b.trailing(); n != b.reported && b.onChange != nil {
 		b.reported = n
@@ -115,7 +116,7 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range logs {
-		if l.Index != b.first+uint64(len(b.slots)) { // the log continues after a snapshot from the leader
+		if l.Index != b.first+uint64(len(b.slots)) { // The log resumes after a gap left by a snapshot from the leader.
 			b.first, b.slots = l.Index, nil
 		}
 		b.add(len(l.Data), l)
@@ -166,7 +167,7 @@ func (b *boundedLog) setBudget(budget int64) {
 	b.changed()
 }
 
-// needsSnapshot reports whether it is time for a snapshot at the index applied.
+// needsSnapshot reports whether a snapshot is due, given the index of the last applied entry.
 func (b *boundedLog) needsSnapshot(applied uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,9 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger makes raft log through slog. raft tells at INFO and below what goes
-// as planned, which is of use to its developers; that becomes DEBUG here, and so does
-// what events tell better.
+// raftLogger adapts slog to the logger interface of hashicorp/raft. raft's INFO messages describe normal operation
+// and interest only developers, so they are logged at DEBUG, as are the warnings in onlyForDebugging.
 type raftLogger struct {
 	out  *slog.Logger
 	name string
@@ -93,7 +92,7 @@ func (l *raftLogger) ResetNamed(name string) hclog.Logger {
 	return &raftLogger{out: l.out, name: name, args: l.args}
 }
 
-// SetLevel implements hclog.Logger; the level is slog's.
+// SetLevel implements hclog.Logger. It does nothing, because the slog handler controls the level.
 func (l *raftLogger) SetLevel(hclog.Level) {}
 
 // GetLevel implements hclog.Logger.

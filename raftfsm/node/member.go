@@ -15,25 +15,25 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// ErrRemoved is given to Config.Fatal when the cluster goes on without this node.
+// ErrRemoved is passed to Config.Fatal when this node has been removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster; to use it again, empty its data directory and let it join")
 
 const (
-	// caughtUp is how few entries a node may lack when it is made a voter.
+	// maxPromotionLag is the number of log entries by which a node may lag and still count as caught up.
 	caughtUp = 100
-	// askTimeout is how long another node may take to say how it is doing.
+	// askTimeout is the timeout for a status request to another node.
 	askTimeout = time.Second
 )
 
-// admin answers the administrator (peer.Admin).
+// admin implements peer.Admin for the local node.
 type admin struct{ n *Node }
 
-// Admin is the node as administrators see it.
+// Admin returns the node's administrative interface.
 func (n *Node) Admin() peer.Admin { return admin{n} }
 
 func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
 
-// onlyVoter tells whether nobody but this node can be elected.
+// onlyVoter reports whether this node is the cluster's only voter.
 func (n *Node) onlyVoter() bool { return onlyVoter(n.servers(), n.identity.Node) }
 
 func onlyVoter(servers []raft.Server, node string) bool {
@@ -51,13 +51,13 @@ func onlyVoter(servers []raft.Server, node string) bool {
 
 func (n *Node) notLeader() error {
 	id, addr, self := n.Leader()
-	if id == "" || self { // about to serve, or about to stop
+	if id == "" || self { // No leader is known, or this node is about to start or stop serving.
 		addr = ""
 	}
 	return &peer.NotLeader{LeaderAddr: addr}
 }
 
-// NodeAt returns the ID of the member at a cluster address, "" if it is nobody's.
+// NodeAt returns the ID of the member with the given cluster address, or "" if there is none.
 func (n *Node) NodeAt(addr string) string {
 	if !n.started.Load() {
 		return ""
@@ -70,7 +70,8 @@ func (n *Node) NodeAt(addr string) string {
 	return ""
 }
 
-// organize keeps the cluster's membership in order while this node leads.
+// manageMembership runs on the leader. It promotes nodes that have caught up and raises the cluster's format, until
+// the leadership ends.
 func (n *Node) organize(l *leadership) {
 	if n.config.Peer == nil {
 		return
@@ -93,14 +94,15 @@ func (n *Node) organize(l *leadership) {
 	}
 }
 
-// introduce logs this node's address and version, if the cluster has others or none.
+// registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated.
 func (n *Node) introduce(l *leadership) {
 	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.knows()), Voter: true}
 	if !slices.Contains(n.fsm.Members(), self) {
-		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop) // or the next leadership does
+		// On failure, the next leadership retries.
+		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
 	}
 	for _, x := range n.servers() {
-		// A node that began without a cluster port has its ID for an address.
+		// A node that was first started without a cluster port has its ID as its address.
 		if string(x.ID) == self.ID && string(x.Address) != self.Address {
 			_ = n.await(func() error {
 				return n.raft.AddVoter(x.ID, raft.ServerAddress(self.Address), 0, enqueueTimeout).Error()
@@ -109,7 +111,7 @@ func (n *Node) introduce(l *leadership) {
 	}
 }
 
-// promoteNext makes a voter of a node that has caught up, if there is one.
+// promoteNext promotes at most one joining node that has caught up to voter.
 func (n *Node) promoteNext(l *leadership) {
 	members := n.fsm.Members()
 	for _, x := range n.servers() {
@@ -129,8 +131,8 @@ func (n *Node) promoteNext(l *leadership) {
 	}
 }
 
-// promote makes a node a voter. From then on that node can be elected, so this one must hold a
-// lease before.
+// promote makes a node a voter. A voter can be elected, so this node must first acquire the leader lease if it was
+// exempt.
 func (n *Node) promote(l *leadership, x raft.Server) error {
 	if n.holder.Exempted() && !n.config.Seams.Mistakes.NoLease {
 		n.holder.Exempt(false)
@@ -142,8 +144,8 @@ func (n *Node) promote(l *leadership, x raft.Server) error {
 	return n.await(func() error { return n.raft.AddVoter(x.ID, x.Address, 0, enqueueTimeout).Error() }, l.stop)
 }
 
-// Join implements peer.Admin: it takes a node in, without a vote until it has
-// caught up, so that it can't cost the cluster its quorum.
+// Join implements peer.Admin. It adds the node as a non-voter until it has caught up, so that adding it cannot
+// cause a loss of quorum.
 func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
 	n := a.n
 	term, err := n.awaitServing(ctx)
@@ -174,17 +176,17 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q could not be added: %w", r.ID, err)
 	}
-	n.grants.Bar(false) // not before: see openGrants
+	n.grants.Bar(false) // Allow cache leases only now that the node is a member; see openGrants.
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
 }
 
-// roomFor refuses a node that can't be added, and clears away what an attempt that
-// was broken off left.
+// prepareJoin rejects a node that cannot be added. It also removes a non-voter with the same address, which an
+// interrupted join may have left behind.
 func (n *Node) roomFor(ctx context.Context, r peer.JoinRequest) error {
 	for _, x := range n.servers() {
 		switch {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
-			// It may have voted before it lost its data, and would vote again.
+			// The node may have voted before it lost its data, and could vote twice in one term.
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is a member already", r.ID).
 				WithHint("If it has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
@@ -207,8 +209,8 @@ func (n *Node) notServing() error {
 	return allocator.ErrNotServing
 }
 
-// awaitServing returns the term in which this node serves. If another node leads, the error names
-// it. During an election awaitServing waits for the result, but not for ever.
+// awaitServing returns the term in which this node is serving as leader. If another node is the leader, the error
+// contains its address. During an election, awaitServing waits a limited time for the result.
 func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 	if !n.started.Load() {
 		return 0, allocator.ErrNotServing
@@ -246,7 +248,7 @@ func (a admin) Remove(ctx context.Context, id string) error {
 	if n.onlyVoter() {
 		return sqlstate.New(sqlstate.ObjectInUse, "the only voter can't be removed")
 	}
-	// A leader does not remove itself. It hands over, and the error sends the caller to the next
+	// A leader does not remove itself. It transfers leadership, and the error redirects the caller to the new
 	// leader.
 	if err := n.order(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
 		return err
@@ -264,7 +266,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		term := n.leadership.term
 		last := len(n.servers()) == 2
-		if last { // the node that is left alone will not wait for grants, so they must be over now
+		if last { // A single-node cluster does not wait for cache leases, so they must expire first.
 			if err := n.awaitGrants(ctx); err != nil {
 				return err
 			}
@@ -282,7 +284,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 	})
 }
 
-// Transfer implements peer.Admin: no value is lost.
+// Transfer implements peer.Admin. A leadership transfer skips no values.
 func (a admin) Transfer(ctx context.Context, to string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
@@ -314,11 +316,12 @@ func (a admin) Snapshot(context.Context) error {
 func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	if !n.started.Load() {
-		return peer.Status{Node: n.identity.Node, Life: n.life, Version: n.config.knows()}, nil // it is looking for a cluster
+		// The node is still looking for a cluster.
+		return peer.Status{Node: n.identity.Node, Life: n.life, Version: n.config.knows()}, nil
 	}
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
-		id, addr, self = "", "", false // the others have another one by now, of whom raft can't learn
+		id, addr, self = "", "", false // The other nodes have elected a new leader by now, but raft is blocked and cannot learn of it.
 	}
 	r := n.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Life: n.life, Leader: id, LeaderAddr: addr,
@@ -334,7 +337,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	return s, nil
 }
 
-// diskFull tells whether nothing can be written to the log.
+// diskFull reports whether the Raft log cannot be written for lack of disk space.
 func (n *Node) diskFull() bool {
 	_, stalled := n.stall.watch()
 	return stalled || n.disk.check() != nil
@@ -353,7 +356,7 @@ func (n *Node) nodes() []peer.NodeStatus {
 	return list
 }
 
-// fillLag asks every node how far it is.
+// fillLag queries all nodes concurrently and fills in the replication lag and other details of each.
 func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -1,6 +1,6 @@
-// Package node runs one member of the cluster: raft with its stores on disk or in
-// memory, the state machine, the allocator that serves while this node leads, and
-// the rules for when something may be said to have happened.
+// Package node runs one member of a seqd cluster. It connects hashicorp/raft, its on-disk or in-memory stores, the
+// state machine, and the allocator that serves values while the node is the leader. It also decides when a leader
+// may start serving and when a change may be acknowledged.
 package node
 
 import (
@@ -28,115 +28,115 @@ import (
 	"seqd/raftfsm/workers"
 )
 
-// DefaultPrelogMax is allocator.DefaultPrelogMax.
+// DefaultPrelogMax is the default for Config.PrelogMax.
 const DefaultPrelogMax = allocator.DefaultPrelogMax
 
-// Config is how to run a node.
+// Config configures a node.
 type Config struct {
-	DataDir   string // created if it is not there
-	Ephemeral bool   // keep nothing on disk; DataDir is ignored
-	NodeID    string // "": the one in the data folder, or a new one
-	// PrelogMax is how many values of a sequence may be reserved ahead of use, and
-	// so be lost in a crash. 0: none, every nextval waits for the log.
+	DataDir   string // Created if it does not exist.
+	Ephemeral bool   // Keep nothing on disk, and ignore DataDir.
+	NodeID    string // If empty, the ID is read from the data directory or generated.
+	// PrelogMax is the maximum number of values per sequence that are reserved ahead of use, and thus skipped after
+	// a crash. If it is 0, every nextval waits for a write to the Raft log.
 	PrelogMax uint64
 	Logger    *slog.Logger
-	// Release is that of the program, which others are told; "": they are not.
+	// Release is the release name that this node reports to other nodes. It may be empty.
 	Release string
-	// Fatal is called, once, when the node can't go on (its disk fails). nil: log
-	// and end the process.
+	// Fatal is called at most once, when the node cannot continue, for example after a disk failure. If it is nil,
+	// the node logs the error and exits the process.
 	Fatal func(error)
 
-	// Compaction of the log; 0: the default.
+	// Log compaction settings, as in raft.Config. Zero selects the default.
 	SnapshotThreshold uint64
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64
 
-	// Peer is the node's cluster port; nil: a node that stays alone.
+	// Peer is the transport of the cluster port. It is nil for a standalone node.
 	Peer *peer.Transport
-	// Join are cluster ports of the cluster that a node without one is to join. A
-	// node that is a member of one ignores it, so that every start may have the same
-	// options; for a node that has only ever been alone see settle. With BootstrapExpect n, n nodes with each other in Join make a cluster
-	// if there is none.
+	// Join lists the cluster addresses through which a new node joins a cluster. A node that is already a member of
+	// a multi-node cluster ignores it, so every start can use the same options. For a node that is the only member
+	// of its cluster, see chooseCluster. If BootstrapExpect is n and no cluster exists yet, n nodes that list each
+	// other in Join form a new one.
 	Join            []string
 	BootstrapExpect int
-	NonVoter        bool // join to read, never to vote or lead
-	// Waiting is called now and then while Open has to wait for other nodes for more than
-	// a moment, and is told for what.
+	NonVoter        bool // Join as a read replica that never votes or becomes leader.
+	// Waiting is called periodically, with a description of the wait, while Open is blocked on other nodes for more
+	// than a second.
 	Waiting func(what string)
-	// Identified is called when the node knows its cluster, and before it talks to anybody. A new
-	// node that still looks for a cluster calls it with an empty ClusterID first. The caller tells
-	// Peer, which tells other nodes.
+	// Identified is called with the node's identity before the node contacts any peer. The caller passes the
+	// identity on to Peer, for use in handshakes. A new node calls it twice: with an empty ClusterID while it looks
+	// for a cluster, and again when it has one.
 	Identified func(peer.Identity)
-	// Enter is called when an administrator wants this node, which is alone and has
-	// nothing, to become a member of another cluster: it is to be closed, its folder
-	// forgotten (Forget), and opened anew to join. nil: it can't be done.
+	// Enter is called when an administrator tells this node, which is standalone and holds no data, to join another
+	// cluster. The caller must close the node, call Forget on its data directory, and reopen it with Join set. If
+	// Enter is nil, such requests are rejected.
 	Enter func(peer.EnterRequest)
-	// Timing of elections and leases; zero: the default. Equal on all nodes.
+	// Timing configures elections and leases. The zero value selects the defaults. It must be the same on all
+	// nodes.
 	Timing Timing
 
-	// Notifications, if set, hears of notifications.
+	// Notifications, if set, receives committed NOTIFY messages.
 	Notifications Notifications
 
-	// Usage, if set, counts how sequences are used.
+	// Usage, if set, collects usage statistics of sequences.
 	Usage *usage.Table
 
-	// LogWritten, if set, hears how long each write to the log took. It must be quick.
+	// LogWritten, if set, is called with the duration of each write to the Raft log. It must return quickly.
 	LogWritten func(time.Duration)
 
-	// FreeSpace replaces the file system's answer, for tests.
+	// FreeSpace overrides the query for free disk space, for tests.
 	FreeSpace func() (free, total uint64, err error)
 
-	wrapBolt      func(bolt) bolt // puts faults in, for tests
+	wrapBolt      func(bolt) bolt // Injects faults in tests.
 	wrapTransport func(fullTransport) fullTransport
-	// Seams is for simulations.
+	// Seams holds the hooks that the cluster simulation uses.
 	Seams seams.Node
-	// version is the newest format that the node says it knows; 0: the truth.
+	// version overrides the newest format that the node claims to support, for tests. It is ignored if 0.
 	version int
-	pieces  int // how many changes a log entry has at most; 0: the default
-	// logBudget replaces the constant of that name, for tests.
+	pieces  int // Maximum number of changes per log entry; 0 selects the default.
+	// logBudget overrides the constant of the same name, for tests.
 	logBudget int64
 }
 
-// Notifications passes notifications to the sessions of this node. Its methods are called while the
-// log is executed, in its order, and must not wait.
+// Notifications delivers NOTIFY messages to the sessions of this node. Its methods are called in log order while
+// entries are applied, and must not block.
 type Notifications interface {
-	// Add has those of a transaction that was committed.
+	// Add delivers the notifications of a committed transaction.
 	Add(*engine.Commit)
-	// Missed tells that a snapshot has replaced the state. There may have been notifications in
-	// the part of the log that it stands for.
+	// Missed is called when a snapshot has replaced the state. Any notifications in the log entries that the
+	// snapshot covers were not delivered.
 	Missed()
 }
 
 func (c *Config) knows() int { return cmp.Or(c.version, codec.EntryVersion) }
 
-// Timing is how patient nodes are with each other.
+// Timing holds the timeouts of Raft and of the leader lease.
 type Timing struct {
-	Election time.Duration // without a sign of the leader, the least time before an election
-	Commit   time.Duration // how far followers lag behind when nothing new comes
-	Lease    time.Duration // D of package lease
+	Election time.Duration // Minimum time without contact from the leader before an election starts.
+	Commit   time.Duration // Delay before followers learn the commit index when no new entries arrive.
+	Lease    time.Duration // Duration of the leader lease, called D in package lease.
 	Renew    time.Duration
 }
 
-// With defaultTiming a killed leader is replaced after 0.7 to 2.1 s, mostly less than 1.5.
+// With defaultTiming, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
 //
-// A follower hears from its leader every 70 to 140 ms. A timer of one to two times Election makes
-// it look, and it gives the leader up if nothing came for Election. Both followers must have given
-// it up, since a node that has a leader refuses its vote. The dead leader's lease runs out
-// meanwhile: it ends 1.2 s after it was last asked for, which was up to 0.4 s before the death.
+// A follower receives a heartbeat every 70 to 140 ms. It checks for heartbeats on a timer of one to two times
+// Election, and considers the leader failed if none has arrived for Election. Both followers must reach that point,
+// because a node that still has a leader refuses to vote. The failed leader's lease expires in the meantime: it
+// ends 1.2 s after its last renewal, which was at most 0.4 s before the failure.
 //
-// Stalls of a process, a disk or the network that are shorter than Election go unnoticed. A longer
-// stall of a single follower costs nothing either, thanks to pre-votes. With an Election of 500 ms
-// a killed leader would be replaced 0.2 s sooner. But a machine on which disk and processors are
-// fought for would lose a living leader now and then.
+// A process, disk or network stall shorter than Election has no effect. Thanks to pre-voting, neither does a longer
+// stall of a single follower. An Election of 500 ms would make failover 0.2 s faster, but a machine with contended
+// disks and CPUs would occasionally depose a healthy leader.
 var defaultTiming = Timing{Election: 700 * time.Millisecond, Commit: 20 * time.Millisecond, Lease: lease.Duration, Renew: lease.RenewEvery}
 
-// Node is a running member.
+// Node is a running cluster member.
 type Node struct {
 	config     Config
 	home       home // nil if ephemeral
 	identity   identity
 	store      *logStore // nil if ephemeral
-	contents   *contents // what the data folder held at the start; nil: it is new, or there is none
+	contents   *contents // Contents of the data directory at startup; nil if it is new or the node is ephemeral.
 	snapshots  raft.SnapshotStore
 	raft       *raft.Raft
 	fsm        *raftfsm.FSM
@@ -145,12 +145,12 @@ type Node struct {
 	workers    *workers.Pools
 	disk       *diskGuard // nil if ephemeral
 	trans      *transport
-	announced  atomic.Uint64 // see Announce
+	announced  atomic.Uint64 // The highest index passed to Announce.
 
 	timing   Timing
 	clock    func() time.Duration
-	boot     string // this boot of the machine, or life of the process
-	life     string // tells this Node from any other with the same identity
+	boot     string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.
+	life     string // Random ID that distinguishes this Node from others with the same identity.
 	began    time.Time
 	holder   *lease.Holder
 	waiter   *lease.Waiter
@@ -158,21 +158,21 @@ type Node struct {
 	receipts *receipts
 	bounded  *boundedLog
 	voids    voids
-	// rechecked is the result of Rechecked.
+	// rechecked is the index that Rechecked returns.
 	rechecked  atomic.Uint64
-	leadership *leadership // nil: this node does not serve; the leadership goroutine's alone
-	paused     uint64      // the term in which letGo made this leader stop serving; the same goroutine's
+	leadership *leadership // Nil unless the node is serving. Owned by the leadership goroutine.
+	paused     uint64      // The term in which approveShutdown paused this leader. Owned by the leadership goroutine.
 	orders     chan func()
 	changes    changes
-	joining    bool                      // this node has joined a cluster, and not received its state yet
-	started    atomic.Bool               // raft runs
-	unsettled  atomic.Bool               // it may have to give its cluster up (settle)
-	ending     atomic.Bool               // it is being shut down
-	served     atomic.Pointer[time.Time] // when this node ceased to serve
+	joining    bool                      // The node has joined a cluster but had not received its state at startup.
+	started    atomic.Bool               // Raft is running.
+	unsettled  atomic.Bool               // chooseCluster has not finished, so the node may still discard its cluster.
+	ending     atomic.Bool               // The node is shutting down.
+	served     atomic.Pointer[time.Time] // When this node last stopped serving.
 
 	gate    gate
-	pieces  chan struct{} // held by the large transaction that is being proposed
-	large   uint64        // how many large transactions there were; for the holder of pieces
+	pieces  chan struct{} // Semaphore that lets one large transaction be proposed at a time.
+	large   uint64        // Number of large transactions proposed so far. Guarded by the chunks semaphore.
 	stall   stall
 	trouble trouble
 
@@ -182,16 +182,16 @@ type Node struct {
 
 	fatal   sync.Once
 	closing sync.Once
-	closed  chan struct{} // Close has finished
-	leave   chan struct{} // ends the watch for leadership
+	closed  chan struct{} // Closed when Close has finished.
+	leave   chan struct{} // Closed to stop leadershipLoop, which then closes left.
 	left    chan struct{}
-	down    chan struct{} // raft is being shut down: futures count no more; closed by sayDown
+	down    chan struct{} // Closed by signalDown when Raft shuts down. Pending futures may never complete.
 	isDown  sync.Once
-	ready   chan struct{} // served, or followed, for the first time
-	once    sync.Once     // closes ready
+	ready   chan struct{} // Closed when the node first serves as leader or becomes a follower.
+	once    sync.Once     // Guards the closing of ready.
 }
 
-// openAsIs is Open for a node whose cluster, if it has one, is the right one.
+// openAsIs is like Open, but does not check whether the node should move to another cluster.
 func openAsIs(ctx context.Context, c Config) (*Node, error) {
 	n := newNode(c)
 	if err := n.config.check(); err != nil {
@@ -251,7 +251,7 @@ func newNode(c Config) *Node {
 	}
 	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewGrants(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {
-		n.boot = rand.Text() // so a lease of an earlier process counts as another holder's
+		n.boot = rand.Text() // Treat a lease of an earlier process as belonging to another node.
 	}
 	return n
 }
@@ -266,8 +266,8 @@ func (c *Config) check() error {
 	return nil
 }
 
-// findCluster tells the cluster port who this node is. A new node that is to join a cluster finds
-// it here.
+// findCluster publishes this node's identity and installs the admin handler. A new node with Config.Join also joins
+// or bootstraps its cluster here.
 func (n *Node) findCluster(ctx context.Context) error {
 	n.waiter = lease.NewWaiter(n.identity.Node, n.boot, n.clock)
 	fresh := n.home == nil || n.home.isFresh()
@@ -286,7 +286,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 	return n.joinOrBegin(ctx)
 }
 
-// stalled hears from the log store that it waits for disk space (or no longer).
+// stalled is called by the log store with an error when it starts waiting for disk space, and with nil when the
+// wait ends.
 func (n *Node) stalled(err error) {
 	if err == nil {
 		n.config.Logger.Info("there is disk space again: the log goes on")
@@ -301,8 +302,7 @@ func (n *Node) stalled(err error) {
 
 func (n *Node) failed(err error) { n.fatal.Do(func() { n.config.Fatal(err) }) }
 
-// closeAdmin has administrators' requests refused from now on, because the raft that answers them
-// is about to end.
+// closeAdmin makes the cluster port reject further admin requests, because Raft is about to shut down.
 func (c *Config) closeAdmin() {
 	if c.Peer != nil {
 		c.Peer.Handle(peer.StreamAdmin, func(context.Context, peer.Identity, byte, []byte) ([]byte, error) {
@@ -311,9 +311,9 @@ func (c *Config) closeAdmin() {
 	}
 }
 
-// Close stops serving and commits the exact positions, so that a clean stop loses no value. It
-// hands the leadership over if another node can have it, and ends raft. A follower first asks the
-// leader whether it may stop (askToLeave). ctx bounds the waiting, not the closing.
+// Close stops serving and commits the exact positions, so that a clean shutdown skips no values. It then transfers
+// leadership if possible, and shuts down Raft. A follower first asks the leader for permission to stop (see
+// requestShutdown). ctx limits how long Close waits for these steps, but the node is closed in any case.
 func (n *Node) Close(ctx context.Context) error {
 	var err error
 	n.closing.Do(func() {
@@ -326,7 +326,7 @@ func (n *Node) Close(ctx context.Context) error {
 
 func (n *Node) stop(ctx context.Context) error {
 	if _, stalled := n.stall.watch(); stalled {
-		n.store.stopWaiting() // or nothing below would ever end
+		n.store.stopWaiting() // Otherwise the steps below would block forever.
 	}
 	n.succession.successor.Store(nil)
 	n.askToLeave(ctx)
@@ -343,8 +343,7 @@ func (n *Node) stop(ctx context.Context) error {
 	return n.shutdown()
 }
 
-// awaitProposals waits until every proposal that came in while the gate was open
-// has its answer.
+// awaitProposals waits until every proposal that passed the gate has completed, or until ctx is done.
 func (n *Node) awaitProposals(ctx context.Context) {
 	select {
 	case <-n.gate.empty():
@@ -352,21 +351,21 @@ func (n *Node) awaitProposals(ctx context.Context) {
 	}
 }
 
-// compact skips the snapshot if the log has fewer than compactAt entries since the last one, which
-// are replayed quickly. It also skips it if there are more than compactSize sequences, since
-// writing them would take too long at a stop.
+// The snapshot at shutdown is skipped if fewer than compactAt entries follow the last snapshot, because they replay
+// quickly. It is also skipped if there are more than compactSize sequences, because writing them would delay the
+// shutdown too long.
 const (
 	compactAt   = 1024
 	compactSize = 100_000
 )
 
-// compact takes a snapshot at a stop, so that the next start is quick.
+// compact takes a snapshot at shutdown to speed up the next start.
 func (n *Node) compact() {
 	objects := 0
 	for db := range n.fsm.Catalog().Databases {
 		objects += db.SequenceCount()
 	}
-	_, stalled := n.stall.watch() // the room that the disk guard keeps free is for snapshots, too
+	_, stalled := n.stall.watch() // Ignore the disk guard, because snapshots may use the space that it reserves.
 	if s := n.Status(); n.home == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
 		return
 	}
@@ -375,7 +374,7 @@ func (n *Node) compact() {
 	}
 }
 
-// shutdown ends raft and closes the files. It does not tell the allocator.
+// shutdown stops Raft and closes the storage. It does not stop the allocator.
 func (n *Node) shutdown() error {
 	if n.store != nil {
 		n.store.stopWaiting()
@@ -389,5 +388,5 @@ func (n *Node) shutdown() error {
 	return errors.Join(err, n.closeStorage())
 }
 
-// sayDown tells everybody who waits for raft that it is being shut down.
+// signalDown wakes all goroutines that wait for Raft, because it is shutting down.
 func (n *Node) sayDown() { n.isDown.Do(func() { close(n.down) }) }

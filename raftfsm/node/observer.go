@@ -15,8 +15,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// logObserver hears of every entry that the state machine applies, on the leader and on followers.
-// It tells the lease and the allocator. It implements raftfsm.Observer.
+// logObserver implements raftfsm.Observer. It is called for every entry that the state machine applies, on the
+// leader and on followers, and updates the lease state and the allocator.
 type logObserver struct{ n *Node }
 
 // Leased implements raftfsm.Observer.
@@ -51,8 +51,8 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 // Restored implements raftfsm.Observer.
 func (o logObserver) Restored() {
 	o.n.waiter.Applied(o.n.fsm.Lease(), o.n.clock())
-	o.n.rechecked.Store(o.n.fsm.LastIndex())        // the snapshot may contain a Recheck
-	o.n.succession.began.Store(o.n.fsm.LastIndex()) // and the beginning of a leadership
+	o.n.rechecked.Store(o.n.fsm.LastIndex())        // The snapshot may contain a Recheck.
+	o.n.succession.began.Store(o.n.fsm.LastIndex()) // It may also contain the start of a leadership.
 	o.n.allocator.Restored()
 	o.n.voids.tell(o.n.fsm.LastIndex())
 	if o.n.config.Notifications != nil {
@@ -60,7 +60,7 @@ func (o logObserver) Restored() {
 	}
 }
 
-// changes wakes those who wait for a change of the leader (LeaderChanged).
+// changes wakes the goroutines that wait on LeaderChanged.
 type changes struct {
 	mu sync.Mutex
 	ch chan struct{}
@@ -84,8 +84,8 @@ func (c *changes) tell() {
 	}
 }
 
-// watchRaft passes on what raft tells about leaders. It also notices that this node was removed
-// while it led, since raft shuts down then.
+// handleObservations logs Raft's leader and heartbeat observations, and signals LeaderChanged. It also detects that
+// this node was removed while it was the leader, because Raft then shuts itself down.
 func (n *Node) watchRaft(observed, heartbeats <-chan raft.Observation) {
 	events := newEvents(n.config.Logger, n.identity.Node)
 	for {
@@ -107,12 +107,12 @@ func (n *Node) watchRaft(observed, heartbeats <-chan raft.Observation) {
 	}
 }
 
-// A node that knows no leader asks every removedLook election timeouts whether it still belongs to
-// the cluster.
+// removalCheckEvery is the interval, in election timeouts, at which a node without a leader checks whether it is
+// still a member.
 const removedLook = 5
 
-// watchMembership notices that this node was removed while it did not lead. Raft tells only a
-// leader of its removal. Other nodes just find that nobody answers them any more.
+// detectRemoval detects that this node was removed while it was a follower. Raft notifies only a leader of its own
+// removal. A removed follower just stops receiving messages.
 func (n *Node) watchMembership() {
 	look := time.NewTicker(removedLook * n.timing.Election)
 	defer look.Stop()
@@ -128,9 +128,8 @@ func (n *Node) watchMembership() {
 	}
 }
 
-// wasRemoved asks the other nodes whether this one is still a member. A follower may lag behind,
-// and not know yet that this node has joined. So its answer counts only if it has applied all that
-// is in this node's log.
+// wasRemoved reports whether the other nodes no longer list this node as a member. A lagging follower may not know
+// yet that this node has joined, so its response is trusted only if it has applied every entry in this node's log.
 func (n *Node) wasRemoved() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -140,7 +139,7 @@ func (n *Node) wasRemoved() bool {
 		}
 		s, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 		if err != nil || s.ClusterID != n.identity.Cluster || s.Leader == "" || s.Applied < n.fsm.Applied() {
-			continue // it knows less than this node
+			continue // That node is unreachable, or its view is not current.
 		}
 		if s.Leader != s.Node && s.Applied < n.raft.LastIndex() {
 			continue
@@ -150,8 +149,8 @@ func (n *Node) wasRemoved() bool {
 	return false
 }
 
-// keepReady keeps connections to all other members open, so that nobody has to connect first when
-// the leader changes.
+// keepReady keeps connections to all other members open, so that a failover does not have to wait for new
+// connections.
 func (n *Node) keepReady() {
 	look := time.NewTicker(n.timing.Election)
 	defer look.Stop()
@@ -181,7 +180,7 @@ func (n *Node) observeRaft() {
 		}
 		return false
 	}))
-	heartbeats := make(chan raft.Observation, 16) // of their own, so that they crowd nothing out
+	heartbeats := make(chan raft.Observation, 16) // A separate channel, so that heartbeat events cannot crowd out the others.
 	n.raft.RegisterObserver(raft.NewObserver(heartbeats, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
@@ -199,15 +198,15 @@ func (n *Node) observeRaft() {
 	}
 }
 
-// Leader returns who leads, as far as this node knows: "" if nobody.
+// Leader returns the current leader as known to this node. nodeID is empty if no leader is known.
 func (n *Node) Leader() (nodeID, clusterAddr string, isSelf bool) {
 	addr, id := n.raft.LeaderWithID()
 	return string(id), string(addr), string(id) == n.identity.Node
 }
 
-// Silence returns how long ago this node heard from a leader, or served itself. It is 0 while the
-// node serves, and math.MaxInt64 if it never did either. The node's state is at least that old,
-// and a little older.
+// Silence returns the time since this node last heard from a leader or served as leader. It returns 0 while the
+// node is serving, and math.MaxInt64 if neither has ever happened. The node's state may be stale by slightly more
+// than this duration.
 func (n *Node) Silence() time.Duration {
 	if n.Serving() {
 		return 0
@@ -222,10 +221,9 @@ func (n *Node) Silence() time.Duration {
 	return silence
 }
 
-// LeaderChanged returns a channel that is closed when Leader would answer otherwise, or when this
-// node has begun or ceased to serve. Get the channel before you call Leader, or you may miss a
-// change.
+// LeaderChanged returns a channel that is closed when the result of Leader changes, or when this node starts or
+// stops serving. To avoid missing a change, get the channel before calling Leader.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.changes.next() }
 
-// Serving tells whether this node leads and serves.
+// Serving reports whether this node is the leader and is ready to serve requests.
 func (n *Node) Serving() bool { return n.gate.current() != 0 }

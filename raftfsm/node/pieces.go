@@ -8,20 +8,20 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// A log takes one entry after the other. While an entry of a hundred megabytes is written and
-// sent, everybody who needs a reservation waits. So a large transaction goes into the log in
-// pieces, and others' entries come in between. Nothing of the transaction happens before its last
-// entry, and then all of it does.
+// The Raft log processes entries in order, so writing and replicating a 100 MB entry would block every session that
+// needs a reservation. A large transaction is therefore split into chunks, between which other entries can be
+// logged. The transaction takes effect atomically when its last entry is applied.
 
 const (
 	piecesFormat = 3
-	// pieceWrites is how many changes one entry has at most: a few hundred kilobytes.
+	// chunkWrites is the maximum number of catalog changes per entry, which amounts to a few hundred kilobytes.
 	pieceWrites = 4096
-	// pieceRows is how many bytes of rows one entry has at most, unless a single row has more.
+	// chunkRowBytes is the maximum size of the rows in one entry, unless a single row is larger.
 	pieceRows = 256 << 10
-	// pieceObjects is how many bytes of definitions one entry has at most, unless a single one has more.
+	// chunkObjectBytes is the maximum size of the object definitions in one entry, unless a single definition is
+	// larger.
 	pieceObjects = 1 << 20
-	// maxRow is the size of the largest row in bytes. A row cannot be split, and must fit in the log store.
+	// maxRow is the maximum size of a row in bytes. A row cannot be split, and must fit in the log store.
 	maxRow = 1 << 30
 )
 
@@ -40,7 +40,7 @@ func (c *Config) isLarge(commit *engine.Commit) bool {
 	return c.firstPiece(commit.Writes) < len(commit.Writes) || size > pieceRows
 }
 
-// firstPiece returns how many of the writes go into one entry.
+// firstChunk returns how many of the leading writes fit in one entry.
 func (c *Config) firstPiece(writes []engine.Write) int {
 	writes, size := writes[:min(len(writes), c.pieceWrites())], 0
 	for i, w := range writes {
@@ -51,7 +51,7 @@ func (c *Config) firstPiece(writes []engine.Write) int {
 	return len(writes)
 }
 
-// checkRowSizes rejects a row that no log entry can hold.
+// checkRowSizes rejects rows that are too large for a log entry.
 func checkRowSizes(list []engine.ChangeRows) error {
 	for i := range list {
 		for _, row := range list[i].Put {
@@ -64,7 +64,7 @@ func checkRowSizes(list []engine.ChangeRows) error {
 	return nil
 }
 
-// rowSize is about how many bytes a row takes in an entry besides its values.
+// rowSize is the approximate overhead of a row in a log entry, in bytes.
 const rowSize = 8
 
 func sizeOfRows(c *engine.ChangeRows) int {
@@ -75,7 +75,7 @@ func sizeOfRows(c *engine.ChangeRows) int {
 	return size
 }
 
-// divideRows divides changes of rows into pieces.
+// divideRows splits row changes into chunks of about chunkRowBytes.
 func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 	var piece []engine.ChangeRows
 	size := 0
@@ -100,7 +100,7 @@ func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 	return append(pieces, piece)
 }
 
-// logPieces proposes an entry in pieces. It does so for one transaction at a time.
+// logChunks proposes a large transaction as several entries. Only one large transaction is proposed at a time.
 func (n *Node) logPieces(e codec.Entry, h allocator.Held, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if err := checkRowSizes(c.Rows); err != nil {
 		return r, err
@@ -125,7 +125,7 @@ func (n *Node) logPieces(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 		}
 		if _, err := n.log(codec.Entry{Term: e.Term, Piece: piece}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-				err = allocator.ErrNotServing // whatever became of the piece, nothing was changed
+				err = allocator.ErrNotServing // A chunk changes nothing by itself, so the transaction has certainly not committed.
 			}
 			return r, err
 		}

@@ -16,18 +16,17 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// enqueueTimeout is how long a proposal waits for raft to take it.
+// enqueueTimeout is how long a proposal waits for Raft to accept it.
 const enqueueTimeout = 5 * time.Second
 
-// gate lets proposals through while the node serves, and counts those that are under way. It lets
-// a proposal in and counts it in one step. So none can slip in between close and the wait for the
-// last one (awaitProposals).
+// gate admits proposals while the node is serving, and counts the proposals in flight. Admitting and counting are
+// one atomic step, so no proposal can slip in between close and awaitProposals.
 type gate struct {
-	term atomic.Uint64 // 0: closed; written under mu
+	term atomic.Uint64 // The term being served; 0 if the gate is closed. Written with mu held.
 
 	mu    sync.Mutex
 	under int
-	idle  chan struct{} // closed when nothing is under way; nil: nobody waits for it
+	idle  chan struct{} // Closed when no proposal is in flight; nil if there is no waiter.
 }
 
 func (g *gate) open(term uint64) {
@@ -36,17 +35,18 @@ func (g *gate) open(term uint64) {
 	g.mu.Unlock()
 }
 
-// close lets nothing new in and returns the term. The proposals under way go on.
+// close stops admitting proposals and returns the term. Proposals in flight continue.
 func (g *gate) close() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.term.Swap(0)
 }
 
-// current is the term that is served, 0 if none is.
+// current returns the term being served, or 0 if the gate is closed.
 func (g *gate) current() uint64 { return g.term.Load() }
 
-// enter returns the term that is served; if it is not 0, leave must follow.
+// enter admits a proposal and returns the term being served, or 0 if the gate is closed. If the result is not 0,
+// the caller must call leave.
 func (g *gate) enter() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,7 +66,7 @@ func (g *gate) leave() {
 	}
 }
 
-// empty returns a channel that is closed once nothing is under way.
+// empty returns a channel that is closed once no proposal is in flight.
 func (g *gate) empty() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -81,25 +81,25 @@ func (g *gate) empty() <-chan struct{} {
 	return idle
 }
 
-// Propose puts a command into the log and returns when it has been applied here.
-// ErrNotServing and 53100 mean that nothing happened. Once raft has the command
-// ctx counts no more, as PostgreSQL can't cancel a commit; if the outcome can't be
-// known the error is 40003.
+// Propose appends a command to the Raft log and returns when it has been applied on this node. ErrNotServing and
+// SQLSTATE 53100 (disk_full) mean that the command had no effect. Once Raft has accepted the command, ctx is
+// ignored, just as PostgreSQL cannot cancel a commit. If the outcome is unknown, the error is 40003
+// (statement_completion_unknown).
 func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, error) {
 	return n.Execute(ctx, codec.Request{}, allocator.Held{}, c)
 }
 
-// awaitNodes returns when no node can use a catalog or values that a change has invalidated.
+// awaitNodes waits until no node can still use a catalog or cached values that the change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
-	// Nobody knows whether the first attempt of a repeated request was waited for.
+	// A retried request also waits, because its first attempt may not have finished waiting.
 	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoGrants && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
 }
 
-// propose logs a command without the wait for other nodes. That wait can go on whoever leads, so it
-// takes place outside of the gate, where it does not hold up a transfer of leadership.
+// propose logs a command but does not call awaitNodes. That wait does not require leadership, so the caller does it
+// outside the gate, where it cannot delay a leadership transfer.
 func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r raftfsm.Response, err error) {
 	term := n.gate.enter()
 	if term == 0 {
@@ -122,9 +122,9 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		if !n.holder.Exempted() {
 			e.Lease = n.newLease(term)
 		}
-		r, err = n.log(e, nil) // Sessions that wait for it hear of a stall from the allocator.
+		r, err = n.log(e, nil) // If the disk is full, the allocator notifies the waiting sessions.
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-			err = allocator.ErrNotServing // a lost reservation is a gap, no more
+			err = allocator.ErrNotServing // A lost reservation only causes a gap, so it is safe to retry.
 		}
 		return r, err
 	case *engine.Commit:
@@ -135,8 +135,8 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 	return n.logPinned(e, h, c, stalled)
 }
 
-// logPinned logs the entry that completes a command c, if the session holds the locks in h. The locks
-// are kept until the log has decided, even if the caller does not wait for that.
+// logPinned logs the final entry of command c, provided that the session holds the locks in h. The locks stay
+// pinned until the entry commits or fails, even if the caller stops waiting.
 func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, c)
 	switch {
@@ -166,7 +166,7 @@ func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stal
 	return r, err
 }
 
-// log proposes an entry, and waits until it is applied here, the node ends, or stalled is closed.
+// log proposes an entry and waits until it is applied on this node, the node shuts down, or stalled is closed.
 func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if codec.RequiredFormat(e) > n.fsm.Format() && e.Format == 0 {
 		return r, codec.ErrOldFormat(n.fsm.Format())
@@ -201,8 +201,8 @@ func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, 
 	return r, nil
 }
 
-// await runs ask, which waits for an answer of raft, and returns its error. It stops waiting when
-// the node ends or stalled is closed: raft never answers what is still queued when it shuts down.
+// await runs ask, which blocks on a Raft future, and returns its error. It returns early if the node shuts down or
+// stalled is closed, because raft never completes futures that are still queued at shutdown.
 func (n *Node) await(ask func() error, stalled <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- ask() }()
@@ -218,7 +218,8 @@ func (n *Node) await(ask func() error, stalled <-chan struct{}) error {
 
 var errStalled = errors.New("the disk is full")
 
-// outcome tells what an error of raft.Apply means for the command.
+// outcome converts an error from raft.Apply: to ErrNotServing if the command was certainly not logged, and to an
+// unknown outcome otherwise.
 func outcome(err error) *sqlstate.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),
@@ -228,11 +229,11 @@ func outcome(err error) *sqlstate.Error {
 	return sqlstate.UnknownOutcome(err)
 }
 
-// stall is the state "the log store waits for disk space".
+// stall tracks whether the log store is waiting for disk space.
 type stall struct {
 	mu    sync.Mutex
 	now   bool
-	begun chan struct{} // closed when it begins
+	begun chan struct{} // Closed when a stall begins.
 }
 
 func (s *stall) watch() (begun <-chan struct{}, now bool) {

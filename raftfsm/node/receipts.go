@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receipts is a log store that remembers when this node received the newest entries. A new leader
-// waits for its predecessor's lease, and counts it from the receipt of the last entry with a lease
-// (lease.Waiter). That is safe, because the holder had read its clock before it proposed that
-// entry. The time at which the entry is applied would be too late: a follower may apply it only
-// after it was elected, since it learns that an entry is committed with the next one.
+// receipts is a log store that records when this node received each of the newest entries. A new leader waits for
+// the previous leader's lease to expire, measured from when it received the last lease entry (see lease.Waiter).
+// This is safe because the previous leader read its clock before it proposed that entry. Measuring from when the
+// entry was applied would delay failover: a follower learns that an entry is committed only from a later message,
+// so it may not apply the entry until after its own election.
 type receipts struct {
 	raft.LogStore
 	now func() time.Duration
@@ -25,15 +25,13 @@ type receipt struct {
 	at    time.Duration
 }
 
-// receiptsKept is how many entries a follower may be behind with applying and still
-// know when it was given them.
+// receiptsKept is the number of recent entries whose time of receipt is remembered.
 const receiptsKept = 1024
 
 // StoreLog implements raft.LogStore.
 func (r *receipts) StoreLog(l *raft.Log) error { return r.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. An entry that takes another one's place has its
-// own time.
+// StoreLogs implements raft.LogStore. An entry that overwrites another gets a new time of receipt.
 func (r *receipts) StoreLogs(logs []*raft.Log) error {
 	now := r.now()
 	r.mu.Lock()
@@ -44,8 +42,8 @@ func (r *receipts) StoreLogs(logs []*raft.Log) error {
 	return r.LogStore.StoreLogs(logs)
 }
 
-// of returns when the entry at index was received. If that is not known any more it returns the
-// present time, which makes the wait longer, never shorter.
+// of returns when the entry at index was received. If that is no longer known, it returns the current time, which
+// is safe because it can only lengthen the wait.
 func (r *receipts) of(index uint64) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -21,40 +21,39 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// Recovery makes a new cluster of one node out of what a single node has, when the other nodes of
-// its cluster are lost. The new cluster has an ID of its own, so that an old member that comes
-// back after all is refused. The lost nodes may have handed out values that this one never heard
-// of. These must not come again, so every sequence is set ahead.
+// Recovery creates a new one-node cluster from the data of a surviving node, after the other nodes of its cluster
+// are lost. The new cluster gets a new ID, so that old members are rejected if they come back. The lost nodes may
+// have returned values that the survivor never learned about, so every sequence is advanced to avoid duplicates.
 //
-// The new content is built beside the old one. Then it takes the old one's place by renames, the
-// identity last. The old content is kept. If a crash interrupts that, the folder has no identity.
-// Every start refuses it, and the next recovery goes on with it.
+// The new files are built in a subdirectory and then renamed into place, the identity file last. The old files are
+// kept. If a crash interrupts the renames, the data directory has no identity file. The server then refuses to
+// start, and running the recovery again completes it.
 
 // rename is a variable so that tests can interrupt a recovery.
 var rename = os.Rename
 
 const recoveredDir = "recovered"
 
-// beforeRecovery returns the name of the folder that keeps the old content, which has the ID of
-// the new cluster.
+// beforeRecovery returns the name of the subdirectory in which a recovery keeps the old files. The name contains
+// the ID of the new cluster.
 func beforeRecovery(newCluster string) string { return "before-" + newCluster }
 
-// Survivor is what a node's data folder has.
+// Survivor describes the data directory of a stopped node that is about to be recovered.
 type Survivor struct {
 	Node, Cluster string
 	DataDir       string
-	Index, Term   uint64 // of the last log entry
+	Index, Term   uint64 // Index and term of the last log entry.
 	Members       []peer.NodeStatus
 	Sequences     int
-	Written       time.Time // when a leader appended the last log entry; zero if unknown
+	Written       time.Time // When the leader appended the last log entry; zero if unknown.
 
 	dir     *dataDir
 	state   *raftfsm.FSM
-	current uint64 // term that the node has seen
+	current uint64 // The highest term that the node has seen.
 }
 
-// OpenSurvivor reads the data folder of a node that does not run, and changes nothing
-// in it. Close must follow.
+// OpenSurvivor locks and reads the data directory of a stopped node. It changes no data, except to complete an
+// interrupted recovery. The caller must call Close.
 func OpenSurvivor(path string) (*Survivor, error) {
 	if err := finishRecovery(path); err != nil {
 		return nil, err
@@ -62,7 +61,7 @@ func OpenSurvivor(path string) (*Survivor, error) {
 	switch _, err := os.Stat(filepath.Join(path, identityFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s is no data directory of seqd: %w", path, err)
-	case err != nil: // it may be one that another user reads
+	case err != nil: // For example, the directory may belong to another user.
 		return nil, err
 	}
 	d, err := openDataDir(path, "")
@@ -86,11 +85,11 @@ func OpenSurvivor(path string) (*Survivor, error) {
 	return s, nil
 }
 
-// Close gives the folder back.
+// Close unlocks the data directory.
 func (s *Survivor) Close() { s.dir.close() }
 
-// replay applies everything in the folder, including entries that may never have been committed. A
-// reservation among them may have been handed out.
+// replay applies the snapshot and all log entries, including entries that are not known to be committed. Such an
+// entry may be a reservation whose values were already returned to clients.
 func (s *Survivor) replay(found *contents) (err error) {
 	defer recovered(&err)()
 	s.state = raftfsm.New(s.Cluster)
@@ -104,7 +103,7 @@ func (s *Survivor) replay(found *contents) (err error) {
 	logs := newLogStore(b, nil, nil)
 	defer func() { err = errors.Join(err, logs.Close()) }()
 	if last := new(raft.Log); found.first > 0 && logs.GetLog(found.last, last) == nil && !last.AppendedAt.IsZero() {
-		s.Written = last.AppendedAt // even if the snapshot is newer: it may have been written long after its last entry
+		s.Written = last.AppendedAt // Prefer this to the snapshot's time, which may be long after its last entry.
 	}
 	for i := max(found.first, s.Index+1); i <= found.last; i++ {
 		var l raft.Log
@@ -123,7 +122,7 @@ func (s *Survivor) replay(found *contents) (err error) {
 	return err
 }
 
-// restore reads the snapshot that verify has found; nil: none.
+// restore loads the snapshot that verify selected. It does nothing if newest is nil.
 func (s *Survivor) restore(newest *raft.SnapshotMeta) error {
 	if newest == nil {
 		return nil
@@ -153,7 +152,7 @@ func members(c raft.Configuration) (list []peer.NodeStatus) {
 	return list
 }
 
-// plan returns what the new cluster begins with, and the identity of its node.
+// plan returns the new cluster's initial state and the new identity of its node.
 func (s *Survivor) plan(steps *uint64) (*founding, identity) {
 	id := newIdentity(s.Node)
 	h, store, c := s.state.State()
@@ -163,17 +162,17 @@ func (s *Survivor) plan(steps *uint64) (*founding, identity) {
 	f := foundOn(h, store, id.Cluster, skip.Plan{
 		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
-	f.lease = lease.Record{Holder: id.Node} // given back; hadOthers relies on it
+	f.lease = lease.Record{Holder: id.Node} // A released lease, which makes hadOthers return true.
 	return f, id
 }
 
-// Preview tells what Recover would do.
+// Preview returns the result that Recover would have, without changing the data directory.
 func (s *Survivor) Preview(steps *uint64) Founded {
 	f, id := s.plan(steps)
 	return f.report(id, s.DataDir)
 }
 
-// Recover turns the folder into that of a new cluster's only node.
+// Recover converts the data directory so that the node becomes the only member of a new cluster.
 func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 	f, id := s.plan(steps)
 	inner := &dataDir{path: s.dir.file(recoveredDir), identity: id, fresh: true}
@@ -202,19 +201,18 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 	return f.report(id, s.DataDir), nil
 }
 
-// folderContent lists the files that belong together. The identity comes first: without it the
-// folder does not count.
+// dataFiles lists the files that a recovery replaces as a set. The identity file must come first, because removing
+// it marks the directory as invalid.
 var folderContent = []string{identityFile, logFile, snapshotsDir, joiningFile}
 
-// finishRecovery completes a recovery that was interrupted after the old identity had been moved
-// away.
+// finishRecovery completes a recovery that was interrupted after it had moved the old identity file away.
 func finishRecovery(path string) error {
 	if _, err := os.Stat(filepath.Join(path, identityFile)); err == nil {
 		return nil
 	}
 	b, err := os.ReadFile(filepath.Join(path, recoveredDir, identityFile))
 	if err != nil {
-		return nil // there was none
+		return nil // No recovery was interrupted.
 	}
 	var id identity
 	if err := json.Unmarshal(b, &id); err != nil {
@@ -228,9 +226,9 @@ func finishRecovery(path string) error {
 	return takePlace(path, id.Cluster)
 }
 
-// takePlace moves the old content away, and the new content into its place. It may have been
-// interrupted before. As long as the new version of a file has not been moved, the file in its
-// place is an old one.
+// swapInRecovered moves the old files aside and the recovered files into their place. It is safe to run again after
+// an interruption: as long as the recovered version of a file has not been moved, the file in the data directory is
+// the old one.
 func takePlace(path, newCluster string) error {
 	from, old := filepath.Join(path, recoveredDir), filepath.Join(path, beforeRecovery(newCluster))
 	if err := os.MkdirAll(old, 0o700); err != nil {
@@ -244,7 +242,7 @@ func takePlace(path, newCluster string) error {
 			return err
 		}
 	}
-	for i := len(folderContent) - 1; i >= 0; i-- { // the identity last
+	for i := len(folderContent) - 1; i >= 0; i-- { // Reverse order moves the identity file last.
 		if err := move(from, path, folderContent[i]); err != nil {
 			return err
 		}
@@ -252,7 +250,7 @@ func takePlace(path, newCluster string) error {
 	return os.RemoveAll(from)
 }
 
-// move takes a file that may be missing to another folder.
+// move durably moves a file to another directory. It does nothing if the file does not exist.
 func move(from, to, name string) error {
 	err := rename(filepath.Join(from, name), filepath.Join(to, name))
 	if errors.Is(err, os.ErrNotExist) {

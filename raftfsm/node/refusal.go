@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// because tells whether an error has one of these causes. bolt and raft put the system's
-// errors into their own as text, where errors.Is does not find them.
+// hasErrno reports whether err was caused by one of the given errnos. It also matches the error text, because bolt
+// and raft format system errors into strings, where errors.Is cannot find them.
 func because(err error, causes ...syscall.Errno) bool {
 	if err == nil {
 		return false
@@ -26,27 +26,27 @@ func because(err error, causes ...syscall.Errno) bool {
 	return false
 }
 
-// outOfSpace tells whether a write may succeed when somebody has made room.
+// outOfSpace reports whether a write failed because the disk or the quota is full.
 func outOfSpace(err error) bool { return because(err, syscall.ENOSPC, syscall.EDQUOT) }
 
-// systemRefuses tells whether the system did not let seqd read a file. That says nothing about
-// what is in the file.
+// isAccessError reports whether the operating system prevented seqd from reading a file. Such an error does not
+// mean that the file is corrupt.
 func systemRefuses(err error) bool {
 	return because(err, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
-// errNewer says that something is whole, and that this program can't read it.
+// errNewer means that the data is intact but in a format that this release cannot read.
 var errNewer = errors.New("a newer version of seqd wrote it")
 
-// errElsewhere says that something is whole, and belongs to another folder.
+// errOtherCluster means that the data is intact but comes from another cluster's data directory.
 var errElsewhere = errors.New("it belongs to another cluster")
 
-// doWithout is the advice for a folder that can't be repaired.
+// replaceAdvice is the advice for a data directory that cannot be repaired.
 const doWithout = "If the node is one of several that work, remove it from the cluster (seqd cluster remove) " +
 	"and let it join again with an empty directory; else restore the data directory from a backup"
 
-// refused returns the error for a file of a data folder that can't be used, with advice. Only if
-// the file is damaged the advice is to give the folder up: everything else can be put right.
+// unusableFile returns the error, with advice, for a file in the data directory that cannot be used. It advises
+// replacing the directory only if the file is corrupt, because all other causes can be fixed.
 func refused(path string, err error) error {
 	var newer *codec.VersionError
 	advice := doWithout
@@ -67,7 +67,7 @@ func refused(path string, err error) error {
 	return fmt.Errorf("%s can't be used: %w; nothing was changed. %s", path, err, advice)
 }
 
-// ownership says which user must own a data folder.
+// ownershipAdvice returns advice on which user must own the data directory.
 func ownership() string {
 	name := "the user that seqd runs as"
 	if u, err := user.Current(); err == nil {
@@ -76,7 +76,7 @@ func ownership() string {
 	return "the data directory and everything in it must belong to " + name + ", who must be able to read and write it (chown -R, chmod -R u+rwX)"
 }
 
-// unreachable adds advice to an error if the system keeps seqd out of its folder.
+// withPermissionAdvice appends ownershipAdvice to err if err is a permission error.
 func unreachable(err error) error {
 	if because(err, syscall.EACCES, syscall.EPERM, syscall.EROFS) && !strings.Contains(err.Error(), "chown") {
 		return fmt.Errorf("%w; %s", err, ownership())

@@ -12,16 +12,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Replica is another node that gets this one's log.
+// Replica describes a node that is replicating this leader's log.
 type Replica struct {
 	ID, Addr     string
 	Voter        bool
-	Since, Heard time.Time // it has answered every message since then; its last answer
-	Stored       uint64    // the last entry that is known to be in its log
-	Applied      uint64    // see AskApplied
+	Since, Heard time.Time // When the node's current streak of responses began, and when it last responded.
+	Stored       uint64    // Index of the last entry known to be in the node's log.
+	Applied      uint64    // Index of the last entry that the node has applied. Set by AskApplied.
 }
 
-// Replicas returns the nodes that follow this one and answer it. Only a leader has some.
+// Replicas returns the followers that are currently responding. It returns nil unless this node is serving as
+// leader.
 func (n *Node) Replicas() []Replica {
 	if !n.Serving() || n.trans == nil {
 		return nil
@@ -36,14 +37,15 @@ func (n *Node) Replicas() []Replica {
 	return list
 }
 
-// Follower is how a leader knows another node.
+// Follower is the leader's view of another node.
 type Follower struct {
 	ID      string
 	Answers bool
-	Behind  uint64 // entries of the log that it is not known to have
+	Behind  uint64 // Number of log entries that the node has not acknowledged.
 }
 
-// Followers returns all other nodes. Only a leader knows about them.
+// Followers returns all other members, including unreachable ones. It returns nil unless this node is serving as
+// leader.
 func (n *Node) Followers() (list []Follower) {
 	if !n.Serving() || n.trans == nil {
 		return nil
@@ -58,8 +60,7 @@ func (n *Node) Followers() (list []Follower) {
 	return list
 }
 
-// AskApplied asks each of the nodes which entry it has applied last. It is 0 for those that do not
-// answer.
+// AskApplied queries each replica and sets its Applied field. The field stays 0 if the replica does not respond.
 func (n *Node) AskApplied(list []Replica) {
 	if n.config.Peer == nil {
 		return
@@ -77,7 +78,7 @@ func (n *Node) AskApplied(list []Replica) {
 	all.Wait()
 }
 
-// LogFile describes the file of the log. There is none if the node keeps nothing on disk.
+// LogFile returns information about the Raft log's file, or os.ErrNotExist if the node keeps nothing on disk.
 func (n *Node) LogFile() (os.FileInfo, error) {
 	if n.config.Ephemeral || n.config.Seams.Disk != nil {
 		return nil, os.ErrNotExist
@@ -85,8 +86,7 @@ func (n *Node) LogFile() (os.FileInfo, error) {
 	return os.Stat(filepath.Join(n.config.DataDir, logFile))
 }
 
-// snapshotTime reads when a snapshot was made out of its name, which ends with the milliseconds
-// since 1970.
+// snapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds.
 func snapshotTime(m *raft.SnapshotMeta) time.Time {
 	ms, err := strconv.ParseInt(m.ID[strings.LastIndexByte(m.ID, '-')+1:], 10, 64)
 	if err != nil {

@@ -14,25 +14,29 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node that was started alone has a cluster of its own. If it is started again with Config.Join,
-// its user believes that it is one of those others. It must not serve beside them, since both would
-// hand out the same values. So before Open returns, the node settles where it belongs:
+// A node that was started standalone has its own one-node cluster. If it is restarted with Config.Join, the
+// operator expects it to be part of the cluster at those addresses. It must not serve independently of that
+// cluster, because both would return the same values. Before Open returns, the node therefore decides which cluster
+// it belongs to:
 //
-//   - Another cluster works there: a node without anything of its own forgets its cluster and joins
-//     that one. Any other node refuses to start.
-//   - All expected nodes are there, and none has a cluster: they are about to join this node.
-//   - Otherwise the node waits. But if its cluster has had other members, it goes on alone: it is
-//     where it was told to be.
+//   - If another cluster is running at those addresses, a node without data discards its own cluster and joins that
+//     one. A node with data refuses to start.
+//   - If all expected nodes are running and none has a cluster, the node keeps its cluster, and the others will
+//     join it.
+//   - Otherwise the node waits. However, if its cluster once had other members, it continues alone, because it
+//     already is in the intended cluster.
 //
-// Meanwhile it takes nobody in, so that no other node settles for a cluster that is given up.
+// Until it has decided, the node rejects join requests, so that no other node joins a cluster that may be
+// discarded.
 
-// settles tells whether this node has to settle before it serves. Whoever has just begun a cluster,
-// or joined one, has done so already.
+// mustChooseCluster reports whether the node has to run chooseCluster before it serves. A node that has just
+// bootstrapped or joined a cluster does not.
 func (n *Node) settles() bool {
 	return n.config.Peer != nil && len(n.config.Join) > 0 && n.home != nil && !n.home.isFresh() && !n.joining && n.config.Seams.Disk == nil
 }
 
-// settle returns the address of a cluster to which this node is to move, "" if it stays in its own.
+// chooseCluster returns an address of the cluster that this node must move to, or "" if it stays in its own
+// cluster.
 func (n *Node) settle(ctx context.Context) (string, error) {
 	if !n.unsettled.Load() {
 		return "", nil
@@ -41,7 +45,7 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 	if len(n.servers()) > 1 {
 		return "", nil
 	}
-	stranger, err := n.config.Peer.Stranger() // the others may belong to another cluster
+	stranger, err := n.config.Peer.Stranger() // The other nodes may belong to a different cluster.
 	if err != nil {
 		return "", err
 	}
@@ -76,8 +80,8 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 	}
 }
 
-// otherCluster is the error of a node that has data and finds another working cluster at addr. If the
-// node's data came from a cluster, it must not be advised to run without --join.
+// otherCluster returns the error for a node that holds data and finds another running cluster at addr. If the
+// node's data came from a cluster, the error must not advise running without --join.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
 		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over "+
@@ -95,7 +99,8 @@ func (n *Node) restored() bool {
 	return err == nil
 }
 
-// expected is how many nodes have to be there, this one included, before its cluster can be theirs.
+// expected returns the number of nodes, including this one, that must be running before this node keeps its cluster
+// for the others to join.
 func (n *Node) expected(s surroundings) int {
 	if n.config.BootstrapExpect > 0 {
 		return n.config.BootstrapExpect
@@ -103,23 +108,24 @@ func (n *Node) expected(s surroundings) int {
 	return s.others + 1
 }
 
-// hadOthers tells whether this node's cluster ever had other voters: only then was there a lease. A
-// cluster that was recovered had them before (Recover notes a lease).
+// hadOthers reports whether this node's cluster ever had other voters. It checks for a leader lease record, which
+// only a cluster with several voters writes. Recover also writes one, so a recovered cluster counts too.
 func (n *Node) hadOthers() bool {
 	if n.fsm.Lease().Holder != "" {
 		return true
 	}
-	_, err := os.Stat(filepath.Join(n.config.DataDir, beforeRecovery(n.identity.Cluster))) // recovered by release 0.1.0
+	// Release 0.1.0 wrote no lease record on recovery.
+	_, err := os.Stat(filepath.Join(n.config.DataDir, beforeRecovery(n.identity.Cluster)))
 	return err == nil
 }
 
-// surroundings is what a node finds at the addresses of Config.Join.
+// probeResult summarizes the responses from the addresses in Config.Join.
 type surroundings struct {
-	others      int    // addresses at which this very node does not answer
-	newcomers   int    // nodes that look for a cluster
-	cluster, at string // another cluster that works, and where
-	copy        string // where another process has this node's identity
-	err         error  // of those that did not answer
+	others      int    // Number of addresses that do not belong to this node.
+	newcomers   int    // Number of nodes that are looking for a cluster.
+	cluster, at string // ID and address of another running cluster, if one was found.
+	copy        string // Address of another process that has this node's identity, if any.
+	err         error  // Errors from the addresses that did not respond.
 }
 
 func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundings) {
@@ -143,7 +149,7 @@ func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundin
 			case own && status.Life != "" && status.Life != n.life:
 				s.copy = addr
 			case own:
-				return // under another name
+				return // The address is an alias of this node.
 			case status.ClusterID == "" && status.Node != "":
 				there[status.Node] = true
 			case status.ClusterID != n.identity.Cluster && status.Leader != "":
@@ -157,17 +163,18 @@ func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundin
 	return s
 }
 
-// errUnsettled refuses nodes that want to join one that looks for others itself.
+// errChoosingCluster rejects join requests until chooseCluster has finished.
 var errUnsettled = sqlstate.New(sqlstate.CannotConnectNow, "this node has run alone before, and looks for the nodes that it was told to join")
 
-// ErrForgot is returned by Open when the node has given up a cluster of its own in which there was
-// nothing. The caller must open it again, with the same configuration and a new Peer: the old one's
-// connections are those of the node as it was.
+// ErrForgot is returned by Open when the node has discarded its own empty cluster in order to join another. The
+// caller must call Open again with the same configuration and a new Peer, because the old Peer's connections carry
+// the old identity.
 var ErrForgot = errors.New("the node has forgotten a cluster of its own, to join another one")
 
-// Open starts a node and returns when it serves, if it is alone; when it has what its cluster has,
-// if it joins one; and at once if it is a member of several, since it may have to wait for the
-// others. A folder that can't be used is refused with an error that says why, and left as it was.
+// Open starts a node. A standalone node returns once it is serving, and a joining node returns once it has received
+// the cluster's state. A member of a multi-node cluster returns immediately, because the other members may not be
+// running yet. If the data directory cannot be used, Open leaves it unchanged and returns an error that explains
+// why.
 func Open(ctx context.Context, c Config) (*Node, error) {
 	n, err := openAsIs(ctx, c)
 	if err != nil {

@@ -10,18 +10,17 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A bolt file never gets smaller: what is deleted becomes room for new entries, not for other
-// files. So a log file that is large and mostly empty is copied at the start of the node. The copy
-// replaces the file when it is whole and on disk. Until then the old file counts, and what a crash
-// leaves of the copy is removed.
+// A bolt file never shrinks: deleted pages are reused for new entries but are not returned to the file system. At
+// startup, a large and mostly empty log file is therefore compacted into a copy. The copy replaces the original
+// only when it is complete and synced. A partial copy left by a crash is removed.
 const (
 	copiedFile  = "raft.db.new"
 	shrinkAbove = 32 << 20
-	shrinkShare = 4 // no more than a quarter in use
+	shrinkShare = 4 // Shrink only if at most a quarter of the file is in use.
 )
 
-// shrink copies the log file if that saves enough space. If the copying fails the node starts with
-// the old file.
+// shrink compacts the log file if that saves enough space. If compaction fails, the node starts with the original
+// file.
 func (c *contents) shrink(d *dataDir, free func() (free, total uint64, err error), logger *slog.Logger) error {
 	if err := os.RemoveAll(d.file(copiedFile)); err != nil {
 		return err
@@ -46,7 +45,8 @@ func (c *contents) shrink(d *dataDir, free func() (free, total uint64, err error
 	return syncDir(d.path)
 }
 
-// copyLog makes a copy that has every record, and is durable.
+// copyLog writes a compacted, durable copy of the log file, verifies that it has every record, and returns its
+// size.
 func (c *contents) copyLog(from, to string) (size int64, err error) {
 	defer recovered(&err)()
 	old, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
@@ -54,7 +54,7 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	defer old.Close()
-	// One sync at the end will do.
+	// A single sync at the end is sufficient.
 	copied, err := bbolt.Open(to, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	if err != nil {
 		return 0, err

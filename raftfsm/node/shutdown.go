@@ -12,24 +12,22 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A clean stop skips no value, even if all nodes of a cluster are stopped, one after the other or
-// at the same moment. The leader can give back the values that it has reserved ahead only while a
-// majority takes log entries. If a node stops and leaves no majority, these values are lost. So a
-// node that is about to stop asks the leader. If the cluster can go on without the node, it may
-// stop at once. If not, the leader stops serving, commits the exact positions with the node's
-// help, and then lets it go.
+// A clean shutdown skips no values, even if all nodes of a cluster are stopped, in sequence or simultaneously. The
+// leader can release its unused reservations only while it has a quorum, so those values would be skipped if a
+// stopping node broke the quorum. A node therefore asks the leader before it stops. If the cluster keeps its quorum
+// without the node, the node may stop immediately. Otherwise the leader first stops serving and commits the exact
+// positions while the node is still running.
 //
-// A leader that is stopped itself first serves on for a moment. Nodes that are stopped with it use
-// that time to give back what they have in stock, and to say that they leave. Then the leader
-// commits the exact positions. If enough nodes stay, it hands over to one of them. If not, it lets
-// all others go.
+// A leader that is being stopped keeps serving briefly. This gives nodes that are stopped at the same time a chance
+// to return the values in their node caches and to announce their shutdown. The leader then commits the exact
+// positions. If a quorum remains, it transfers leadership. Otherwise it allows all other nodes to stop.
 
-// departures notes which nodes have told this one that they are about to stop, and when.
+// departures records when other nodes notified this node that they are shutting down.
 type departures struct {
 	mu    sync.Mutex
 	since map[raft.ServerID]time.Time
-	over  chan struct{} // closed when this node has stopped leading and nothing is left to commit
-	heir  bool          // set before over is closed: another node is to lead now
+	over  chan struct{} // Closed during this node's shutdown, once it has nothing left to commit as leader.
+	heir  bool          // Another node takes over as leader. Set before over is closed.
 }
 
 func (d *departures) add(id raft.ServerID) {
@@ -44,7 +42,7 @@ func (d *departures) of(id raft.ServerID) time.Time {
 	return d.since[id]
 }
 
-// end answers the nodes that have asked this one for leave while it was being stopped itself.
+// end unblocks the Leave requests that arrived while this node was itself shutting down.
 func (d *departures) end(heir bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -52,14 +50,14 @@ func (d *departures) end(heir bool) {
 	close(d.over)
 }
 
-// askToLeave asks the leader whether this node may stop, and returns when it may. It also returns
-// when there is no leader that could lose values by that, or when ctx ends. If this node leads, it
-// waits for a moment for others that are being stopped, too.
+// requestShutdown asks the leader for permission to stop and waits until it is given. It also returns if the
+// cluster has no leader or no quorum, or if ctx is done. On the leader itself, it waits briefly for other nodes
+// that are being stopped at the same time.
 func (n *Node) askToLeave(ctx context.Context) {
 	if n.config.Peer == nil || !n.isVoter() {
 		return
 	}
-	nobody := time.Now() // since when there is nobody to be asked
+	nobody := time.Now() // Start of the period without a responsive leader.
 	for ctx.Err() == nil {
 		changed := n.LeaderChanged()
 		id, addr, self := n.Leader()
@@ -75,13 +73,13 @@ func (n *Node) askToLeave(ctx context.Context) {
 			err := n.config.Peer.Admin(addr).Leave(ask, n.identity.Node)
 			cancel()
 			if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
-				return // the release before lets everybody go
+				return // A leader of an older release does not support Leave, so stop anyway.
 			}
 			if missing, voters := n.missing(); voters-len(missing) <= voters/2 {
-				return // without a majority there is nothing to be lost any more
+				return // The quorum is already lost, so waiting cannot save any values.
 			}
 			if errors.Is(ask.Err(), context.DeadlineExceeded) {
-				nobody = time.Now() // it is there, and has much to do
+				nobody = time.Now() // The leader is reachable but busy.
 			}
 		}
 		select {
@@ -93,7 +91,7 @@ func (n *Node) askToLeave(ctx context.Context) {
 	}
 }
 
-// hearOthers gives those who are stopped at the same moment the time to say so.
+// awaitOtherShutdowns gives nodes that are stopped at the same time as this leader a chance to announce it.
 func (n *Node) hearOthers(ctx context.Context) {
 	if n.onlyVoter() {
 		return
@@ -128,7 +126,7 @@ func (a admin) Leave(ctx context.Context, id string) error {
 	if !errors.Is(err, raft.ErrRaftShutdown) {
 		return err
 	}
-	// This node is stopped, too.
+	// This node is shutting down too.
 	n.departures.add(raft.ServerID(id))
 	select {
 	case <-n.departures.over:
@@ -141,15 +139,14 @@ func (a admin) Leave(ctx context.Context, id string) error {
 	return n.notLeader()
 }
 
-// letGo decides, on the leader, whether a node may stop; nil means that it may. If the cluster has
-// no majority without the node, this leader stops serving first. letGo runs on the leadership
-// goroutine.
+// approveShutdown runs on the leadership goroutine and returns nil when node id may stop. If the cluster would lose
+// its quorum without that node, the leader first stops serving and commits the exact positions.
 func (n *Node) letGo(ctx context.Context, id raft.ServerID) error {
 	term := n.raft.CurrentTerm()
 	switch {
 	case n.leadership == nil && n.paused == term && n.leads(term):
 		n.departures.add(id)
-		return nil // this leader has stopped serving, and all is committed
+		return nil // This leader is already paused, and the exact positions are committed.
 	case n.leadership == nil:
 		return n.notLeader()
 	case n.quorumWithout(n.leadership.term, id, false):
@@ -166,8 +163,8 @@ func (n *Node) letGo(ctx context.Context, id raft.ServerID) error {
 	return nil
 }
 
-// quorumWithout tells whether the cluster keeps a majority of its voters without node id. Only
-// voters that answer, and are not about to stop, count. self means that this node stops, too.
+// quorumWithout reports whether the cluster keeps a quorum without node id. It counts only voters that respond and
+// are not shutting down. If self is true, this node is excluded as well.
 func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	voters, stay := 0, 0
 	for _, x := range n.servers() {
@@ -188,15 +185,14 @@ func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	return stay > voters/2
 }
 
-// stays tells whether a node answers, and has not said that it is about to stop since it was
-// started.
+// stays reports whether node id is responding and has not announced a shutdown since it last started.
 func (n *Node) stays(term uint64, id raft.ServerID) bool {
 	r := n.trans.reach.of(term, id)
 	return time.Since(r.heard) < n.timing.Election && r.since.After(n.departures.of(id))
 }
 
-// othersStay tells whether the others are a majority without this node. A node that has led for a
-// short time only may not have heard all others yet, so it waits for them for a moment.
+// othersStay reports whether the other voters form a quorum without this node. A recently elected leader may not
+// have heard from all of them yet, so it waits briefly for their responses.
 func (n *Node) othersStay(term uint64) bool {
 	silent := func(x raft.Server) bool {
 		return string(x.ID) != n.identity.Node && !n.stays(term, x.ID) && n.departures.of(x.ID).IsZero()
@@ -212,9 +208,9 @@ func (n *Node) othersStay(term uint64) bool {
 	return false
 }
 
-// resume makes this node serve again after letGo has stopped it, if it still leads. It waits until
-// node id has come back, or until it is likely that the node has not left at all. over is the
-// result of release.
+// resume makes the leader serve again after approveShutdown has paused it, provided that it is still the leader. It
+// first waits until node id is back, or for three election timeouts, after which the node has probably not stopped
+// at all. over is the channel returned by release.
 func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	<-over
 	for end := time.Now().Add(3 * n.timing.Election); time.Now().Before(end) && n.leads(term) && !n.stays(term, id); {
@@ -224,7 +220,7 @@ func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 			return
 		}
 	}
-	_ = n.order(context.Background(), func() error { // an error: this node stops
+	_ = n.order(context.Background(), func() error { // An error means that this node is shutting down.
 		if n.paused == term && n.leadership == nil && n.leads(term) {
 			n.paused = 0
 			n.serve()
@@ -233,8 +229,8 @@ func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	})
 }
 
-// stopLeading ends a leadership because this node stops. It commits the exact positions, and hands
-// over to another node if enough of them stay.
+// stopLeading ends a leadership at shutdown. It commits the exact positions, and transfers leadership if the
+// remaining nodes have a quorum.
 func (n *Node) stopLeading(term uint64) {
 	n.release(term)
 	heir := !n.onlyVoter() && n.othersStay(term)

@@ -9,7 +9,7 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// Skip implements peer.Admin: every sequence goes on further ahead.
+// Skip implements peer.Admin. It advances every sequence by the same number of values.
 func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipReply, err error) {
 	n := a.n
 	term, err := n.awaitServing(ctx)
@@ -35,8 +35,8 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	return reply, nil
 }
 
-// checkDefaultSkip rejects a default that would exhaust a sequence. The log entry has one number for all
-// sequences, so the skip cannot be capped for some of them.
+// checkDefaultSkip rejects the default skip distance if it would exhaust a sequence. The log entry has one distance
+// for all sequences, so it cannot be capped for some of them.
 func (n *Node) checkDefaultSkip(steps uint64) error {
 	h, store, _ := n.fsm.State()
 	_, before, _ := AtLimit(store)
@@ -49,11 +49,11 @@ func (n *Node) checkDefaultSkip(steps uint64) error {
 	return nil
 }
 
-// namesMax is how many sequences a person is shown.
+// namesMax is the maximum number of sequence names that AtLimit returns.
 const namesMax = 20
 
-// AtLimit counts the sequences, and those that have no value left, with the names
-// of the first of them.
+// AtLimit returns the number of sequences, the number of exhausted sequences, and the names of up to namesMax
+// exhausted ones.
 func AtLimit(s *engine.Store) (sequences, atLimit int, names []string) {
 	for id, pos := range s.Positions {
 		db, ok := s.Catalog().DatabaseByOID(id.Database)

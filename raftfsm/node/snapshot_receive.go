@@ -9,20 +9,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot from the leader takes a while to arrive, minutes on a slow link. raft would read it
-// in its main loop, and meanwhile hear no heartbeat and vote for nobody. If a second node were
-// down, the cluster would be without a leader for as long. So raft gets a snapshot only when all
-// of it is there.
+// Receiving a snapshot from the leader can take minutes on a slow link. hashicorp/raft would read it in its main
+// loop, and would process no heartbeats or vote requests in the meantime. If a second node were down, the cluster
+// would have no leader for that long. The transport therefore passes a snapshot to raft only after it has been
+// received completely.
 
-// The file in which a snapshot arrives has a name that begins with arriving, for the moment
-// between its creation and the removal of its name.
+// incomingPrefix is the name prefix of the temporary file that receives a snapshot. The file is unlinked right
+// after it is created.
 const arriving = "arriving-"
 
-// receive reads a snapshot that the leader sends, and gives it to raft when all of it is there.
+// receive reads a complete snapshot from the leader and then passes it to raft.
 func (t *transport) receive(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
 	whole, err := t.collect(rpc.Reader)
 	if err != nil {
-		_, _ = io.Copy(io.Discard, rpc.Reader) // the answer comes behind it
+		_, _ = io.Copy(io.Discard, rpc.Reader) // Drain the snapshot before responding.
 		rpc.Respond(&raft.InstallSnapshotResponse{Term: request.Term}, fmt.Errorf("the snapshot did not arrive: %w", err))
 		return
 	}
@@ -37,8 +37,8 @@ func (t *transport) receive(rpc raft.RPC, request *raft.InstallSnapshotRequest) 
 	}
 }
 
-// collect reads a snapshot to its end, into a file without a name in the data folder, or
-// into memory if the node keeps nothing.
+// collect reads an entire snapshot into an unlinked file in the data directory, or into memory if the node has no
+// data directory.
 func (n *Node) collect(from io.Reader) (io.ReadCloser, error) {
 	dir, ok := n.home.(*dataDir)
 	if !ok {
@@ -58,7 +58,7 @@ func (n *Node) collect(from io.Reader) (io.ReadCloser, error) {
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		_ = f.Close() // it is gone
+		_ = f.Close() // The file is being discarded.
 		return nil, err
 	}
 	return f, nil

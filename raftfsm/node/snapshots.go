@@ -11,23 +11,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotStore is raft's store of snapshots, with what it leaves out: a checksum on the
-// label, order, and the certainty that a finished snapshot has its files.
+// snapshotStore wraps raft's file snapshot store. It adds a checksum of the metadata, rejects snapshots older than
+// the newest one, and ensures that the files of a finished snapshot are durable.
 type snapshotStore struct {
 	raft.SnapshotStore
-	path string // of the folder with the snapshots
+	path string // Path of the snapshots directory.
 }
 
-// openSnapshots keeps other users of the machine out, for snapshots have all roles with
-// what proves their passwords. raft would make the folder open to all, and the data folder
-// may be one that somebody else has made.
+// openSnapshots opens the snapshot store and makes its directory accessible only to the owner, because snapshots
+// contain the password verifiers of all roles. raft would create the directory world-readable, and the data
+// directory itself may have been created with loose permissions.
 func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, error) {
 	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
 	err := os.Mkdir(s.path, 0o700)
 	if err == nil {
 		err = syncDir(dir)
 	} else if errors.Is(err, fs.ErrExist) {
-		_ = os.Chmod(s.path, 0o700) // made by an earlier release; some file systems have no modes
+		_ = os.Chmod(s.path, 0o700) // An older release may have created it. Some file systems do not support modes.
 		err = nil
 	}
 	if err == nil {
@@ -36,10 +36,9 @@ func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, er
 	return s, err
 }
 
-// errSuperseded refuses a snapshot that is older than the newest. raft can begin one and receive a
-// newer one from the leader meanwhile, or a message with an old one may arrive late. raft would
-// then forget what it knows of the newer one, and the log does not have the entries that only that
-// one covers.
+// errSuperseded rejects a snapshot that is older than the newest one. This happens when raft receives a snapshot
+// from the leader while writing its own, or when an old snapshot arrives late. If it were accepted, raft would
+// forget the newer snapshot, and the entries that only that snapshot covers are not in the log.
 var errSuperseded = errors.New("there is a newer snapshot")
 
 func (s snapshotStore) superseded(index uint64) error {
@@ -50,9 +49,9 @@ func (s snapshotStore) superseded(index uint64) error {
 	return err
 }
 
-// Create keeps snapshots of the same log entry apart. Their names are made of term, index
-// and the millisecond; the second of one name would fail when it is renamed over the
-// first, and CHECKPOINT with it. So it waits until that millisecond is over.
+// Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current
+// millisecond. Two snapshots of the same entry in the same millisecond would collide and make CHECKPOINT fail, so
+// Create waits for the next millisecond in that case.
 func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	known, err := s.List()
@@ -82,12 +81,12 @@ type snapshotSink struct {
 	store snapshotStore
 	index uint64
 	dir   string
-	named bool // its files have their names for good
+	named bool // The snapshot's directory has been synced.
 }
 
-// Close finishes it; raft calls it twice. The names of its files are made durable before
-// raft renames their folder: a snapshot that lacks one after a power failure would be
-// newer than the log.
+// Close finishes the snapshot. raft calls it twice. It syncs the snapshot's directory before raft renames it,
+// because otherwise a power failure could leave a snapshot that lacks a file after the log has already been
+// compacted.
 func (s *snapshotSink) Close() error {
 	err := s.store.superseded(s.index)
 	if err == nil && !s.named {
@@ -100,19 +99,18 @@ func (s *snapshotSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// A snapshot of a million sequences takes a second of work while clients are served. Without
-// pauses its writer would have a core to itself for as long as the scheduler allows. On two cores
-// that is half of everything, and clients wait. So the writer rests for a moment after each moment
-// of work.
+// Writing a snapshot of a million sequences takes a second of CPU time while clients are being served. Unthrottled,
+// the writer would occupy a core for as long as the scheduler allows, which delays clients on a two-core machine.
+// The writer therefore sleeps after every paceWork of work.
 const (
 	paceWork = time.Millisecond
-	paceRest = 2 * time.Millisecond // at most: what it waited for a core was no work
+	paceRest = 2 * time.Millisecond // Maximum sleep. Longer work intervals are mostly time spent waiting for a CPU.
 )
 
-// pacedSink is a sink whose writer rests now and then.
+// pacedSink is a snapshot sink that throttles its writer.
 type pacedSink struct {
 	raft.SnapshotSink
-	began time.Time // of the work since the last rest
+	began time.Time // When the last sleep ended.
 }
 
 // Write implements io.Writer.

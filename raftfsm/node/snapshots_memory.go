@@ -13,7 +13,7 @@ import (
 type memorySnapshots struct {
 	mu       sync.Mutex
 	complete *raft.InmemSnapshotStore
-	index    uint64 // the last log entry in complete
+	index    uint64 // Index of the last log entry that complete covers.
 }
 
 func newMemorySnapshots() *memorySnapshots {

@@ -14,17 +14,16 @@ import (
 	"seqd/raftfsm/workers"
 )
 
-// keepSnapshots is how many snapshots stay on disk.
+// keepSnapshots is the number of snapshots retained on disk.
 const keepSnapshots = 2
 
 func (n *Node) logger(name string) *raftLogger {
 	return &raftLogger{out: n.config.Logger.With("part", name), name: name}
 }
 
-// raftConfig returns raft's configuration. Heartbeats take no fast path here (see transport), and
-// so queue behind a follower's fsync. That is why LeaderLeaseTimeout is as long as
-// HeartbeatTimeout. BatchApplyCh stays off, since it brought nothing and loses futures at a
-// shutdown.
+// raftConfig returns the configuration for hashicorp/raft. The heartbeat fast path is disabled (see transport), so
+// heartbeats can be delayed by a follower's fsync. LeaderLeaseTimeout is therefore as long as HeartbeatTimeout.
+// BatchApplyCh stays off, because it gave no measurable gain and loses futures at shutdown.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.identity.Node)
@@ -46,7 +45,7 @@ func (n *Node) raftConfig() *raft.Config {
 	return c
 }
 
-// openStorage locks the data folder, checks what is in it, and opens the log and the snapshots.
+// openStorage locks and verifies the data directory, and opens the Raft log and the snapshot store.
 func (n *Node) openStorage() (err error) {
 	if n.config.Ephemeral {
 		n.identity = newIdentity(n.config.NodeID)
@@ -104,8 +103,8 @@ func (n *Node) closeStorage() error {
 	return err
 }
 
-// startRaft starts raft on the opened storage, as a cluster of one if the folder
-// is new, and brings an election about.
+// startRaft starts Raft on the opened storage. A new node that is not joining bootstraps a one-node cluster, and a
+// sole voter starts an election immediately.
 func (n *Node) startRaft(ctx context.Context) error {
 	n.fsm = raftfsm.New(n.identity.Cluster)
 	n.fsm.Simulate(n.config.Seams)
@@ -122,7 +121,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	})
 	n.fsm.Observe(logObserver{n})
 	if n.store != nil {
-		// A full disk must not hold Open up for longer than the caller wants.
+		// If the disk is full, stop waiting for space when ctx is done.
 		defer context.AfterFunc(ctx, n.store.stopWaiting)()
 	}
 	logs, stable, err := n.openLogs()
@@ -131,7 +130,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	n.trans = n.newTransport(logs.endsWith)
 	if n.store != nil {
-		n.store.mute = func() { _ = n.trans.Close() } // raft closes it again
+		n.store.mute = func() { _ = n.trans.Close() } // raft closes it a second time, which is harmless.
 	}
 	trans := raft.Transport(n.trans)
 	id, address := raft.ServerID(n.identity.Node), trans.LocalAddr()
@@ -149,12 +148,12 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	r, err := raft.NewRaft(c, n.fsm, logs, stable, n.snapshots, trans)
 	if err == nil && n.fsm.RestoreError() != nil {
-		// raft has gone on with an older snapshot; values handed out since would come again.
+		// raft has fallen back to an older snapshot, which could cause duplicate values.
 		_ = r.Shutdown().Error()
 		err = n.fsm.RestoreError()
 	}
 	if err != nil {
-		_ = n.trans.Close() // raft closes it otherwise
+		_ = n.trans.Close() // raft closes the transport only if it started successfully.
 		return fmt.Errorf("the state in data directory %s can't be restored: %w", n.config.DataDir, err)
 	}
 	n.raft = r
@@ -173,7 +172,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	return nil
 }
 
-// openLogs returns the log as raft is to see it, and where raft keeps its votes.
+// openLogs returns the log store and the stable store for raft, with their wrappers.
 func (n *Node) openLogs() (*installable, raft.StableStore, error) {
 	var (
 		logs   raft.LogStore

@@ -6,17 +6,17 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// home is where a node keeps what outlives its process: a data folder, or what a simulation has
-// instead. An ephemeral node has none.
+// storage is where a node keeps its persistent state: a data directory or a simulated disk. An ephemeral node has
+// none.
 type home interface {
-	isFresh() bool       // nothing in it counts before finish
-	ownedBy(id identity) // before finish
+	isFresh() bool       // Reports whether the storage is new, and thus not valid until finish is called.
+	ownedBy(id identity) // Must be called before finish.
 	finish(joining bool) error
-	arrived() error // the log of a node that joined is not empty any more
+	arrived() error // Records that a joining node has received the cluster's state.
 	close()
 }
 
-// simulated is a home on a simulated disk.
+// simulated implements storage on a simulated disk.
 type simulated struct {
 	disk seams.Disk
 	id   seams.Identity
@@ -36,7 +36,7 @@ func (s *simulated) arrived() error {
 	return s.disk.SetIdentity(s.id)
 }
 
-// openSimulated is openStorage for a simulated disk.
+// openSimulated is the equivalent of openStorage for a simulated disk.
 func (n *Node) openSimulated() error {
 	d := n.config.Seams.Disk
 	id := d.Identity()
@@ -56,7 +56,7 @@ func (n *Node) openSimulated() error {
 	return err
 }
 
-// lookOver is verify for a simulated disk, which knows no damage.
+// verifySimulated is the equivalent of verify for a simulated disk, which is never corrupt.
 func lookOver(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
 	c := &contents{}
 	list, err := snapshots.List()

@@ -16,29 +16,27 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// bolt is the part of raft-boltdb that logStore builds on; tests put faults in.
+// bolt is the subset of raft-boltdb that logStore uses. Tests wrap it to inject faults.
 type bolt = seams.Log
 
-// logStore is raft's log and stable store on a bolt file. It adds two things that raft-boltdb
-// leaves out.
+// logStore implements raft's log store and stable store on a bolt file. It adds two features to raft-boltdb.
 //
-// One is a checksum on every record, since bolt has one on its meta pages only. The other is an
-// answer to failing writes. After one, raft itself goes on in ways that make replicas differ, or
-// make the leader change again and again. So raft must not see a write fail: logStore waits while
-// the disk is full, and any other failure ends the process.
+// First, it checksums every record, because bolt checksums only its meta pages. Second, it handles write failures.
+// After a failed write, hashicorp/raft continues in ways that make replicas diverge or cause repeated elections, so
+// it must never see one. logStore waits while the disk is full, and treats any other failure as fatal.
 type logStore struct {
 	bolt    bolt
-	onStall func(error) // called with the error when waiting begins, with nil when it ends
+	onStall func(error) // Called with the error when a wait for disk space begins, and with nil when it ends.
 	onFatal func(error)
 	retry   time.Duration
 	onWrite func(time.Duration)
-	mute    func() // cuts this node off from all others; nil: it is not connected yet
+	mute    func() // Disconnects this node from all others; nil until the transport exists.
 
-	written Written // read and written by atomic operations alone
+	written Written // Accessed only with atomic operations.
 
 	close   sync.Once
 	closing chan struct{}
-	since   atomic.Int64 // when the write under way began, in ns since start; 0: none
+	since   atomic.Int64 // Start of the write in progress, in nanoseconds since start; 0 if there is none.
 	start   time.Time
 }
 
@@ -47,8 +45,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{
 		Path: path,
-		// The freelist is derived from the tree at start instead of written with
-		// every entry: less to write, and one page less that damage could hit.
+		// The freelist is rebuilt from the tree at startup instead of being written on every commit. This reduces
+		// writes, and leaves one page fewer that can be corrupted.
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
 	})
 }
@@ -57,14 +55,14 @@ func newLogStore(b bolt, onStall, onFatal func(error)) *logStore {
 	return &logStore{bolt: b, onStall: onStall, onFatal: onFatal, retry: 100 * time.Millisecond, start: time.Now(), closing: make(chan struct{})}
 }
 
-// Written is what a node has written to its log since it was opened.
+// Written counts a node's writes to its Raft log since the node was opened.
 type Written struct {
-	Records, Bytes int64 // entries and their contents
-	Commits, Syncs int64 // transactions of the file, and how often it was made durable for them
+	Records, Bytes int64 // Number of log entries, and their total size.
+	Commits, Syncs int64 // Number of bolt transactions, and of the fsync calls for them.
 }
 
-// syncsPerCommit is how often bolt syncs the file in a transaction: once for its pages, then for
-// the meta page that points to them.
+// syncsPerCommit is the number of fsync calls per bolt transaction: one for the data pages, and one for the meta
+// page that points to them.
 const syncsPerCommit = 2
 
 func (s *logStore) committed() {
@@ -72,7 +70,7 @@ func (s *logStore) committed() {
 	atomic.AddInt64(&s.written.Syncs, syncsPerCommit)
 }
 
-// Written tells what the node has written to its log; an ephemeral one has none.
+// Written returns the node's log write counters. They are zero for an ephemeral node.
 func (n *Node) Written() Written {
 	if n.store == nil {
 		return Written{}
@@ -81,7 +79,7 @@ func (n *Node) Written() Written {
 	return Written{Records: atomic.LoadInt64(&w.Records), Bytes: atomic.LoadInt64(&w.Bytes), Commits: atomic.LoadInt64(&w.Commits), Syncs: atomic.LoadInt64(&w.Syncs)}
 }
 
-// stopWaiting makes writes that wait for disk space give up.
+// stopWaiting makes current and future writes fail instead of waiting for disk space.
 func (s *logStore) stopWaiting() { s.close.Do(func() { close(s.closing) }) }
 
 // Close closes the file.
@@ -90,9 +88,9 @@ func (s *logStore) Close() error {
 	return s.bolt.Close()
 }
 
-// write runs a write until it succeeds. If it fails for good, write cuts this node off from all
-// others. After an append that failed, raft believes in entries that are not there. It would panic
-// as soon as another node told it that they are committed.
+// write runs f, retrying while the disk is full. If f fails permanently, write disconnects this node from all
+// others. After a failed append, raft assumes that the missing entries exist, and it would panic as soon as another
+// node reported them as committed.
 func (s *logStore) write(f func() error) error {
 	err := s.try(f)
 	if err != nil && s.mute != nil {
@@ -130,14 +128,14 @@ func (s *logStore) try(f func() error) error {
 		}
 	}
 	select {
-	case <-s.closing: // writes to a closed store are expected to fail
+	case <-s.closing: // Writes to a closed store are expected to fail.
 	default:
 		s.onFatal(fmt.Errorf("the log can't be written: %w", err))
 	}
 	return err
 }
 
-// busyFor returns for how long the write under way has lasted, 0 if there is none.
+// busyFor returns how long the current write has been running, or 0 if there is none.
 func (s *logStore) busyFor() time.Duration {
 	since := s.since.Load()
 	if since == 0 {
@@ -149,8 +147,8 @@ func (s *logStore) busyFor() time.Duration {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It puts the checksum into Extensions, which raft reserves
-// for the layers around it, and does not change raft's own copy of the entry.
+// StoreLogs implements raft.LogStore. It appends the checksum to the Extensions field, which raft reserves for
+// middleware. It works on copies, so raft's own entries are unchanged.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -213,15 +211,15 @@ func (s *logStore) Set(key, value []byte) error {
 	sealed := binary.LittleEndian.AppendUint32(value[:len(value):len(value)], keySum(key, value))
 	err := s.write(func() error { return s.bolt.Set(key, sealed) })
 	if err != nil && s.mute != nil {
-		// The node is about to end, for this or another reason. raft would panic if it learned
-		// that a vote can't be saved. A vote that no other node hears of need not be saved, and
-		// write has cut this node off.
+		// The node is about to exit. Hide the error, because raft panics if it cannot persist a vote. This is safe
+		// because write has disconnected the node, so no other node will learn of the vote.
 		return nil
 	}
 	return err
 }
 
-// Get implements raft.StableStore. raft knows a missing key by the error's text.
+// Get implements raft.StableStore. Errors from bolt must not be wrapped, because raft recognizes a missing key by
+// the error text.
 func (s *logStore) Get(key []byte) ([]byte, error) {
 	v, err := s.bolt.Get(key)
 	if err != nil {

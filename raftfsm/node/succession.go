@@ -13,7 +13,7 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// succession is what a new leader needs to know so that sessions can reclaim their locks (see
+// succession holds the state that a new leader needs to let sessions reclaim their locks (see
 // allocator/reclaim.go).
 type succession struct {
 	began     atomic.Uint64                      // Log index at which the latest leadership began.

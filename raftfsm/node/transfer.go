@@ -9,26 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Leadership is handed over without raft's own LeadershipTransfer. If the node that is to lead
-// hangs, LeadershipTransfer may never end, and then every later leadership of this process refuses
-// whatever is proposed (hashicorp/raft issue 696).
+// seqd does not use the LeadershipTransfer method of hashicorp/raft. If the target node hangs, that method may
+// never return, and the process then rejects all proposals in every later term that it leads (hashicorp/raft issue
+// 696).
 //
-// LeadershipTransfer keeps proposals out, waits for the other node's log, and sends it one
-// message. Here the gate keeps proposals out, awaitLog looks at the other node's log from outside
-// (reach), and electOther sends the message.
+// This file implements the same three steps. The gate blocks new proposals, awaitLog waits until the target has the
+// entire log, and electOther sends the TimeoutNow request.
 
-// transferLimit bounds a hand-over that nobody else bounds.
+// transferLimit is the timeout of a leadership transfer that the node starts by itself.
 const transferLimit = 5 * time.Second
 
-// handOver stops serving, commits the exact positions, gives the lease back, and makes another
-// voter lead. If to is "" that is the voter with the longest log. If the transfer fails this node
-// serves again.
+// handOver performs a complete leadership transfer: it stops serving, commits the exact positions, releases the
+// leader lease, and makes the voter named to the leader. If to is empty, it picks the voter with the longest log.
+// If the transfer fails, this node resumes serving.
 func (n *Node) handOver(ctx context.Context, to string) error {
 	if n.leadership == nil {
 		return n.notLeader()
 	}
 	if _, err := n.successor(n.leadership.term, to); err != nil {
-		return err // before anybody has to wait for it
+		return err // Fail early, before clients are interrupted.
 	}
 	term := n.stopServing()
 	n.awaitProposals(ctx)
@@ -44,8 +43,8 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	return err
 }
 
-// successor returns the voter that is to lead: the one named to, or the one with the longest log
-// among those that answer.
+// successor returns the target of a leadership transfer: the voter named to or, if to is empty, the reachable voter
+// with the longest log.
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	err = errors.New("no other node that may lead answers")
 	if to != "" {
@@ -63,7 +62,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	return s, err
 }
 
-// transfer makes another voter lead. Nothing may be proposed meanwhile.
+// transfer makes another voter the leader. The caller must ensure that nothing is proposed in the meantime.
 func (n *Node) transfer(term uint64, to string) error {
 	s, err := n.successor(term, to)
 	if err == nil {
@@ -80,10 +79,10 @@ func (n *Node) transfer(term uint64, to string) error {
 	return nil
 }
 
-// transferLook is the time between two looks at how far a transfer is.
+// transferPoll is the interval at which the progress of a leadership transfer is polled.
 const transferLook = time.Millisecond
 
-// awaitLog waits until a node has all of this one's log. Before that nobody would vote for it.
+// awaitLog waits until node id has this node's entire log, without which it could not win the election.
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 	for end := time.Now().Add(2 * n.timing.Election); n.trans.reach.of(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
@@ -94,7 +93,7 @@ func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 	return nil
 }
 
-// electOther makes a node stand for election now, and waits until this one leads no more.
+// electOther makes node s start an election immediately, and waits until this node is no longer the leader.
 func (n *Node) electOther(term uint64, s raft.Server) error {
 	sent := make(chan error, 1)
 	go func() {
@@ -119,8 +118,8 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 	return nil
 }
 
-// awaitSuccessor waits for a moment until this node has heard of its successor. raft regards a
-// transfer as over when the old leader has stepped down, which is earlier.
+// awaitSuccessor waits up to one election timeout for this node to learn of the new leader. The old leader steps
+// down before the new one is known.
 func (n *Node) awaitSuccessor() {
 	end := time.After(n.timing.Election)
 	for {

@@ -7,11 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader whose disk is almost full still leads, but refuses whatever has to be written, although
-// other nodes may have space. So it hands the leadership to one of them. A leader whose writes
-// fail already can't do that. It falls silent, and the others elect another one (see transport).
+// A leader whose disk is almost full rejects all writes, although other nodes may have space. It therefore
+// transfers leadership to one of them. A leader whose writes are already failing cannot do that. It stops sending
+// heartbeats instead, and the other nodes elect a new leader (see errStuck).
 
-// relieve watches this node's disk while it leads.
+// transferOnDiskFull checks the disk periodically while this node is the leader, and transfers leadership if it is
+// almost full.
 func (n *Node) relieve() {
 	look := time.NewTicker(n.timing.Election)
 	defer look.Stop()
@@ -37,7 +38,7 @@ func (n *Node) relieve() {
 	}
 }
 
-// voterWithSpace returns a voter that has kept up and whose disk has space, "" if there is none.
+// voterWithSpace returns the ID of another voter that is caught up and has free disk space, or "" if there is none.
 func (n *Node) voterWithSpace() string {
 	for _, x := range n.servers() {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node {

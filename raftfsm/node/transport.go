@@ -10,45 +10,44 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fullTransport has all methods of raft's two transports. raft asks for some of them by type
-// assertion. A wrapper that did not have them would turn pre-votes off.
+// fullTransport combines raft.Transport with the optional interfaces that raft detects by type assertion. A wrapper
+// that lacked them would silently disable pre-voting.
 type fullTransport interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
 }
 
-// transport wraps raft's transport. It leaves the heartbeat fast path out: raft
-// would handle a heartbeat on the connection's goroutine and move to a newer term
-// while the main loop of a deposed leader still logs, under that newer term, what
-// it was about to log (hashicorp/raft issue 695: two different entries with equal
-// index and term). Without a handler heartbeats go through the main loop like
-// every other request.
+// transport wraps raft's transport, mainly to disable the heartbeat fast path. On that path, raft handles a
+// heartbeat on the connection's goroutine and can advance the term while the main loop of a deposed leader is still
+// appending entries. Those entries get the new term, so two different entries can have the same index and term
+// (hashicorp/raft issue 695). Without a heartbeat handler, heartbeats go through the main loop like all other
+// requests.
 type transport struct {
 	fullTransport
 	rpcs   chan raft.RPC
 	closed chan struct{}
 	end    sync.Once
-	// stuck tells that the log store hangs, nil: never.
+	// stuck reports whether a write to the log store is hanging. It may be nil.
 	stuck    func() bool
-	collect  func(io.Reader) (io.ReadCloser, error) // a snapshot, before raft gets it; nil: raft does it
-	endsWith func(index, term uint64) bool          // whether an installed snapshot ends with an entry; nil: none does
-	resigned atomic.Uint64                          // the last term in which this node is to lead no more
-	raft     atomic.Pointer[raft.Raft]              // for remindCandidate; nil before it has started
+	collect  func(io.Reader) (io.ReadCloser, error) // Buffers an incoming snapshot; if nil, raft reads the snapshot directly.
+	endsWith func(index, term uint64) bool          // Reports whether the installed snapshot ends with the given entry; may be nil.
+	resigned atomic.Uint64                          // The last term whose leadership this node has given up.
+	raft     atomic.Pointer[raft.Raft]              // Used by demoteStuckCandidate; nil until Raft has started.
 	reach    reach
-	// A node that is far away is sent nothing that it knows already for as long as lately after
-	// its last answer. raft repeats itself all the time, and every new entry of the log would have
-	// to wait for the answer to such a message: half of the way there and back, on average.
-	// Heartbeats go on. The price is that the leader notices later, by as much, that it is alone.
+	// skipWindow is how long after a distant follower's last response redundant AppendEntries requests to it are
+	// skipped. raft sends such requests continually, and each new entry would have to wait for the one in flight,
+	// which costs half a round trip on average. Heartbeats are never skipped. The cost is that a partitioned leader
+	// notices the partition up to skipWindow later.
 	lately time.Duration
 }
 
-// errStuck is the result of every message of a leader whose log store hangs: nothing is sent. raft
-// would go on with its heartbeats, and so keep the others from electing a leader that can write.
+// errStuck is returned instead of sending AppendEntries while the leader's log store hangs. Otherwise raft would
+// keep sending heartbeats, which would prevent the other nodes from electing a leader that can write.
 var errStuck = errors.New("the log store of this node hangs")
 
-// errResigned is the result of every message of a leader that has found that it can't get anything
-// done: nothing is sent. When the others hear nothing they elect another leader.
+// errResigned is returned instead of sending AppendEntries after the leader has resigned for lack of progress.
+// Without heartbeats, the other nodes elect a new leader.
 var errResigned = errors.New("this node has given its leadership up")
 
 // AppendEntries implements raft.Transport.
@@ -74,12 +73,12 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 	return nil
 }
 
-// messageMost is how many bytes of entries one message has at most, unless a single entry has
-// more. If the link breaks, earlier messages need not be sent again.
+// maxMessageBytes is the maximum size of the entries in one AppendEntries request, unless a single entry is larger.
+// It limits how much must be resent if the connection breaks.
 const messageMost = 1 << 20
 
-// atOnce returns how many of the entries to send now. raft looks at what is left in the request to
-// see what was sent, and goes on from there.
+// entriesToSend returns how many of the entries fit in one request. The caller can truncate the request, because
+// raft inspects it afterward to determine where to continue.
 func atOnce(entries []*raft.Log) int {
 	size := 0
 	for i, x := range entries {
@@ -92,20 +91,20 @@ func atOnce(entries []*raft.Log) int {
 
 func (t *transport) isStuck() bool { return t.stuck != nil && t.stuck() }
 
-// wrapTransport starts a transport over t. collect takes in the snapshots that arrive; nil leaves
-// that to raft. endsWith may be nil, too.
+// wrapTransport wraps t and starts forwarding its incoming requests. collect and endsWith may be nil; see the
+// fields of transport.
 func wrapTransport(t fullTransport, collect func(io.Reader) (io.ReadCloser, error), endsWith func(index, term uint64) bool) *transport {
 	w := &transport{fullTransport: t, collect: collect, endsWith: endsWith, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
 	go w.forward()
 	return w
 }
 
-// SetHeartbeatHandler implements raft.Transport. It does nothing, so that heartbeats take no fast
-// path (see transport).
+// SetHeartbeatHandler implements raft.Transport. It does nothing, which disables the heartbeat fast path (see
+// transport).
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Consumer implements raft.Transport. It delivers what other nodes send, and the message of
-// electAtOnce.
+// Consumer implements raft.Transport. The channel carries requests from other nodes, and those that this node
+// injects itself.
 func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
 
 func (t *transport) forward() {
@@ -119,7 +118,7 @@ func (t *transport) forward() {
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry > 0 && t.endsWith != nil && t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
 				known := *a
-				known.PrevLogEntry, known.PrevLogTerm = 0, 0 // raft has nothing to compare
+				known.PrevLogEntry, known.PrevLogTerm = 0, 0 // With index 0, raft skips the check of the previous entry.
 				rpc.Command = &known
 			}
 			if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
@@ -132,7 +131,7 @@ func (t *transport) forward() {
 	}
 }
 
-// deliver gives raft a message, but none after Close: logStore.write relies on that.
+// deliver passes a request to raft. It delivers nothing after Close, which logStore.write relies on.
 func (t *transport) deliver(rpc raft.RPC) {
 	select {
 	case <-t.closed:
@@ -151,9 +150,8 @@ func (t *transport) Close() error {
 	return t.fullTransport.Close()
 }
 
-// electAtOnce makes a node that is the only voter stand for election now instead of after a
-// timeout. It sends the node the message with which a leader hands over. The election itself is
-// the usual one.
+// electAtOnce makes a sole voter start an election immediately instead of after the election timeout. It does so by
+// injecting a TimeoutNow request, as in a leadership transfer.
 func (t *transport) electAtOnce(id raft.ServerID, address raft.ServerAddress) {
 	go t.deliver(raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: t.header(id, address)},
@@ -161,26 +159,26 @@ func (t *transport) electAtOnce(id raft.ServerID, address raft.ServerAddress) {
 	})
 }
 
-// header is what raft's messages begin with: who sends them.
+// header returns the header of a Raft request from the given sender.
 func (t *transport) header(id raft.ServerID, address raft.ServerAddress) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: t.EncodePeer(id, address)}
 }
 
-// newLoopback returns the transport of a node that is alone: it reaches itself.
+// newLoopback returns an in-memory transport for a standalone node, which is connected only to itself.
 func newLoopback(address raft.ServerAddress) fullTransport {
 	_, t := raft.NewInmemTransport(address)
 	t.Connect(address, t)
 	return t
 }
 
-// Figures of raft's own network transport. One entry in flight turns pipelining
-// off: a follower that stalls wedges it (hashicorp/raft issue 612), and at the few
-// commits a second that refills need it gains nothing.
+// Settings of raft's network transport. Allowing only one request in flight disables pipelining, which can deadlock
+// when a follower stalls (hashicorp/raft issue 612). Reservations need only a few commits per second, so pipelining
+// would gain nothing.
 const (
 	raftPool     = 3
 	raftTimeout  = 1500 * time.Millisecond
 	raftInFlight = 1
-	// stuckAfter is how many election timeouts a write to the log may take.
+	// stuckAfter is the number of election timeouts after which a write to the Raft log is considered hung.
 	stuckAfter = 3
 )
 

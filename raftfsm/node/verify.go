@@ -17,28 +17,28 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// contents describes what a data folder holds of the log, as far as it counts.
+// contents describes the valid log entries and snapshots in a data directory.
 //
-// Much in a folder looks odd and is not damage, because raft leaves it there:
+// The following states look like corruption but are normal for hashicorp/raft:
 //
-//   - A new member, and one that was away for long, get a snapshot from the leader. It may be
-//     from before the node belonged to the cluster.
-//   - The entries that the node had stay in its log below that snapshot, even if they were never
-//     committed. The next entries follow the snapshot, behind a gap.
-//   - A crash can leave a snapshot half written or half deleted.
+//   - A new member, or one that was down for a long time, receives a snapshot from the leader. The snapshot may
+//     predate the node's membership.
+//   - The node's old entries remain in its log below that snapshot, even if they were never committed. New entries
+//     follow the snapshot, so the log has a gap.
+//   - A crash can leave a snapshot partially written or partially deleted.
 type contents struct {
-	snapshot *raft.SnapshotMeta // the newest whole one; nil: none
-	broken   []brokenSnapshot   // newer ones, newest first, in whose place the log stands
-	litter   []string           // folders below snapshots that nobody needs
+	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
+	broken   []brokenSnapshot   // Corrupt snapshots newer than snapshot, newest first. The log must cover them.
+	litter   []string           // Names of the snapshot directories to delete.
 
-	first, last uint64 // entries that follow each other up to the newest; 0: none counts
-	sizes       []int  // of the entries up to last, in bytes
-	bytes       int64  // of all records of the log file
-	sum         uint32 // of the same
+	first, last uint64 // Index range of the newest consecutive valid entries; 0 if there are none.
+	sizes       []int  // Sizes in bytes of the entries up to last.
+	bytes       int64  // Total size of all records in the log file.
+	sum         uint32 // Checksum of all records in the log file.
 	notes       []string
 }
 
-// record notes a record of the log file. It is called in the order of the file.
+// record validates one record of the log file and adds it to the totals. It is called in key order.
 func (c *contents) record(bucket string, key, value []byte) error {
 	if err := checkRecord(bucket, key, value); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (c *contents) record(bucket string, key, value []byte) error {
 	return nil
 }
 
-// base returns the last entry that the snapshot covers, zeros if there is none.
+// base returns the index and term of the last entry that the snapshot covers, or zeros if there is no snapshot.
 func (c *contents) base() (index, term uint64) {
 	if c.snapshot == nil {
 		return 0, 0
@@ -63,9 +63,9 @@ func (c *contents) base() (index, term uint64) {
 	return c.snapshot.Index, c.snapshot.Term
 }
 
-// verify returns an error if files of a folder are damaged or don't belong together. It is called
-// before anything opens them for writing. raft would start on many such folders with entries
-// missing, and values would be handed out again.
+// verify returns an error if the files of a data directory are corrupt or inconsistent with each other. It runs
+// before any file is opened for writing. In many such cases raft would start with entries missing, and seqd would
+// return duplicate values.
 func verify(d *dataDir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
@@ -84,8 +84,8 @@ func verify(d *dataDir) (*contents, error) {
 	return c, nil
 }
 
-// checkRecord checks that a record is one of raft's variables or a log entry. verifyLog checks the
-// entries themselves.
+// checkRecord checks that a record is either a log entry or one of raft's stable store keys. verifyLog checks the
+// contents of the entries.
 func checkRecord(bucket string, key, value []byte) error {
 	switch bucket {
 	case "logs":
@@ -104,8 +104,8 @@ func checkRecord(bucket string, key, value []byte) error {
 	return nil
 }
 
-// verifyLog reads every entry that counts: each must match its checksum and follow the
-// one before, and the first must follow the snapshot.
+// verifyLog reads all valid entries. Each must match its checksum, and together they must continue from the
+// snapshot without a gap.
 func (c *contents) verifyLog(path string, joining bool) (err error) {
 	defer recovered(&err)()
 	b, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: time.Second}})
@@ -115,7 +115,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 	s := newLogStore(b, nil, nil)
 	defer func() { err = errors.Join(err, s.Close()) }()
 	if joining && c.last == 0 {
-		return nil // the cluster sends everything
+		return nil // A joining node receives all its data from the leader.
 	}
 	current, err := s.GetUint64(keyCurrentTerm)
 	if err != nil {
@@ -142,9 +142,9 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 	return c.verifyOld(s, current)
 }
 
-// leaveOutStale makes the log not count if a snapshot from the leader has replaced it. That is so
-// if the log ends before the snapshot, or has another entry where the snapshot ends. Whatever
-// follows such an entry was never committed.
+// ignoreStaleLog marks the log as empty if a snapshot from the leader has replaced it. That is the case if the log
+// ends before the snapshot's index, or has a different term at that index. Entries after such a conflict were never
+// committed.
 func (c *contents) leaveOutStale(s *logStore) error {
 	base, term := c.base()
 	if base == 0 || c.last == 0 || c.first > base {
@@ -154,7 +154,7 @@ func (c *contents) leaveOutStale(s *logStore) error {
 		var l raft.Log
 		err := s.GetLog(base, &l)
 		if errors.Is(err, codec.ErrDamaged) || err == nil && l.Term == term {
-			return nil // verifyOld reports a damaged entry
+			return nil // If the entry is corrupt, verifyOld reports it.
 		}
 		if err != nil {
 			return fmt.Errorf("log entry %d: %w", base, err)
@@ -164,8 +164,8 @@ func (c *contents) leaveOutStale(s *logStore) error {
 	return nil
 }
 
-// verifyOld checks the entries that the snapshot covers, too. raft keeps them for followers that
-// lag behind, so the node can do without them if they are damaged.
+// verifyOld checks the entries that the snapshot already covers. raft keeps them only for lagging followers, so
+// they are discarded if any is corrupt.
 func (c *contents) verifyOld(s *logStore, current uint64) error {
 	base, _ := c.base()
 	if c.first == 0 || c.first > base {
@@ -182,8 +182,8 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 	return nil
 }
 
-// verifyEntries checks the entries from first to last, and returns the error of the first bad one.
-// Decoding takes the longest, so it uses all processors.
+// verifyEntries checks the entries from first to last, and returns the error of the first invalid one. Decoding is
+// the slowest step, so it runs on all CPUs.
 func verifyEntries(s *logStore, first, last, current uint64) error {
 	type failure struct {
 		index uint64
@@ -197,7 +197,7 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 			for l := range entries {
 				if _, err := codec.DecodeEntry(l.Data); err != nil && worst.err == nil {
 					if !errors.Is(err, codec.ErrDamaged) {
-						err = fmt.Errorf("%w: %w", errNewer, err) // its checksum is right
+						err = fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the entry is not corrupt.
 					}
 					worst = failure{l.Index, err}
 				}
@@ -214,10 +214,10 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 	return bad.err
 }
 
-// readEntries reads the entries, and sends those that hold commands to a channel, which it closes
-// at the end.
+// readEntries reads the entries from first to last, checks their terms, and sends the command entries to commands.
+// It closes the channel when it returns.
 func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.Log) error {
-	defer close(commands) // also when bolt panics
+	defer close(commands) // Deferred so that it also runs if bolt panics.
 	var term uint64
 	for i := first; i <= last; i++ {
 		var l raft.Log
@@ -235,14 +235,14 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 	return nil
 }
 
-// openSafely opens the log file for writing.
+// openSafely opens the log file for writing, and converts a panic in bolt to an error.
 func openSafely(path string) (store *raftboltdb.BoltStore, err error) {
 	defer recovered(&err)()
 	return openBolt(path)
 }
 
-// recovered turns a panic into an error, also that of a read beyond the mapped file. bolt may do
-// either on a damaged file that has passed all checks. Use it as defer recovered(&err)().
+// recoverAsError converts a panic, or a fault from reading past a mapped file, to an error. bolt can cause either
+// on a corrupt file that has passed all checks. Use it as defer recoverAsError(&err)().
 func recovered(err *error) func() {
 	old := debug.SetPanicOnFault(true)
 	return func() {

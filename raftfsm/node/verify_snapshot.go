@@ -13,16 +13,15 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// brokenSnapshot is a snapshot that can't be read. index and term are those of the last entry that
-// it covered.
+// brokenSnapshot is a snapshot that cannot be read. index and term identify the last entry that it covered.
 type brokenSnapshot struct {
 	name        string
 	index, term uint64
 	err         error
 }
 
-// findSnapshot looks for the newest whole snapshot. A broken one does no harm if a newer one is
-// whole, or if the log has everything since an older one (standIn checks that).
+// findSnapshot finds the newest intact snapshot. A corrupt snapshot is harmless if a newer one is intact, or if the
+// log has all entries since an older intact one, which checkLogCoversBroken verifies.
 func (c *contents) findSnapshot(d *dataDir) error {
 	names, err := d.snapshotDirs()
 	if err != nil || len(names) == 0 {
@@ -55,7 +54,8 @@ func (c *contents) findSnapshot(d *dataDir) error {
 	return nil
 }
 
-// openSnapshot reads a snapshot's label and header, and all of it once for raft's checksum.
+// openSnapshot validates a snapshot's metadata and header. Opening it also makes raft verify the checksum of its
+// contents.
 func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft.SnapshotMeta, error) {
 	meta, in, err := store.Open(name)
 	if err != nil {
@@ -67,7 +67,7 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	case errors.Is(err, codec.ErrDamaged):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errNewer, err) // its checksum is right
+		return nil, fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the snapshot is not corrupt.
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
 		return nil, fmt.Errorf("%w: its label says entry %d of term %d", errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
@@ -78,12 +78,12 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	return meta, checkLabel(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
-// complete tells whether a snapshot has all of its files. raft deletes an old one file by
-// file, and may have been interrupted.
+// complete reports whether a snapshot has all of its files. raft deletes old snapshots file by file, and may have
+// been interrupted.
 func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 	list, err := store.List()
 	if err != nil {
-		return true // nobody knows, so the snapshot is kept
+		return true // When in doubt, keep the snapshot.
 	}
 	for _, meta := range list {
 		if meta.ID == name {
@@ -94,8 +94,8 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 	return false
 }
 
-// standIn returns an error unless the log can replace the broken snapshots. It must have
-// everything since the whole snapshot before them, up to the very entries at which they were made.
+// checkLogCoversBroken returns an error unless the log can replace the corrupt snapshots. The log must contain
+// every entry from the last intact snapshot up to the entry at which each corrupt one was taken.
 func (c *contents) standIn(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
@@ -110,7 +110,7 @@ func (c *contents) standIn(s *logStore) error {
 	return nil
 }
 
-// missing adds the cause to the error that something is missing: the snapshots that are broken.
+// missing wraps an error about missing log entries with its likely cause, the errors of the corrupt snapshots.
 func (c *contents) missing(err error) error {
 	for _, b := range c.broken {
 		err = fmt.Errorf("snapshot %s: %w; %w", b.name, b.err, err)

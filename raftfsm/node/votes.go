@@ -7,29 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raft's variables.
+// Keys that hashicorp/raft uses in its stable store.
 var (
 	keyCurrentTerm   = []byte("CurrentTerm")
 	keyVoteTerm      = []byte("LastVoteTerm")
 	keyVoteCandidate = []byte("LastVoteCand")
 )
 
-// voteStore is raft's stable store with a remedy for half-written votes. raft saves a vote by two
-// writes, first the term and then the candidate (hashicorp/raft issue 661). After a crash between
-// them the new term stands beside an earlier candidate. raft would believe that this candidate
-// already has its vote in the new term, and would grant it again without a look at the candidate's
-// log. Committed entries could be lost.
+// voteStore wraps raft's stable store to protect against partially written votes. raft persists a vote in two
+// writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between them pairs the new term
+// with an earlier candidate. raft would conclude that it has already voted for that candidate in the new term, and
+// would repeat the vote without checking the candidate's log. Committed entries could then be lost.
 //
-// So a vote from before the start counts as given, but to a candidate that does not exist. In the
-// term of that vote this node votes for nobody else. That is always safe. It costs nothing,
-// because a candidate that got no answer asks again in a later term. It helps with folders of
-// earlier releases, too.
+// voteStore therefore reports any vote from before the restart as a vote for a nonexistent candidate, so the node
+// grants no further vote in that term. This is always safe, and it costs nothing, because a candidate that gets no
+// vote retries in a later term. It also protects data directories written by older releases.
 type voteStore struct {
 	raft.StableStore
-	cast atomic.Bool // a vote was saved since the start, so both of its parts are there
+	cast atomic.Bool // A complete vote has been persisted since startup.
 }
 
-// forgotten is the address of no candidate.
+// noCandidate is an address that matches no real candidate.
 var forgotten = []byte{0}
 
 // Get implements raft.StableStore.

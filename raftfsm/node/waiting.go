@@ -11,25 +11,25 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A node that has to wait for others before it can serve says so. It writes it to the log after
-// silentFor, and then less and less often. It also calls Config.Waiting, whose owner tells the
-// clients.
+// A node that must wait for other nodes before it can serve logs the reason, first after firstReportAfter and then
+// at increasing intervals. It also calls Config.Waiting, so that the server can pass the reason on to clients.
 const (
 	silentFor   = time.Second
-	tellAgain   = 10 * time.Second // doubled each time
+	tellAgain   = 10 * time.Second // Doubles after each report.
 	tellAtLeast = 5 * time.Minute
 )
 
-// waiting is what a node waits for before it can serve.
+// waiting describes a wait that keeps the node from serving.
 type waiting struct {
 	what string
 	end  func()
 
 	mu  sync.Mutex
-	err error // what came of the last attempt
+	err error // Error of the last attempt.
 }
 
-// awaits begins to tell of a wait. The caller must call end of the result when the wait is over.
+// beginWait starts reporting a wait periodically. The caller must call the result's end function when the wait is
+// over.
 func (n *Node) awaits(what string) *waiting {
 	over := make(chan struct{})
 	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}
@@ -47,7 +47,7 @@ func (n *Node) awaits(what string) *waiting {
 				args = append(args, "error", reason)
 			}
 			level, told := slog.LevelInfo, what
-			if refusal, remedy := w.refusal(); remedy != "" { // waiting alone won't help
+			if refusal, remedy := w.refusal(); remedy != "" { // The operator has to intervene.
 				level, args, told = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
 			n.config.Logger.Log(context.Background(), level, "not ready yet: "+what, args...)
@@ -65,7 +65,8 @@ func (w *waiting) failed(err error) {
 	w.err = err
 }
 
-// refusal returns why another node has refused this one, and what helps, if that node has said so.
+// rejection returns the message and the hint with which another node rejected the last attempt. Both are empty if
+// the attempt failed in another way.
 func (w *waiting) refusal() (why, remedy string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
