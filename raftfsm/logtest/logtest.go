@@ -1,5 +1,5 @@
-// Package logtest makes random logs for tests: commands that mostly make sense
-// for the state that the ones before them led to, and some that do not.
+// Package logtest generates random command logs for tests. Most commands are valid for the state that the preceding
+// commands produced, and some are deliberately invalid.
 package logtest
 
 import (
@@ -10,31 +10,32 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Generator makes one log.
+// Generator produces the commands of one random log.
 type Generator struct {
 	rng   *rand.Rand
 	store *engine.Store
 	index uint64
 	given engine.OID
 
-	// Objects: other objects than sequences are changed too, which needs format 2.
+	// Objects enables commands on objects other than sequences, which require format 2.
 	Objects bool
-	// Rows: tables get rows, which needs format 4.
+	// Rows enables commands on table rows, which require format 4.
 	Rows bool
 }
 
-// New returns a generator; equal seeds give equal logs.
+// New returns a generator. The same seed always produces the same log.
 func New(seed uint64) *Generator {
 	return &Generator{rng: rand.New(rand.NewPCG(seed, seed)), store: engine.NewStore()}
 }
 
-// Store is the state after all commands so far, applied at indexes 1, 2, …
+// Store returns the state after all commands generated so far.
 func (g *Generator) Store() *engine.Store { return g.store }
 
 // Next returns the next command and applies it to Store.
 func (g *Generator) Next() engine.Command { return g.NextAt(g.index + 1) }
 
-// NextAt is Next for a log with gaps: the command is applied at an index beyond the last.
+// NextAt is like Next, but applies the command at the given index, which must be greater than the previous one. It
+// produces logs with gaps.
 func (g *Generator) NextAt(index uint64) engine.Command {
 	c := g.command()
 	g.index = index
@@ -89,7 +90,7 @@ func (g *Generator) sequences() []*engine.Sequence {
 	return list
 }
 
-// pick returns a sequence's ID, now and then one that there is not.
+// pick returns the ID of a random known sequence, or occasionally a nonexistent ID.
 func (g *Generator) pick(known []*engine.Sequence) engine.SequenceID {
 	id := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: known[g.rng.IntN(len(known))].OID}
 	if g.rng.IntN(20) == 0 {
@@ -113,7 +114,7 @@ func (g *Generator) state() sequence.State {
 	return sequence.State{LastValue: g.value(), LogCount: g.rng.Int64N(33), IsCalled: g.rng.IntN(2) == 0}
 }
 
-// value is small, anything, or at an end of int64.
+// value returns a small number, an arbitrary int64, or the minimum or maximum int64.
 func (g *Generator) value() int64 {
 	switch g.rng.IntN(4) {
 	case 0:

@@ -8,8 +8,8 @@ import (
 	"seqd/engine/acl"
 )
 
-// objectCommand changes something else than sequences: it mostly fits the state, and
-// leaves references that may not be, too.
+// objectCommand returns a command that changes databases or other catalog objects. Most are valid, but some would
+// leave dangling references.
 func (g *Generator) objectCommand() engine.Command {
 	switch g.rng.IntN(20) {
 	case 0:
@@ -27,7 +27,7 @@ func (g *Generator) objectCommand() engine.Command {
 			_ = tx.Drop(o.Key())
 			continue
 		}
-		_ = tx.Put(o) // a name may be taken
+		_ = tx.Put(o) // The name may already be taken.
 	}
 	if c := tx.Commit(); c != nil {
 		return c
@@ -40,7 +40,7 @@ func (g *Generator) oid() engine.OID {
 	return g.given
 }
 
-// database is one of those that there are.
+// database returns the OID of a random existing database.
 func (g *Generator) database() engine.OID {
 	var list []engine.OID
 	for d := range g.store.Catalog().Databases {
@@ -78,7 +78,7 @@ func (g *Generator) exact() (list []engine.ReleaseItem) {
 	return list
 }
 
-// object is a new object, or a changed one.
+// object returns a new object, or a modified copy of an existing one.
 func (g *Generator) object(tx *engine.Tx) engine.Object {
 	name := fmt.Sprintf("n%d", g.rng.IntN(12))
 	db := tx.Database()

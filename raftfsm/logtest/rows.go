@@ -7,7 +7,7 @@ import (
 	"seqd/engine"
 )
 
-// rowCommand changes the rows of some table, nil if there is no table.
+// rowCommand returns a command that changes the rows of random tables, or nil if there is nothing to change.
 func (g *Generator) rowCommand() engine.Command {
 	database := engine.OID(engine.PostgresDatabase)
 	db, _ := g.store.Catalog().DatabaseByOID(database)
@@ -21,7 +21,7 @@ func (g *Generator) rowCommand() engine.Command {
 	tx := engine.Begin(g.store.Catalog(), database, nil)
 	for range 1 + g.rng.IntN(2) {
 		table := tables[g.rng.IntN(len(tables))].OID
-		_ = tx.RelyOn(table, g.store.Contents().Rows(database, table)) // nobody else changes rows
+		_ = tx.RelyOn(table, g.store.Contents().Rows(database, table)) // Cannot fail, because there are no concurrent changes.
 		if g.rng.IntN(20) == 0 {
 			tx.Truncate(table)
 		}

@@ -10,45 +10,47 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Kinds of calls on StreamAdmin. The numbers are on the wire; bodies are JSON, for
-// these calls are rare and come from tools of other versions too.
+// Kinds of calls on StreamAdmin. The numbers are part of the wire protocol. Bodies are JSON, because these calls
+// are rare and may come from tools of other releases.
 const (
-	AdminStatus   byte = 1  // no body; Status
-	AdminRemove   byte = 2  // RemoveRequest
-	AdminTransfer byte = 3  // TransferRequest
-	AdminSnapshot byte = 4  // no body
-	AdminJoin     byte = 5  // JoinRequest; JoinReply
-	AdminSkip     byte = 6  // SkipRequest; SkipReply
-	AdminIndex    byte = 7  // no body; uint64
-	AdminBackup   byte = 8  // BackupRequest; BackupPart
-	AdminAnnounce byte = 9  // Announcement
-	AdminEnter    byte = 10 // EnterRequest; EnterReply
-	AdminTrouble  byte = 11 // no body; string
-	AdminLeave    byte = 12 // LeaveRequest
+	AdminStatus   byte = 1  // No request body; returns Status.
+	AdminRemove   byte = 2  // Takes RemoveRequest.
+	AdminTransfer byte = 3  // Takes TransferRequest.
+	AdminSnapshot byte = 4  // No request body.
+	AdminJoin     byte = 5  // Takes JoinRequest; returns JoinReply.
+	AdminSkip     byte = 6  // Takes SkipRequest; returns SkipReply.
+	AdminIndex    byte = 7  // No request body; returns a log index.
+	AdminBackup   byte = 8  // Takes BackupRequest; returns BackupPart.
+	AdminAnnounce byte = 9  // Takes Announcement.
+	AdminEnter    byte = 10 // Takes EnterRequest; returns EnterReply.
+	AdminTrouble  byte = 11 // No request body; returns a string.
+	AdminLeave    byte = 12 // Takes LeaveRequest.
 )
 
-// Status is a node's view of the cluster. Only the leader knows the others' lag.
+// Status is one node's view of the cluster. Only the leader reports the lag of other nodes. The JSON field names
+// are a stable format.
 type Status struct {
 	ClusterID  string `json:"cluster"`
-	Node       string `json:"node"`   // the node that answers
-	Life       string `json:"life"`   // of its process; "": release 0.1.0
-	Leader     string `json:"leader"` // node id; empty if there is none
+	Node       string `json:"node"`   // ID of the responding node.
+	Life       string `json:"life"`   // Random ID of the running process; empty in release 0.1.0.
+	Leader     string `json:"leader"` // The leader's node ID; empty if there is no leader.
 	LeaderAddr string `json:"leader_addr"`
 	Term       uint64 `json:"term"`
 	Applied    uint64 `json:"applied"`
 	Commit     uint64 `json:"commit"`
-	// LeaseHolder may hand out values from memory for another LeaseLeft, as far as
-	// the answering node knows.
+	// LeaseHolder is the node that holds the leader lease, and LeaseLeft is the lease's remaining time, as known to
+	// the responding node.
 	LeaseHolder string        `json:"lease_holder"`
 	LeaseLeft   time.Duration `json:"lease_left"`
 	Nodes       []NodeStatus  `json:"nodes"`
-	// Version is the newest format that the answering node knows; Format is the one that the
-	// cluster writes.
+	// Version is the newest format that the responding node supports. Format is the format that the cluster
+	// currently writes.
 	Version int `json:"version"`
 	Format  int `json:"format"`
-	// DiskFull: the answering node can't write to its log.
+	// DiskFull is true if the responding node has no space to write its Raft log.
 	DiskFull bool `json:"disk_full"`
-	// Release and Started are those of the answering process. Releases up to 0.2.0 do not tell.
+	// Release and Started are the release name and start time of the responding process. Releases up to 0.2.0 omit
+	// them.
 	Release string    `json:"release,omitempty"`
 	Started time.Time `json:"started,omitzero"`
 }
@@ -58,13 +60,14 @@ type NodeStatus struct {
 	ID      string `json:"id"`
 	Addr    string `json:"addr"`
 	Voter   bool   `json:"voter"`
-	Lag     *int64 `json:"lag"` // entries behind the leader; nil: unknown
+	Lag     *int64 `json:"lag"` // Number of entries by which the node lags the leader; nil if unknown.
 	Version int    `json:"version"`
-	// DiskFull, Release and Started are known only if Lag is.
+	// DiskFull, Release and Started are set only if Lag is not nil.
 	DiskFull bool      `json:"disk_full"`
 	Release  string    `json:"release,omitempty"`
 	Started  time.Time `json:"started,omitzero"`
-	// Heard is when a node that does not answer the leader has answered it last; zero: it never did.
+	// Heard is the last time that an unreachable node responded to the leader. It is zero if the node is reachable
+	// or has never responded.
 	Heard time.Time `json:"heard,omitzero"`
 }
 
@@ -73,75 +76,77 @@ type RemoveRequest struct {
 	ID string `json:"id"`
 }
 
-// TransferRequest names the node that shall lead; empty: any.
+// TransferRequest names the target of a leadership transfer. If To is empty, the leader picks one.
 type TransferRequest struct {
 	To string `json:"to"`
 }
 
-// SkipRequest says how far to set every sequence ahead; nil: as far as seems safe.
+// SkipRequest specifies by how many values to advance every sequence. If Steps is nil, the leader derives a default
+// from the largest reservation.
 type SkipRequest struct {
 	Steps *uint64 `json:"steps"`
 }
 
-// SkipReply is what was done.
+// SkipReply is the result of a SkipRequest.
 type SkipReply struct {
 	Steps     uint64   `json:"steps"`
 	Sequences int      `json:"sequences"`
-	AtLimit   []string `json:"at_limit"` // some of those that have no values left
+	AtLimit   []string `json:"at_limit"` // Names of some of the exhausted sequences; AtLimits is their total number.
 	AtLimits  int      `json:"at_limits"`
 }
 
-// BackupRequest asks for the next part of a backup that was begun, or begins one.
+// BackupRequest starts a backup, or requests the next part of a backup in progress.
 type BackupRequest struct {
-	Token uint64 `json:"token"` // 0: begin
+	Token uint64 `json:"token"` // Token from the previous part; 0 starts a new backup.
 }
 
-// BackupPart is a part of a backup's bytes.
+// BackupPart is one chunk of a backup file.
 type BackupPart struct {
-	Token uint64 `json:"token"` // to ask for the next part with; 0: this was the last
+	Token uint64 `json:"token"` // Token for requesting the next part; 0 if this is the last part.
 	Data  []byte `json:"data"`
 }
 
-// Announcement is sent by a member whose address or version is not what the cluster knows.
+// Announcement reports a member's current address and version, when they differ from those that the cluster has
+// recorded.
 type Announcement struct {
 	ID      string `json:"id"`
-	Addr    string `json:"addr"` // advertised
+	Addr    string `json:"addr"` // The advertised cluster address.
 	Version int    `json:"version"`
 }
 
-// EnterRequest asks a node that is alone to join the cluster of another.
+// EnterRequest asks a standalone node to join another node's cluster.
 type EnterRequest struct {
-	Addr     string `json:"addr"` // of the other
+	Addr     string `json:"addr"` // Address of a node in the cluster to join.
 	NonVoter bool   `json:"non_voter"`
 }
 
-// EnterReply says who is about to join what.
+// EnterReply identifies the node that is about to join and the cluster that it will join.
 type EnterReply struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
 }
 
-// LeaveRequest names a node that is about to stop, and stays a member.
+// LeaveRequest names a node that is about to shut down but remains a member.
 type LeaveRequest struct {
 	ID string `json:"id"`
 }
 
-// JoinRequest is what a new node tells about itself.
+// JoinRequest describes a node that wants to join the cluster.
 type JoinRequest struct {
 	ID       string `json:"id"`
-	Addr     string `json:"addr"` // advertised
+	Addr     string `json:"addr"` // The advertised cluster address.
 	Version  int    `json:"version"`
-	NonVoter bool   `json:"non_voter"` // never to be made a voter
+	NonVoter bool   `json:"non_voter"` // Never promote the node to voter.
 }
 
-// JoinReply tells a new node what it has to know.
+// JoinReply gives a new node the cluster's ID and members.
 type JoinReply struct {
 	ClusterID string       `json:"cluster"`
 	Nodes     []NodeStatus `json:"nodes"`
 }
 
-// Admin is what a node can be asked. Where only the leader can do it, another node
-// returns *NotLeader.
+// Admin is the administrative interface of a node. If an operation requires the leader, other nodes return
+// *NotLeader.
 type Admin interface {
 	Status(ctx context.Context) (Status, error)
 	Remove(ctx context.Context, id string) error
@@ -153,13 +158,15 @@ type Admin interface {
 	Backup(ctx context.Context, r BackupRequest) (BackupPart, error)
 	Announce(ctx context.Context, a Announcement) error
 	Enter(ctx context.Context, r EnterRequest) (EnterReply, error)
-	// Trouble returns why the node gets nothing done, "" if it works.
+	// UnavailableReason returns the reason why the node cannot serve clients, or "" if it is healthy.
 	Trouble(ctx context.Context) (string, error)
-	// Leave asks the leader to let a node stop. It returns nil when no value is lost by that.
+	// Leave asks the leader for permission to stop a node. It returns nil once stopping the node will not cause
+	// values to be skipped.
 	Leave(ctx context.Context, id string) error
 }
 
-// NotLeader says who leads, as far as is known.
+// NotLeader is the error returned by a node that is not the leader. LeaderAddr is the leader's cluster address, or
+// empty if it is unknown.
 type NotLeader struct{ LeaderAddr string }
 
 func (e *NotLeader) Error() string {
@@ -175,7 +182,7 @@ type answer struct {
 	Result    json.RawMessage `json:"result,omitempty"`
 }
 
-// AdminHandler answers calls on StreamAdmin by asking the node.
+// AdminHandler returns a Handler for StreamAdmin that dispatches calls to a.
 func AdminHandler(a Admin) Handler {
 	return func(ctx context.Context, _ Identity, kind byte, body []byte) ([]byte, error) {
 		result, err := administer(ctx, a, kind, body)
@@ -263,20 +270,19 @@ func decode(body []byte, into any) error {
 	return nil
 }
 
-// AdminClient asks a cluster through any of its nodes. What only the leader can do it asks of the
+// AdminClient sends administrative requests to a cluster through any of its nodes. It follows redirects to the
 // leader.
 type AdminClient struct {
 	t    *Transport
 	addr string
 }
 
-// Admin returns a client that begins at the node at addr.
+// Admin returns a client that first contacts the node at addr.
 func (t *Transport) Admin(addr string) *AdminClient { return &AdminClient{t, addr} }
 
 var _ Admin = (*AdminClient)(nil)
 
-// Status returns the leader's view, or that of the node asked if the leader can't
-// be reached.
+// Status returns the leader's view of the cluster, or the contacted node's view if the leader is unreachable.
 func (c *AdminClient) Status(ctx context.Context) (Status, error) {
 	var own Status
 	if err := c.call(ctx, AdminStatus, nil, &own); err != nil {
@@ -292,7 +298,7 @@ func (c *AdminClient) Status(ctx context.Context) (Status, error) {
 	return own, nil
 }
 
-// StatusHere returns the view of the node asked.
+// StatusHere returns the contacted node's own view of the cluster.
 func (c *AdminClient) StatusHere(ctx context.Context) (Status, error) {
 	var own Status
 	err := c.call(ctx, AdminStatus, nil, &own)
@@ -304,64 +310,65 @@ func (c *AdminClient) Remove(ctx context.Context, id string) error {
 	return c.call(ctx, AdminRemove, RemoveRequest{id}, nil)
 }
 
-// Transfer hands the leadership to a node, or to any if to is empty.
+// Transfer transfers leadership to the named node. If to is empty, the leader picks one.
 func (c *AdminClient) Transfer(ctx context.Context, to string) error {
 	return c.call(ctx, AdminTransfer, TransferRequest{to}, nil)
 }
 
-// Snapshot has the node at the client's address take a snapshot.
+// Snapshot makes the contacted node take a snapshot.
 func (c *AdminClient) Snapshot(ctx context.Context) error {
 	return c.call(ctx, AdminSnapshot, nil, nil)
 }
 
-// Join asks the leader to take a node in.
+// Join asks the leader to add a node to the cluster.
 func (c *AdminClient) Join(ctx context.Context, r JoinRequest) (reply JoinReply, err error) {
 	err = c.call(ctx, AdminJoin, r, &reply)
 	return reply, err
 }
 
-// Skip sets every sequence ahead.
+// Skip advances every sequence.
 func (c *AdminClient) Skip(ctx context.Context, r SkipRequest) (reply SkipReply, err error) {
 	err = c.call(ctx, AdminSkip, r, &reply)
 	return reply, err
 }
 
-// Index returns the index of the last log entry that the leader has applied. Everything that was
-// acknowledged before the call is at that entry or before it.
+// Index returns the index of the last log entry that the leader has applied. Every change acknowledged before the
+// call is at or below that index.
 func (c *AdminClient) Index(ctx context.Context) (index uint64, err error) {
 	err = c.call(ctx, AdminIndex, nil, &index)
 	return index, err
 }
 
-// Backup asks the node at the client's address for a part of a backup.
+// Backup requests one part of a backup from the contacted node.
 func (c *AdminClient) Backup(ctx context.Context, r BackupRequest) (part BackupPart, err error) {
 	err = c.call(ctx, AdminBackup, r, &part)
 	return part, err
 }
 
-// Announce tells the leader about a member.
+// Announce sends a member's address and version to the leader.
 func (c *AdminClient) Announce(ctx context.Context, a Announcement) error {
 	return c.call(ctx, AdminAnnounce, a, nil)
 }
 
-// Enter has the node at the client's address join the cluster of another.
+// Enter tells the contacted node to join another node's cluster.
 func (c *AdminClient) Enter(ctx context.Context, r EnterRequest) (reply EnterReply, err error) {
 	err = c.call(ctx, AdminEnter, r, &reply)
 	return reply, err
 }
 
-// Trouble asks the node at the client's address why it gets nothing done.
+// UnavailableReason asks the contacted node why it cannot serve clients. The result is empty if the node is
+// healthy.
 func (c *AdminClient) Trouble(ctx context.Context) (why string, err error) {
 	err = c.call(ctx, AdminTrouble, nil, &why)
 	return why, err
 }
 
-// Leave asks the leader to let a node stop.
+// Leave asks the leader for permission to stop a node.
 func (c *AdminClient) Leave(ctx context.Context, id string) error {
 	return c.call(ctx, AdminLeave, LeaveRequest{id}, nil)
 }
 
-// redirectsMax is how often a call is sent on to another leader.
+// redirectsMax is the maximum number of redirects that a call follows.
 const redirectsMax = 3
 
 func (c *AdminClient) call(ctx context.Context, kind byte, request, result any) error {

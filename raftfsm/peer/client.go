@@ -10,33 +10,33 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// bulkBody is the longest request that shares the connection with all others.
+// bulkBody is the maximum size in bytes of a request on the shared connection. Larger requests use a separate
+// connection.
 const bulkBody = 64 << 10
 
-// Client calls one peer over one connection, which all callers share. It dials when the connection
-// is first needed, and again after it broke. Long requests have a connection of their own, so that
-// short ones don't wait behind them.
+// Client makes calls to one peer, multiplexed over a single connection. It dials on first use, and again after the
+// connection breaks. Large requests use a second connection, so that they do not delay small ones.
 type Client struct {
 	t      *Transport
 	addr   string
 	stream StreamType
-	bulk   bool // this client is the one for long requests
+	bulk   bool // This is the client for large requests.
 
 	mu      sync.Mutex
 	conn    *clientConn
-	attempt *attempt // under way, or nil
+	attempt *attempt // The dial in progress, or nil.
 }
 
-// attempt is one attempt to dial. All who need the connection wait for the same one.
+// attempt is a dial in progress. All callers that need the connection wait for the same attempt.
 type attempt struct {
 	done chan struct{}
 	conn *clientConn
 	err  error
 }
 
-// Call asks the peer's handler, and waits for the answer for as long as ctx allows. The error is
-// the handler's own as *sqlstate.Error, or it is ErrNotSent or ErrLost. When ctx ends, Call takes
-// the request back if it is still queued. Otherwise it makes the handler's ctx end.
+// Call invokes the peer's handler and waits for the reply until ctx is done. An error from the handler is returned
+// as *sqlstate.Error. A transport error wraps either ErrNotSent or ErrLost. When ctx is done, Call retracts the
+// request if it is still queued, and otherwise cancels the handler's context.
 func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody).
@@ -55,13 +55,13 @@ func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, erro
 		}
 		reply, err := conn.call(ctx, kind, body)
 		if err == errStale {
-			continue // the connection broke before the call was queued: dial again
+			continue // The connection broke before the call was queued, so dial again.
 		}
 		return reply, err
 	}
 }
 
-// connection returns the open connection, or waits for one to be dialled.
+// connection returns the open connection, dialing a new one if necessary.
 func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 	c.mu.Lock()
 	if c.conn != nil && !c.conn.isBroken() {
@@ -104,22 +104,22 @@ func (c *Client) dial(a *attempt) {
 	close(a.done)
 }
 
-// clientConn is one connection as the caller sees it.
+// clientConn is the calling side of a connection.
 type clientConn struct {
 	*link
-	lastID uint64           // guarded by link.mu, as calls is
-	calls  map[uint64]*call // the calls that wait for a reply, by ID
-	free   sync.Pool        // of *call
+	lastID uint64           // lastID and calls are guarded by link.mu.
+	calls  map[uint64]*call // Calls that are waiting for a reply, by ID.
+	free   sync.Pool        // Pool of *call.
 }
 
 type call struct {
-	done  chan struct{} // gets a value when reply and err are set
-	place uint64        // where its frame begins in the stream, see link.put
+	done  chan struct{} // Receives a value when reply and err are set.
+	place uint64        // Offset of the call's frame in the stream; see link.put.
 	reply []byte
 	err   error
 }
 
-// errStale: the connection was broken before the call was queued.
+// errStale means that the connection broke before the call was queued.
 var errStale = errors.New("stale connection")
 
 func newClientConn(conn net.Conn) *clientConn {
@@ -160,7 +160,7 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 		if err := c.giveUp(id, k, ctx.Err()); err != nil {
 			return nil, err
 		}
-		<-k.done // it was answered at that moment
+		<-k.done // The reply arrived just as ctx was done.
 	}
 	reply, err := k.reply, k.err
 	k.reply, k.err = nil, nil
@@ -168,7 +168,8 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	return reply, err
 }
 
-// giveUp ends a call whose ctx ended. nil means that it was answered meanwhile.
+// abandon cancels a call whose context is done, and returns the call's error. It returns nil if the reply has
+// already arrived.
 func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
 	c.mu.Lock()
 	if c.calls[id] != k {
@@ -178,7 +179,7 @@ func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
 	delete(c.calls, id)
 	back := c.takeBack(k.place)
 	if !back {
-		// This frame may exceed the queue's limit: it is small, and must not wait.
+		// Ignore the queue limit, because the frame is small and must not block.
 		c.put(frameCancel, 0, id, nil)
 	}
 	c.mu.Unlock()
@@ -190,7 +191,7 @@ func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
 	return lost(cause)
 }
 
-// run reads replies until the connection breaks, and then fails what waits.
+// run reads replies until the connection breaks, and then fails all pending calls.
 func (c *clientConn) run() {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.fail(c.write()) })
@@ -238,7 +239,7 @@ func (c *clientConn) read() error {
 			delete(c.calls, f.id)
 		}
 		c.mu.Unlock()
-		if k != nil { // else the caller has given up
+		if k != nil { // k is nil if the caller has abandoned the call.
 			k.reply, k.err = f.body, failed
 			k.done <- struct{}{}
 		}

@@ -8,40 +8,36 @@ import (
 	"time"
 )
 
-// A long message on a slow link may take as long as it needs: only the time without progress has a
-// limit. It is written in pieces, and never more of it is on its way than the link carries in a
-// moment.
+// This file implements flow control for large messages. On a slow link, a large message may take any amount of
+// time, as long as it keeps making progress. It is written in chunks, and the amount of data in flight is limited.
 //
-// Heartbeats, votes and requests for values go to the same node over connections of their own, but
-// share the link. Behind a whole message they would wait so long that the cluster would lose its
-// leader.
+// Heartbeats, votes and requests for values use separate connections but share the same network link. If they were
+// queued behind an entire large message, the cluster would lose its leader.
 
 const (
-	// pieceSize is how much of a message is written at a time. Shorter messages are written at
-	// once.
+	// writeChunkSize is the number of bytes written at a time. Smaller messages bypass flow control.
 	pieceSize = 32 << 10
-	// queueMost is how long anything waits behind a long message.
+	// maxQueueDelay is the longest that a large message should delay other traffic on the link.
 	queueMost = 100 * time.Millisecond
-	// windowLeast is how much of a message may be on its way at least, also before the link's rate
-	// is known.
+	// minWindow is the number of bytes that may always be in flight, even before the link's bandwidth is known.
 	windowLeast = 64 << 10
-	// slowestLink is the lowest rate of a link that is supported, in bytes a second. Something
-	// between two nodes may take a message in at once, and pass it on that slowly.
+	// slowestLink is the lowest supported bandwidth, in bytes per second. A proxy between two nodes may accept a
+	// message immediately and then forward it at this rate.
 	slowestLink = 64 << 10
-	// flowLook is the time between two looks at what is on its way.
+	// flowPoll is the interval at which the amount of data in flight is polled.
 	flowLook = 2 * time.Millisecond
 )
 
-// Allowance returns for how long a message of that many bytes may be on its way without a sign of
-// progress.
+// MaxTransitTime returns how long a message of the given size takes on the slowest supported link. The sender may
+// see no progress for that long.
 func Allowance(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / slowestLink
 }
 
-// flow writes long messages to a connection.
+// flow writes large messages to a connection with flow control.
 type flow struct {
 	conn net.Conn
-	raw  syscall.RawConn // the socket; nil: its state is not available
+	raw  syscall.RawConn // The underlying socket; nil if it cannot be inspected.
 }
 
 func newFlow(conn net.Conn) flow {
@@ -53,17 +49,17 @@ func newFlow(conn net.Conn) flow {
 		conn = t.NetConn()
 	}
 	if s, ok := conn.(syscall.Conn); ok {
-		f.raw, _ = s.SyscallConn() // an error leaves nil, which is allowed
+		f.raw, _ = s.SyscallConn() // On error, raw stays nil, which is allowed.
 	}
 	return f
 }
 
-// write writes b. It gives up when nothing has moved for patience (0: never). It calls moved at
-// each sign of progress, with the number of bytes written since the last.
+// write writes b in chunks. It fails if there is no progress for the duration of timeout; 0 means no timeout. On
+// each sign of progress it calls moved with the number of bytes written since the previous call.
 func (f flow) write(b []byte, patience time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
 		if patience > 0 {
-			_ = f.conn.SetWriteDeadline(time.Now().Add(patience)) // the write tells what is wrong
+			_ = f.conn.SetWriteDeadline(time.Now().Add(patience)) // Write reports any problem with the connection.
 		}
 		written, err := f.conn.Write(b[:min(len(b), pieceSize)])
 		n += written
@@ -81,7 +77,7 @@ func (f flow) write(b []byte, patience time.Duration, moved func(bytes int)) (n 
 	return n, nil
 }
 
-// settle waits until no more is on its way than the link carries in a moment.
+// awaitWindow waits until the data in flight fits in the window.
 func (f flow) settle(patience time.Duration, moved func(int)) error {
 	least, at := -1, time.Now()
 	for {
@@ -100,8 +96,8 @@ func (f flow) settle(patience time.Duration, moved func(int)) error {
 	}
 }
 
-// window returns how many bytes may be on their way, on a link that carries rate bytes a second
-// and has a round-trip time of trip.
+// window returns the number of bytes that may be in flight on a link with the given rate, in bytes per second, and
+// round-trip time.
 func window(rate uint64, trip time.Duration) int {
 	span := uint64((trip + queueMost) / time.Microsecond)
 	return int(max(windowLeast, min(rate, 1<<32)*span/1e6))

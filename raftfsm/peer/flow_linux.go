@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// underWay returns how many bytes the other side has not confirmed yet, and how many there may be.
+// inFlight returns the number of bytes that the peer has not acknowledged yet, and the window that limits them. ok
+// is false if the socket cannot be inspected.
 func (f flow) underWay() (waiting, most int, ok bool) {
 	if f.raw == nil {
 		return 0, 0, false

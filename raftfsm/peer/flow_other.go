@@ -2,5 +2,5 @@
 
 package peer
 
-// underWay is not known here: what the socket takes is on its way.
+// inFlight is unsupported on this platform, so only the socket's send buffer limits the data in flight.
 func (f flow) underWay() (waiting, most int, ok bool) { return 0, 0, false }

@@ -8,22 +8,22 @@ import (
 	"io"
 )
 
-// A frame is len[4] type[1] kind[1] id[8] and len bytes of body.
+// headerSize is the size of a frame header: len[4] type[1] kind[1] id[8]. A body of len bytes follows it.
 const headerSize = 14
 
 type frameType byte
 
 const (
-	frameCall   frameType = 1 // kind and id from the caller
-	frameCancel frameType = 2 // the caller of id has given up
+	frameCall   frameType = 1 // A request. The caller chooses kind and id.
+	frameCancel frameType = 2 // The caller has abandoned call id.
 	frameReply  frameType = 3
-	frameError  frameType = 4 // the body is an encoded sqlstate.Error
+	frameError  frameType = 4 // The body is an encoded sqlstate.Error.
 	framePing   frameType = 5
 	framePong   frameType = 6
-	frameVoid   frameType = 7 // the caller took it back before it was sent: to be ignored
+	frameVoid   frameType = 7 // A call that was retracted while queued. The receiver ignores it.
 )
 
-// typeOffset is where a frame's type lies. takeBack changes the type of a queued frame.
+// typeOffset is the offset of the type in a frame header. retract overwrites the type of a queued frame.
 const typeOffset = 4
 
 var errFrame = errors.New("malformed frame")
@@ -42,16 +42,16 @@ func appendFrame(b []byte, typ frameType, kind byte, id uint64, body []byte) []b
 	return append(b, body...)
 }
 
-// Small bodies are cut from a larger chunk, so that a call costs no allocation. Whoever keeps such
-// a body keeps the whole chunk in memory.
+// Small bodies are sliced from a shared chunk, to avoid an allocation per call. Retaining such a body keeps the
+// whole chunk in memory.
 const (
 	chunkSize = 4096
 	smallBody = 512
-	// growStep is how much memory is allocated for a body of which nothing has arrived yet.
+	// growStep is the initial size of the buffer for a large body.
 	growStep = 64 << 10
 )
 
-// frameReader reads frames. It never writes to a body that it has returned.
+// frameReader reads frames. It never modifies a body after returning it.
 type frameReader struct {
 	r     *bufio.Reader
 	chunk []byte
@@ -77,7 +77,7 @@ func (f *frameReader) next() (fr frame, err error) {
 	if fr.typ < frameCall || fr.typ > frameVoid {
 		return fr, fmt.Errorf("%w: type %d", errFrame, byte(fr.typ))
 	}
-	_, _ = f.r.Discard(headerSize) // it is buffered
+	_, _ = f.r.Discard(headerSize) // Cannot fail, because the header is buffered.
 	fr.body, err = f.body(int(n))
 	return fr, err
 }
@@ -94,7 +94,7 @@ func (f *frameReader) body(n int) ([]byte, error) {
 		f.chunk = f.chunk[n:]
 		return b, fill(f.r, b)
 	}
-	// The length alone proves nothing, so memory is allocated as the body arrives.
+	// The length in the header is not trusted, so the buffer grows as the body arrives.
 	b := make([]byte, min(n, growStep))
 	for read := 0; ; {
 		if err := fill(f.r, b[read:]); err != nil {

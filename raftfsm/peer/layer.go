@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// RaftLayer returns raft's view of the port, for raft.NewNetworkTransport. Raft connections are
-// refused before the first call. Closing the layer ends all raft connections, and no others.
+// RaftLayer returns the stream layer for raft.NewNetworkTransport. Incoming Raft connections are refused until
+// RaftLayer is first called. Closing the layer closes only the Raft connections.
 func (t *Transport) RaftLayer() raft.StreamLayer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -27,32 +27,31 @@ type raftLayer struct {
 	accepted chan net.Conn
 	closed   chan struct{}
 
-	sending atomic.Int64 // see Sending
+	sending atomic.Int64 // The result of SendingUntil, in Unix nanoseconds.
 	spares  spares
 
 	mu    sync.Mutex
 	done  bool
-	conns map[*raftConn]struct{} // to close them: raft forgets accepted connections when it stops
+	conns map[*raftConn]struct{} // Tracked for Close, because raft does not close accepted connections when it stops.
 }
 
 type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	flow  flow
-	// These two are about the message under way: for how long raft is ready to wait for its answer
-	// (0: for ever), and how many of its bytes are written. Only one goroutine at a time uses a
-	// connection.
+	// timeout and sent describe the current message: how long raft is willing to wait for the response (0 means
+	// forever), and how many bytes have been written. They need no lock, because only one goroutine uses a
+	// connection at a time.
 	patience time.Duration
 	sent     int
 }
 
-// stillMost is how long a message that is being written may make no progress at all. raft would
-// allow many times that for a snapshot, because it counts the time in which the other side
-// restores it.
+// maxStall is the longest that writing a message may make no progress. raft's own timeout for a snapshot is many
+// times longer, because it includes the time that the receiver needs to restore it.
 const stillMost = 10 * time.Second
 
-// SetDeadline implements net.Conn. raft sets one deadline for a message and its answer, however
-// long they are. Here the time begins anew with every piece that gets through.
+// SetDeadline implements net.Conn. raft sets a single deadline for a request and its response, regardless of their
+// size. raftConn instead restarts the timeout after each chunk that is written.
 func (c *raftConn) SetDeadline(t time.Time) error {
 	c.patience, c.sent = 0, 0
 	if !t.IsZero() {
@@ -74,16 +73,16 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// moved notes progress with a long message. The first bytes prove nothing, since the socket takes
-// them at once.
+// moved records the progress of a large message. The first bytes are ignored, because the socket buffer accepts
+// them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
 	if c.sent += bytes; c.sent > 2*windowLeast {
 		c.layer.sending.Store(time.Now().Add(min(c.patience, stillMost) + Allowance(c.sent)).UnixNano())
 	}
 }
 
-// Sending returns the time until which a long message of raft may still be on its way. It moves on
-// while the message makes progress. A leader does not count that time as trouble.
+// SendingUntil returns the time until which a large Raft message may still be in transit. The time advances while
+// the message makes progress. Until then, the leader does not treat a lack of commits as a failure.
 func (t *Transport) Sending() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,8 +99,8 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read implements net.Conn. It reports a connection that this side has closed as ended regularly.
-// raft would log anything else as an error.
+// Read implements net.Conn. It returns io.EOF if the connection was closed locally, because raft logs every other
+// error.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if errors.Is(err, net.ErrClosed) {
@@ -123,7 +122,7 @@ func (l *raftLayer) keep(conn net.Conn) (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// deliver hands an accepted connection to raft.
+// deliver passes an accepted connection to raft.
 func (l *raftLayer) deliver(conn net.Conn) {
 	c, err := l.keep(conn)
 	if err != nil {

@@ -9,34 +9,33 @@ import (
 	"time"
 )
 
-// link is a connection that carries frames. The caller's and the answering side both use it. One
-// goroutine writes. In one write it sends everything that was queued while the write before was
-// under way.
+// link is a connection that carries frames. Both the client and the server side use it. Only one goroutine writes
+// at a time, and each write sends all the frames that were queued during the previous one.
 type link struct {
 	conn net.Conn
 	flow flow
-	wake chan struct{} // the writer has something to do
-	gone chan struct{} // closed when broken
+	wake chan struct{} // Signals the writer goroutine that there is work.
+	gone chan struct{} // Closed when the link breaks.
 
 	mu     sync.Mutex
-	out    []byte // waiting to be written
+	out    []byte // Frames waiting to be written.
 	spare  []byte
-	taken  uint64        // how many bytes the writer has ever taken from out: these may have been sent
-	space  chan struct{} // closed when out is taken; nil if nobody waits for it
+	taken  uint64        // Total bytes taken from out for writing. Frames below this offset may have been sent.
+	space  chan struct{} // Closed when out is emptied; nil if no goroutine is waiting.
 	broken error
-	busy   bool // somebody writes
-	last   bool // nothing more will be queued: the writer breaks the link when it is done
+	busy   bool // A write is in progress.
+	last   bool // No more frames will be queued, so the link closes once out is written.
 
-	heard atomic.Bool               // something came since the last look
-	ends  atomic.Pointer[time.Time] // when drain gives up in any case; nil: it has not been called
+	heard atomic.Bool               // The peer has shown activity since the last heartbeat check.
+	ends  atomic.Pointer[time.Time] // Hard deadline of drain; nil until drain is called.
 }
 
 func newLink(conn net.Conn) *link {
 	return &link{conn: conn, flow: newFlow(conn), wake: make(chan struct{}, 1), gone: make(chan struct{})}
 }
 
-// reserve waits until there is room in the queue. It returns nil with mu held, or an error with mu
-// not held. If done is closed it stops waiting.
+// reserve waits until the queue has room, or until done is closed. On success it returns with mu held. On error, mu
+// is not held.
 func (l *link) reserve(done <-chan struct{}) error {
 	for {
 		l.mu.Lock()
@@ -63,14 +62,14 @@ func (l *link) reserve(done <-chan struct{}) error {
 
 var errGivenUp = errors.New("given up")
 
-// put queues a frame and returns its place in the stream. mu must be held.
+// put queues a frame and returns its offset in the stream. The caller must hold mu.
 func (l *link) put(typ frameType, kind byte, id uint64, body []byte) (place uint64) {
 	place = l.taken + uint64(len(l.out))
 	l.out = appendFrame(l.out, typ, kind, id, body)
 	return place
 }
 
-// ring wakes the writer. Call it after put.
+// wakeWriter wakes the writer goroutine. It must be called after put.
 func (l *link) ring() {
 	select {
 	case l.wake <- struct{}{}:
@@ -78,7 +77,8 @@ func (l *link) ring() {
 	}
 }
 
-// takeBack makes a queued frame void. It returns false if the writer has taken the frame already.
+// retract marks a queued frame so that the receiver ignores it. It returns false if the writer has already taken
+// the frame. The caller must hold mu.
 func (l *link) takeBack(place uint64) bool {
 	if place < l.taken {
 		return false
@@ -87,7 +87,7 @@ func (l *link) takeBack(place uint64) bool {
 	return true
 }
 
-// send queues a frame to which no reply is expected.
+// send queues a frame that expects no reply.
 func (l *link) send(typ frameType, kind byte, id uint64, body []byte) error {
 	if err := l.reserve(nil); err != nil {
 		return err
@@ -98,8 +98,8 @@ func (l *link) send(typ frameType, kind byte, id uint64, body []byte) error {
 	return nil
 }
 
-// write is the writer's loop. It returns when the link is broken or when it can't write. The
-// caller then breaks the link.
+// write is the loop of the writer goroutine. It returns when the link is broken or drained, or when a write fails.
+// The caller must then call fail.
 func (l *link) write() error {
 	for {
 		out, last := l.take()
@@ -109,7 +109,7 @@ func (l *link) write() error {
 			}
 			select {
 			case <-l.wake:
-				// Other goroutines that are about to queue a frame go first, which saves a write.
+				// Yield so that other goroutines can add their frames to the same write.
 				runtime.Gosched()
 				continue
 			case <-l.gone:
@@ -124,8 +124,8 @@ func (l *link) write() error {
 	}
 }
 
-// transmit writes to the connection. Progress with a long message counts as a sign of life from
-// the other side, because its answers to pings may have to wait for the end of the message.
+// transmit writes out to the connection. Progress on a large message counts as activity of the peer, because pings
+// are queued behind the message and cannot be answered until it ends.
 func (l *link) transmit(out []byte) error {
 	if len(out) <= pieceSize {
 		_, err := l.conn.Write(out)
@@ -140,7 +140,7 @@ func (l *link) transmit(out []byte) error {
 	return err
 }
 
-// Read implements io.Reader. Every byte is a sign of life, also in the middle of a frame.
+// Read implements io.Reader. Any received byte counts as activity of the peer, even in the middle of a frame.
 func (l *link) Read(b []byte) (int, error) {
 	n, err := l.conn.Read(b)
 	if n > 0 {
@@ -149,8 +149,8 @@ func (l *link) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// writeNow writes what is queued in the caller's goroutine. If another goroutine is writing, that
-// one will write this, too.
+// writeNow writes the queued frames on the calling goroutine. If a write is already in progress, the frames are
+// sent after it instead.
 func (l *link) writeNow() {
 	out, _ := l.take()
 	if out == nil {
@@ -164,7 +164,7 @@ func (l *link) writeNow() {
 	}
 }
 
-// wrote must follow every take, after the write. It tells whether the writer has something to do.
+// wrote must be called after writing the result of take. It reports whether the writer goroutine has more work.
 func (l *link) wrote() (more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,16 +172,16 @@ func (l *link) wrote() (more bool) {
 	return len(l.out) > 0 || l.last
 }
 
-// keepBuffer is the largest buffer that is kept to be used again.
+// keepBuffer is the maximum size of a write buffer that is kept for reuse.
 const keepBuffer = 1 << 20
 
-// take returns what is to be written, or nil if there is nothing, or if another goroutine is
-// writing. last means that nothing will ever be queued again.
+// take removes and returns the queued frames. It returns nil if the queue is empty or another goroutine is writing.
+// last is true if no more frames will be queued.
 func (l *link) take() (_ []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.busy {
-		return nil, false // whoever writes wakes the writer after it
+		return nil, false // The current writer wakes the writer goroutine when it is done.
 	}
 	if len(l.out) == 0 || l.broken != nil {
 		return nil, l.last
@@ -192,7 +192,7 @@ func (l *link) take() (_ []byte, last bool) {
 	l.out = l.spare[:0]
 	l.spare = nil
 	if cap(out) <= keepBuffer {
-		l.spare = out // not written to before the next take, which follows this write
+		l.spare = out // Safe: the buffer is not reused until the next take, which follows this write.
 	}
 	if l.space != nil {
 		close(l.space)
@@ -201,8 +201,8 @@ func (l *link) take() (_ []byte, last bool) {
 	return out, l.last
 }
 
-// drain waits until everything queued is written, and breaks the link. It gives up when nothing has
-// moved for drainLimit, and after drainMost in any case.
+// drain waits until all queued frames are written and the link is closed. It gives up after drainIdleLimit without
+// progress, or after drainTotalLimit.
 func (l *link) drain() {
 	end := time.Now().Add(drainMost)
 	l.ends.Store(&end)
@@ -214,7 +214,8 @@ func (l *link) drain() {
 	<-l.gone
 }
 
-// hurry gives the writer drainLimit from now. It is called again whenever a long message gets on.
+// extendDrain sets the write deadline to drainIdleLimit from now, but not past the hard deadline. It is called
+// again whenever a large message makes progress.
 func (l *link) hurry() {
 	until := time.Now().Add(drainLimit)
 	if end := *l.ends.Load(); until.After(end) {
@@ -223,8 +224,8 @@ func (l *link) hurry() {
 	_ = l.conn.SetWriteDeadline(until)
 }
 
-// fail breaks the link. Only the first reason is kept. It returns whether this call has broken the
-// link.
+// fail breaks the link and closes the connection. Only the first error is kept. It reports whether this call was
+// the first.
 func (l *link) fail(err error) bool {
 	l.mu.Lock()
 	first := l.broken == nil
@@ -247,9 +248,9 @@ func (l *link) err() error {
 
 var errSilent = errors.New("no sign of life from the peer")
 
-// watch breaks the link when nothing was heard for dead. It looks every so often. The calling side
-// also pings each time, because handlers may take long to reply, and callers may have nothing to
-// call.
+// heartbeat checks for activity at the interval every, and breaks the link if the peer has been silent for the
+// duration dead. The client side also sends a ping at each check, because a healthy connection is otherwise silent
+// while it is idle or a handler is slow.
 func (l *link) watch(every, dead time.Duration, ping bool) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

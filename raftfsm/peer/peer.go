@@ -1,12 +1,10 @@
-// Package peer is the cluster port: one listener on which the nodes of a cluster
-// talk to each other, and to nobody else. Raft's own traffic, calls between nodes
-// and the administrator's commands share it, told apart by the first bytes of each
-// connection (the preface), which also keep strangers out.
+// Package peer implements the cluster port, the single listener on which the nodes of a cluster communicate. Raft
+// traffic, RPCs between nodes, and administrative commands share the port. Each connection starts with a handshake,
+// the preface, which selects the type of traffic and lets the port refuse nodes of other clusters.
 //
-// Calls use a framing of their own: a connection carries any number of them at a
-// time, and whatever waits to be sent leaves in one write. A call that fails says
-// whether the peer can have seen it (ErrLost) or not (ErrNotSent): sequences stay
-// correct only if the two are never mixed up.
+// RPCs use a custom framing. A connection multiplexes any number of concurrent calls, and queued frames are batched
+// into one write. A failed call reports whether the peer may have received it (ErrLost) or certainly has not
+// (ErrNotSent). The correctness of sequences depends on this distinction.
 package peer
 
 import (
@@ -20,56 +18,54 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// Identity is what a node says of itself in the preface.
+// Identity identifies one side of a connection in the preface.
 type Identity struct {
-	ClusterID string // empty before the node has joined a cluster
-	NodeID    string // empty for a command-line tool
+	ClusterID string // Empty until the node has joined a cluster.
+	NodeID    string // Empty for a command-line tool.
 }
 
-// Config is what a Transport has to know.
+// Config configures a Transport.
 type Config struct {
 	// Listen is the host:port to listen on.
 	Listen string
-	// Advertise is the host:port under which others reach the node; empty: the
-	// address listened on.
+	// Advertise is the host:port at which other nodes reach this node. It defaults to the listen address.
 	Advertise string
-	// TLS has this node's certificate, RootCAs to check other nodes as servers, and ClientCAs to
-	// check them as clients. Both sides must show a certificate. nil: no encryption, which is
-	// allowed on loopback addresses only.
+	// TLS must contain this node's certificate, RootCAs to verify servers, and ClientCAs to verify clients.
+	// Authentication is mutual. If TLS is nil, traffic is unencrypted, which is allowed only on loopback addresses.
 	TLS *tls.Config
-	// Identity is called at every handshake, since the node's identity changes when it joins a
-	// cluster.
+	// Identity returns this node's identity. It is called for every handshake, because the identity changes when
+	// the node joins a cluster.
 	Identity func() Identity
-	// NodeAt, if set, returns the ID of the node that should answer at an address, or "". The
-	// Transport refuses a raft connection to any other node. raft counts votes by the address that
-	// it dialled, so a node behind two addresses could vote twice.
+	// NodeAt, if set, returns the ID of the node expected at an address, or "" if there is none. The Transport
+	// refuses a Raft connection if a different node responds. raft counts votes by the address that it dialed, so a
+	// node reachable at two members' addresses could otherwise vote twice.
 	NodeAt func(addr string) string
-	Logger *slog.Logger // nil: none
-	// TurnedAway is called each time that another user of this machine was refused; nil: the
-	// refusal is logged.
+	Logger *slog.Logger // If nil, nothing is logged.
+	// OnRefusedUser is called whenever a connection from another OS user is refused. If it is nil, the refusal is
+	// logged.
 	TurnedAway func(from string, why error)
-	// Met is set by command-line tools, not by nodes. With it, a tool that root runs may talk to
-	// the nodes of all users, and Met is told whose node answered. A node must not do that: it
-	// would hand its log over to another user.
+	// OnOtherUser is set only by command-line tools. It allows a tool that runs as root to connect to a node of any
+	// OS user, and it is called with that user. A node must not set it, because it could then send its Raft log to
+	// another user's process.
 	Met func(loopback.User)
-	// Network replaces TCP, and is trusted as loopback is; nil: TCP.
+	// Network, if set, replaces TCP. Its connections are trusted without TLS.
 	Network Network
 }
 
-// Network makes connections. Simulations have one of their own.
+// Network creates listeners and connections. The cluster simulation provides an in-memory implementation.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	DialContext(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// StreamType says what a connection carries.
+// StreamType identifies the kind of traffic on a connection.
 type StreamType byte
 
-// The streams. The numbers are on the wire.
+// The stream types. The numbers are part of the wire protocol.
 const (
-	StreamRaft  StreamType = 1 // raft's own protocol
-	StreamRPC   StreamType = 2 // calls between the members of a cluster
-	StreamAdmin StreamType = 3 // administration; also open to nodes that have no cluster yet
+	StreamRaft  StreamType = 1 // The protocol of hashicorp/raft.
+	StreamRPC   StreamType = 2 // Calls between the members of a cluster.
+	StreamAdmin StreamType = 3 // Administration. Also open to tools and to nodes that have no cluster yet.
 )
 
 func (s StreamType) String() string {
@@ -84,50 +80,50 @@ func (s StreamType) String() string {
 	return "unknown"
 }
 
-// Handler answers a call. It may block, and runs concurrently with others. ctx ends when the
-// caller gives up, the connection breaks or the Transport is closed. The handler must return soon
-// after that. An error reaches the caller as *sqlstate.Error. The handler may keep body, and the
-// caller may keep reply.
+// Handler serves a call. It may block, and it runs concurrently with other calls. ctx is canceled when the caller
+// abandons the call, the connection breaks, or the Transport is closed, and the handler must then return promptly.
+// An error reaches the caller as *sqlstate.Error. The handler may retain body, and the caller may retain reply.
 type Handler func(ctx context.Context, from Identity, kind byte, body []byte) (reply []byte, err error)
 
-// Quick answers a call if it can do so at once. It may wait for nothing but a mutex that is held
-// for moments, because the other calls of the connection wait for it. It appends the reply to b.
-// If ok is false the Handler has to answer. Quick may use body and b only until it returns.
+// FastHandler serves a call if it can do so without blocking. It runs on the connection's reader goroutine and
+// delays all other calls, so it may wait only for briefly held mutexes. It appends the reply to b. If ok is false,
+// the call is passed to the Handler. A FastHandler must not retain body or b.
 type Quick func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool)
 
-// handlers has the two functions that answer calls on a stream.
+// handlers holds the functions that serve the calls of one stream type.
 type handlers struct {
 	full  Handler
-	quick Quick // or nil
+	quick Quick // May be nil.
 }
 
-// A call that fails otherwise than by the handler's own error returns exactly one of ErrNotSent
-// and ErrLost (errors.Is), also if ctx ended it.
+// If a call fails in transit, or because its context is done, the error matches exactly one of ErrNotSent and
+// ErrLost under errors.Is.
 var (
-	// ErrNotSent: nothing of the call reached the peer; retrying is safe.
-	// ErrNoNode means that something else than a node seems to listen there.
-	ErrNoNode  = errors.New("no answer of a node")
+	// ErrNoNode means that the peer closed the connection during the handshake, so it is probably not a seqd
+	// cluster port.
+	ErrNoNode = errors.New("no answer of a node")
+	// ErrNotSent means that no part of the call reached the peer, so it is safe to retry.
 	ErrNotSent = errors.New("the request was not sent")
-	// ErrLost: the peer may or may not have carried out the call.
+	// ErrLost means that the peer may or may not have executed the call.
 	ErrLost = errors.New("the request was sent, but its outcome is unknown")
-	// ErrClosed is part of errors after Close.
+	// ErrClosed is wrapped in the errors returned after Close.
 	ErrClosed = errors.New("the cluster port is closed")
 )
 
-// MaxBody is the most bytes that a call or its reply may have. It is this large because one call
-// carries a whole transaction. A reader allocates memory only for the bytes that have arrived.
+// MaxBody is the maximum size in bytes of a request or a reply. It is this large because a single call carries a
+// whole transaction. The receiver allocates memory only as the bytes arrive.
 const MaxBody = 1<<31 - 1
 
-// OldMaxBody is the MaxBody of releases up to 0.3.0, which close the connection on a longer call.
+// OldMaxBody is the value of MaxBody in releases up to 0.3.0, which close the connection on a larger request.
 const OldMaxBody = 16 << 20
 
 const (
-	handshakeTimeout = 1500 * time.Millisecond // dialling, TLS and preface together
-	pingEvery        = time.Second             // how often the calling side asks for a sign of life
-	deadAfter        = 4 * time.Second         // silence after which a connection is broken
-	drainLimit       = time.Second             // for sending the last answers, without progress
-	drainMost        = 5 * time.Second         // for sending the last answers at all
-	handshakesMax    = 256                     // how many connections may be about to show their preface
-	callsMax         = 1 << 16                 // calls running for one connection
-	queuedMax        = 4 << 20                 // bytes waiting to be sent before callers wait
+	handshakeTimeout = 1500 * time.Millisecond // Total for dialing, the TLS handshake and the preface.
+	pingEvery        = time.Second             // Interval between pings from the client side.
+	deadAfter        = 4 * time.Second         // A connection is closed after this much silence.
+	drainLimit       = time.Second             // Timeout without progress when sending the last replies.
+	drainMost        = 5 * time.Second         // Total timeout for sending the last replies.
+	handshakesMax    = 256                     // Maximum number of concurrent incoming handshakes.
+	callsMax         = 1 << 16                 // Maximum number of concurrent calls per connection.
+	queuedMax        = 4 << 20                 // Bytes in the send queue at which callers block.
 )

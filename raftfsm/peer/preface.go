@@ -7,12 +7,12 @@ import (
 	"io"
 )
 
-// The preface is the first thing that the dialling side sends on a connection, after TLS:
+// The preface is the first data that the dialing side sends, after the TLS handshake. Field sizes are in bytes:
 //
 //	magic[8] protocol[1] stream[1] version[2] len[1] cluster id, len[1] node id
 //
-// The answer is protocol[1] status[1]. Behind it come the acceptor's own version and ids in the
-// same form or, after a refusal, len[2] and a text.
+// The response starts with protocol[1] status[1]. On success, the accepting side's version and IDs follow in the
+// same format. On refusal, len[2] and the reason follow.
 const (
 	magic       = "seqdpeer"
 	protocol    = 1
@@ -22,16 +22,16 @@ const (
 	statusNo    = 1
 	prefaceHead = len(magic) + 2
 
-	// versionSaid stands in every preface, and this release doesn't heed it. 95b8e21 and da950c7
-	// say 2 and 3, and refuse whoever differs from them by more than one. What a member
-	// understands it is asked before the cluster's format rises.
+	// prefaceVersion is sent in every preface, but this release ignores it on receipt. Releases 95b8e21 and da950c7
+	// send 2 and 3, and refuse a peer whose version differs from theirs by more than one. Format compatibility is
+	// checked separately, before the cluster's format is raised.
 	versionSaid = 3
 )
 
-// Refused is the reason why the peer, or this node, does not want to talk.
+// Refused is the error for a connection that either the peer or this node has refused.
 type Refused struct {
 	Reason string
-	early  bool // the other side came before this one was ready, as happens whenever a node joins
+	early  bool // One side was not ready yet, which is normal while a node joins.
 }
 
 func (r *Refused) Error() string { return "refused: " + r.Reason }
@@ -44,7 +44,7 @@ func tooEarly(format string, args ...any) *Refused {
 	return &Refused{Reason: fmt.Sprintf(format, args...), early: true}
 }
 
-// errStranger means that the other side does not speak the protocol. It gets no answer.
+// errNotSeqd means that the peer does not speak the cluster protocol. No response is sent to it.
 var errStranger = errors.New("not a seqd node")
 
 func appendIdentity(b []byte, id Identity) ([]byte, error) {
@@ -56,8 +56,7 @@ func appendIdentity(b []byte, id Identity) ([]byte, error) {
 	return append(append(b, byte(len(id.NodeID))), id.NodeID...), nil
 }
 
-// fill reads all of b. It follows an earlier read, so an end of the stream here is an unexpected
-// one.
+// fill reads exactly len(b) bytes from the middle of a message, so it converts io.EOF to io.ErrUnexpectedEOF.
 func fill(r io.Reader, b []byte) error {
 	_, err := io.ReadFull(r, b)
 	if err == io.EOF {
@@ -68,7 +67,7 @@ func fill(r io.Reader, b []byte) error {
 
 func readIdentity(r io.Reader) (id Identity, err error) {
 	var b [idMax]byte
-	if err := fill(r, b[:2]); err != nil { // the version
+	if err := fill(r, b[:2]); err != nil { // Skip the version.
 		return id, err
 	}
 	for _, s := range []*string{&id.ClusterID, &id.NodeID} {
@@ -88,7 +87,7 @@ func appendPreface(b []byte, s StreamType, id Identity) ([]byte, error) {
 	return appendIdentity(append(append(b, magic...), protocol, byte(s)), id)
 }
 
-// readPreface reads the preface and not a byte more, because what follows belongs to the stream.
+// readPreface reads the preface. It never reads ahead, because the following bytes belong to the stream.
 func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 	var b [prefaceHead]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
@@ -118,14 +117,14 @@ func appendRefusal(b []byte, reason string) []byte {
 	return append(b, reason...)
 }
 
-// readAnswer returns the acceptor's identity, or a *Refused.
+// readAnswer reads the response to a preface. It returns the accepting side's identity, or a *Refused error.
 func readAnswer(r io.Reader) (id Identity, err error) {
 	var b [2]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return id, err
 	}
-	// These two bytes and the form of a refusal are the same in every version. So nodes of
-	// versions that don't understand each other can at least say so.
+	// These two bytes and the format of a refusal are the same in every protocol version, so that incompatible
+	// nodes can still report why they refuse each other.
 	switch {
 	case b[1] == statusNo:
 		if err := fill(r, b[:]); err != nil {
@@ -142,7 +141,7 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 	return readIdentity(r)
 }
 
-// admit returns why two nodes may not talk on a stream, or nil. Each side asks it.
+// admit returns an error if the two identities may not communicate on stream s. Both sides of a connection call it.
 func admit(s StreamType, own, other Identity) error {
 	if own.ClusterID != other.ClusterID && (s != StreamAdmin || (own.ClusterID != "" && other.ClusterID != "")) {
 		if other.ClusterID == "" || own.ClusterID == "" {

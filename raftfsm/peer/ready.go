@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// Making a connection takes several round trips, more with TLS: half a second between continents.
-// A new leader needs several connections at once, to be elected and to be heard, and every other
-// node needs one to it. So the connections are made in advance.
+// Opening a connection takes several round trips, and more with TLS: about half a second between continents. During
+// a failover, the new leader needs several connections at once for votes and heartbeats, and every other node needs
+// a connection to it. These connections are therefore opened in advance.
 
-// sparesKept is how many unused raft connections are kept for each node: one for votes and what
-// follows them, one for heartbeats.
+// sparesKept is the number of idle Raft connections kept for each peer: one for votes and replication, and one for
+// heartbeats.
 const sparesKept = 2
 
-// KeepReady keeps unused connections to the nodes at these addresses, and to no others. The caller
-// must call it regularly.
+// KeepReady opens idle connections to the given addresses, and closes spare connections to any other address. It
+// must be called periodically.
 func (t *Transport) KeepReady(addrs []string) {
 	t.mu.Lock()
 	layer := t.raft
@@ -32,7 +32,7 @@ func (t *Transport) KeepReady(addrs []string) {
 		t.spawn(func() {
 			ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
 			defer cancel()
-			_, _ = t.Client(addr, StreamRPC).connection(ctx) // if this fails, the next call of KeepReady tries again
+			_, _ = t.Client(addr, StreamRPC).connection(ctx) // On failure, the next call of KeepReady retries.
 		})
 		for range layer.spares.missing(addr) {
 			if !t.spawn(func() { layer.spares.put(addr, layer.dialSpare(addr)) }) {
@@ -55,20 +55,20 @@ func (l *raftLayer) dialSpare(addr string) *spare {
 	return s
 }
 
-// spare is a connection that is ready, and that nobody uses yet.
+// spare is an idle Raft connection that has completed its handshake.
 type spare struct {
 	conn  net.Conn
-	woken chan struct{} // closed when watch has ended
-	err   error         // why watch has ended
+	woken chan struct{} // Closed when awaitClose returns.
+	err   error         // The read error that ended awaitClose.
 }
 
-// watch waits for the other side to close the connection, or for take.
+// awaitClose blocks until the peer closes the connection or take interrupts the read.
 func (s *spare) watch() {
 	_, s.err = s.conn.Read(make([]byte, 1))
 	close(s.woken)
 }
 
-// take ends the watch and returns the connection, or nil if it is of no use any more.
+// take interrupts awaitClose and returns the connection, or nil if it is no longer usable.
 func (s *spare) take() net.Conn {
 	_ = s.conn.SetReadDeadline(time.Unix(1, 0))
 	<-s.woken
@@ -79,7 +79,7 @@ func (s *spare) take() net.Conn {
 	return s.conn
 }
 
-// over tells whether the other side has gone.
+// over reports whether the peer has closed the connection.
 func (s *spare) over() bool {
 	select {
 	case <-s.woken:
@@ -89,14 +89,14 @@ func (s *spare) over() bool {
 	}
 }
 
-// spares has the connections that are ready, by address.
+// spares is the pool of idle Raft connections, by address.
 type spares struct {
 	mu    sync.Mutex
 	ready map[string][]*spare
-	due   map[string]int // how many are being made
+	due   map[string]int // Number of dials in progress, by address.
 }
 
-// keepOnly closes connections to other addresses, and those that the other side has ended.
+// keepOnly closes the connections whose address is not in addrs, and those that the peer has closed.
 func (s *spares) keepOnly(addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,8 +111,8 @@ func (s *spares) keepOnly(addrs []string) {
 	}
 }
 
-// missing returns how many connections are to be made to an address. For each of them put must be
-// called.
+// missing returns the number of connections that the caller must open to addr. The caller must call put once for
+// each.
 func (s *spares) missing(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,7 +126,7 @@ func (s *spares) missing(addr string) int {
 	return max(0, n)
 }
 
-// put adds a connection that missing had asked for; nil: it could not be made.
+// put adds a connection that missing asked for. x is nil if the dial failed.
 func (s *spares) put(addr string, x *spare) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +136,7 @@ func (s *spares) put(addr string, x *spare) {
 	}
 }
 
-// take returns a connection to an address, nil if none is ready.
+// take removes and returns an idle connection to addr, or nil if there is none.
 func (s *spares) take(addr string) net.Conn {
 	for {
 		s.mu.Lock()

@@ -12,28 +12,28 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// serverConn is the answering side of a connection.
+// serverConn is the serving side of a connection.
 type serverConn struct {
 	*link
 	handlers
-	reply   []byte // memory for quick answers; used by the reader alone
+	reply   []byte // Reusable buffer for fast path replies. Used only by the reader goroutine.
 	from    Identity
 	ctx     context.Context
 	tasks   chan frame
-	idle    chan struct{} // has a place for each worker that stays although it has no work
+	idle    chan struct{} // Semaphore that limits the number of idle workers.
 	workers sync.WaitGroup
 
-	running map[uint64]*worker // by call id; guarded by link.mu
+	running map[uint64]*worker // The worker of each running call, by call ID. Guarded by link.mu.
 }
 
-// worker runs one call after the other. It uses the same context until somebody ends it, so that a
-// usual call costs no allocation.
+// worker runs calls one at a time. It reuses its context until that is canceled, so that a typical call does not
+// allocate.
 type worker struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-// idleWorkers is how many workers a connection keeps for the next calls.
+// idleWorkers is the maximum number of idle workers that a connection keeps.
 const idleWorkers = 64
 
 func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) error {
@@ -55,7 +55,7 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	err := s.read()
 	stop()
-	ending := ctx.Err() != nil // this side closes
+	ending := ctx.Err() != nil // The local side is closing the connection.
 	if !ending {
 		s.fail(err)
 	}
@@ -69,9 +69,9 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 	return s.err()
 }
 
-// linger tells the other side that nothing more comes, and waits until it has closed, too. If a
-// connection is closed before all of its input is read, the system resets it, and answers that are
-// still on their way are lost. Nothing else may read from conn.
+// linger half-closes the connection and waits up to limit for the peer to close it too. Closing a socket with
+// unread input makes the kernel reset the connection, which would discard replies still in transit. No other
+// goroutine may read from conn.
 func linger(conn net.Conn, limit time.Duration) {
 	if c, ok := conn.(*tracked); ok {
 		conn = c.raw()
@@ -112,9 +112,8 @@ func (s *serverConn) read() error {
 	}
 }
 
-// answerNow answers a call in the reader's own goroutine, if that takes no waiting. A call costs
-// the processor more than the work that most calls ask for, and half of that is passing it from
-// one goroutine to the next.
+// answerNow tries to serve a call on the reader goroutine, and reports whether it did. The overhead of an RPC
+// exceeds the work of most calls, and half of that overhead is the handoff between goroutines.
 func (s *serverConn) answerNow(f frame, last bool) bool {
 	reply, ok := s.quick(s.from, f.kind, f.body, s.reply[:0])
 	if !ok {
@@ -124,30 +123,29 @@ func (s *serverConn) answerNow(f frame, last bool) bool {
 		s.reply = reply
 	}
 	if s.reserve(nil) != nil {
-		return true // the link is broken: the next read returns the error
+		return true // The link is broken, and the next read returns the error.
 	}
 	s.put(frameReply, f.kind, f.id, reply)
 	s.mu.Unlock()
 	if last {
 		s.writeNow()
 	} else {
-		s.ring() // more calls have arrived: their answers can go out in the same write
+		s.ring() // More calls have arrived, so their replies can share one write.
 	}
 	return true
 }
 
-// keepReply is the largest buffer for answers that a connection keeps.
+// keepReply is the maximum size of a reply buffer that a connection keeps for reuse.
 const keepReply = 64 << 10
 
-// These stand for calls that no worker has begun: one that waits for a worker, and one that the
-// caller has given up.
+// Sentinel values in serverConn.running for calls that no worker has started: waiting marks a queued call, and
+// withdrawn marks one that the caller has abandoned.
 var (
 	waiting   = &worker{}
 	withdrawn = &worker{}
 )
 
-// start gives a call to a worker. It registers the call first, so that a cancel frame behind it
-// finds it.
+// start passes a call to a worker. It registers the call first, so that a subsequent cancel frame finds it.
 func (s *serverConn) start(f frame) error {
 	s.mu.Lock()
 	n, taken := len(s.running), s.running[f.id] != nil
@@ -175,7 +173,7 @@ func (s *serverConn) cancelCall(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch w := s.running[id]; w {
-	case nil, withdrawn: // answered already
+	case nil, withdrawn: // The call has already finished or been canceled.
 	case waiting:
 		s.running[id] = withdrawn
 	default:
@@ -192,7 +190,7 @@ func (s *serverConn) work(f frame) {
 		select {
 		case s.idle <- struct{}{}:
 		default:
-			return // enough workers are idle already
+			return // There are already enough idle workers.
 		}
 		var ok bool
 		f, ok = <-s.tasks
@@ -209,7 +207,7 @@ func (w *worker) end() {
 	}
 }
 
-// run carries out one call and queues its reply.
+// run executes one call and queues its reply.
 func (s *serverConn) run(w *worker, f frame) {
 	if w.ctx == nil || w.ctx.Err() != nil {
 		w.end()
@@ -219,7 +217,7 @@ func (s *serverConn) run(w *worker, f frame) {
 	if s.running[f.id] == withdrawn {
 		delete(s.running, f.id)
 		s.mu.Unlock()
-		return // nobody waits, and nothing has been done
+		return // The caller abandoned the call before it started.
 	}
 	s.running[f.id] = w
 	s.mu.Unlock()
@@ -227,8 +225,9 @@ func (s *serverConn) run(w *worker, f frame) {
 	reply, err := s.full(w.ctx, s.from, f.kind, f.body)
 
 	if err != nil && w.ctx.Err() != nil {
-		// The caller has given up, or the connection is about to end. Nobody knows how far the
-		// handler got, so its error must not reach the caller, who would take it for a refusal.
+		// The caller has abandoned the call, or the connection is closing. The handler may have had an effect
+		// before it was canceled, so its error must not be sent: the caller would conclude that the call had no
+		// effect.
 		s.mu.Lock()
 		delete(s.running, f.id)
 		s.mu.Unlock()
@@ -245,7 +244,7 @@ func (s *serverConn) run(w *worker, f frame) {
 	if failed != nil {
 		s.mu.Lock()
 	}
-	// The call's ID is released before the reply is sent, so the caller may use it again at once.
+	// Release the call's ID before sending the reply, so that the caller can reuse it immediately.
 	delete(s.running, f.id)
 	if failed == nil {
 		s.put(typ, f.kind, f.id, reply)

@@ -16,24 +16,24 @@ import (
 	"seqd/protocol/logthrottle"
 )
 
-// Transport is a node's cluster port, and also makes its connections to the ports of others.
+// Transport listens on a node's cluster port and dials the cluster ports of other nodes.
 type Transport struct {
 	config   Config
-	listener net.Listener // nil: this Transport only calls others
+	listener net.Listener // Nil if the Transport only dials.
 	addr     string
-	tls      *tls.Config // Config.TLS with the checks that must not be left out
+	tls      *tls.Config // A copy of Config.TLS with mutual authentication enforced.
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
-	serving  sync.WaitGroup // connections whose calls are answered
+	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
 
-	strangers chan struct{}                  // has a place for each stranger who is being told why he is refused
-	refusals  logthrottle.Repeats[[2]string] // by the address that asked and the reason
+	strangers chan struct{}                  // Semaphore that limits how many refusals are sent to other OS users at once.
+	refusals  logthrottle.Repeats[[2]string] // Throttles log messages by remote host and reason.
 
 	mu         sync.Mutex
 	closed     bool
-	conns      map[*tracked]struct{} // all open connections
+	conns      map[*tracked]struct{} // All open connections.
 	handlers   map[StreamType]handlers
 	clients    map[clientKey]*Client
 	handshakes int
@@ -63,7 +63,7 @@ func Listen(c Config) (*Transport, error) {
 	}
 	network := "tcp"
 	if net.ParseIP(host).To4() != nil {
-		network = "tcp4" // Go would open 0.0.0.0 for IPv6, too
+		network = "tcp4" // With "tcp", Go would also listen on IPv6 for 0.0.0.0.
 	}
 	l, err := net.Listen(network, c.Listen)
 	if err != nil {
@@ -97,11 +97,11 @@ func (t *Transport) listenOn(n Network) (err error) {
 	return nil
 }
 
-// Dialer returns a Transport that only calls others. Command-line tools use it.
+// Dialer returns a Transport that dials but does not listen. Command-line tools use it.
 func Dialer(c Config) (*Transport, error) { return newTransport(c) }
 
-// Stranger returns a Transport that calls others as a tool does. So it may also call the nodes of
-// other clusters. The caller must close it.
+// Anonymous returns a dial-only Transport with an empty identity, like that of a command-line tool. It can
+// therefore send admin requests to nodes of other clusters. The caller must close it.
 func (t *Transport) Stranger() (*Transport, error) {
 	c := t.config
 	c.Identity, c.NodeAt = func() Identity { return Identity{} }, nil
@@ -123,7 +123,7 @@ func newTransport(c Config) (*Transport, error) {
 	t.strangers = make(chan struct{}, strangersMax)
 	if c.TLS != nil {
 		if c.TLS.RootCAs == nil || c.TLS.ClientCAs == nil || (len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil) {
-			// The system's authorities would let anybody in.
+			// Falling back to the system's CAs would admit any publicly issued certificate.
 			return nil, errors.New("cluster certificates: the node's own and the authority's are both needed")
 		}
 		t.tls = c.TLS.Clone()
@@ -140,13 +140,13 @@ func loopbackHost(host string) bool {
 	return host == "localhost" || (ip != nil && ip.IsLoopback())
 }
 
-// Addr returns the host:port under which others reach this node.
+// Addr returns the advertised host:port, at which other nodes reach this node.
 func (t *Transport) Addr() string { return t.addr }
 
-// ListenAddr returns the address that the port is open on.
+// ListenAddr returns the address that the Transport listens on.
 func (t *Transport) ListenAddr() string { return t.listener.Addr().String() }
 
-// Handle sets the handler for calls on a stream. Before that they are refused.
+// Handle sets the handler for calls on a stream. Connections for a stream without a handler are refused.
 func (t *Transport) Handle(s StreamType, h Handler) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +155,7 @@ func (t *Transport) Handle(s StreamType, h Handler) {
 	t.handlers[s] = both
 }
 
-// HandleQuick sets the function that is tried first for each call on a stream.
+// HandleFast sets the FastHandler that is tried first for each call on a stream.
 func (t *Transport) HandleQuick(s StreamType, q Quick) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +164,7 @@ func (t *Transport) HandleQuick(s StreamType, q Quick) {
 	t.handlers[s] = h
 }
 
-// Client returns the one client of an address and stream.
+// Client returns the shared client for an address and a stream.
 func (t *Transport) Client(addr string, s StreamType) *Client {
 	return t.client(clientKey{addr, s, false})
 }
@@ -180,9 +180,8 @@ func (t *Transport) client(key clientKey) *Client {
 	return c
 }
 
-// Close ends the ctx of all handlers, sends what they have answered, and breaks every connection.
-// When it returns nothing of the Transport runs any more, its handlers included. So a handler must
-// not call it.
+// Close cancels the contexts of all handlers, sends their pending replies, and closes every connection. It waits
+// for all goroutines of the Transport to exit, including handlers, so a handler must not call it.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	first := !t.closed
@@ -210,7 +209,7 @@ func (t *Transport) Close() error {
 	return err
 }
 
-// spawn runs f unless the Transport is closed; Close waits for it.
+// spawn runs f in a goroutine that Close waits for. It returns false without running f if the Transport is closed.
 func (t *Transport) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -221,7 +220,7 @@ func (t *Transport) spawn(f func()) bool {
 	return true
 }
 
-// tracked is a connection that Close breaks.
+// tracked is a connection that is registered with the Transport, so that Transport.Close can close it.
 type tracked struct {
 	net.Conn
 	t *Transport
@@ -234,11 +233,11 @@ func (c *tracked) Close() error {
 	return c.sever()
 }
 
-// sever closes the connection without TLS's close message, whose sending may have to wait. Nobody
-// takes that for a regular end, since everything that is sent has frames.
+// closeRaw closes the connection without sending the TLS close_notify alert, which could block. The peer still
+// detects truncated data, because all messages are framed.
 func (c *tracked) sever() error { return c.raw().Close() }
 
-// raw is the connection below TLS.
+// raw returns the connection underneath TLS.
 func (c *tracked) raw() net.Conn {
 	if encrypted, ok := c.Conn.(*tls.Conn); ok {
 		return encrypted.NetConn()
@@ -246,7 +245,7 @@ func (c *tracked) raw() net.Conn {
 	return c.Conn
 }
 
-// track takes over a connection, or closes it if the Transport is closed.
+// track registers a connection with the Transport, or closes it if the Transport is closed.
 func (t *Transport) track(conn net.Conn) (net.Conn, error) {
 	c := &tracked{conn, t}
 	t.mu.Lock()
@@ -262,8 +261,8 @@ func (t *Transport) track(conn net.Conn) (net.Conn, error) {
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
-// dial connects to a peer, and returns the connection if both sides want to talk. If it returns an
-// error, nothing but the preface was sent.
+// dial connects to a peer and performs the handshake. If it returns an error, nothing except the preface has been
+// sent.
 func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
@@ -287,7 +286,7 @@ func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.
 	return conn, conn.SetDeadline(time.Time{})
 }
 
-// connect makes a connection, unencrypted yet.
+// connect opens a plain connection, before any TLS handshake.
 func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if t.config.Network != nil {
 		return t.config.Network.DialContext(ctx, addr)
@@ -313,11 +312,11 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 		return t.tls
 	}
 	c := t.tls.Clone()
-	c.ServerName, _, _ = net.SplitHostPort(addr) // no error: this address was dialled
+	c.ServerName, _, _ = net.SplitHostPort(addr) // Cannot fail, because the address has been dialed.
 	return c
 }
 
-// introduce sends this node's preface, and checks the answer.
+// sendPreface sends this node's preface and validates the response.
 func (t *Transport) introduce(conn net.Conn, addr string, s StreamType) error {
 	own := t.config.Identity()
 	b, err := appendPreface(nil, s, own)
@@ -341,7 +340,7 @@ func (t *Transport) introduce(conn net.Conn, addr string, s StreamType) error {
 	return admit(s, own, other)
 }
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (t *Transport) accept() {
 	pause := 5 * time.Millisecond
 	for {
@@ -350,8 +349,7 @@ func (t *Transport) accept() {
 			return
 		}
 		if err != nil {
-			// The process may be out of file descriptors, for example. Waiting helps once others
-			// are closed.
+			// The process may be out of file descriptors, so back off until some are closed.
 			t.config.Logger.Warn("the cluster port can't accept", "error", err)
 			select {
 			case <-time.After(pause):
@@ -368,8 +366,8 @@ func (t *Transport) accept() {
 	}
 }
 
-// greet starts the goroutine of a new connection. If too many others have not shown their preface
-// yet, it closes the connection.
+// startHandshake starts the goroutine that serves a new connection. It closes the connection instead if too many
+// handshakes are in progress.
 func (t *Transport) greet(raw net.Conn) {
 	conn := raw
 	if t.tls != nil {
@@ -390,15 +388,14 @@ func (t *Transport) greet(raw net.Conn) {
 	}
 }
 
-// greeted notes that a connection has shown its preface, or was refused, which makes room for the
-// next.
+// handshakeDone releases the slot taken by startHandshake.
 func (t *Transport) greeted() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.handshakes--
 }
 
-// serve runs one accepted connection to its end. raw is the connection below TLS.
+// serve handles an accepted connection until it closes or is passed to raft. raw is the connection underneath TLS.
 func (t *Transport) serve(conn, raw net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err := t.caller(raw); err != nil {
@@ -430,9 +427,8 @@ func (t *Transport) serve(conn, raw net.Conn) {
 	t.config.Logger.Debug("a cluster connection ended", "node", from.NodeID, "stream", s.String(), "error", err)
 }
 
-// refused writes down who was not let in. A node that others don't want, such as one that was
-// left over when its cluster was recovered, tries several times a second, for days. So it gets one
-// line an hour.
+// logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one
+// left over after a recovery, may retry several times per second for days.
 func (t *Transport) refused(from string, why error) {
 	if no := new(Refused); errors.As(why, &no) && no.early {
 		t.config.Logger.Debug("a connection to the cluster port came too early", "from", from, "error", why)
@@ -441,14 +437,14 @@ func (t *Transport) refused(from string, why error) {
 	host, _, _ := net.SplitHostPort(from)
 	reason := why.Error()
 	if op := new(net.OpError); errors.As(why, &op) {
-		reason = op.Err.Error() // without the port of the caller, which is always another one
+		reason = op.Err.Error() // Omit the addresses, because the remote port differs on every attempt.
 	}
 	if times := t.refusals.Due([2]string{host, reason}, time.Now()); times > 0 {
 		t.config.Logger.Warn("a connection to the cluster port was refused", "from", from, "error", why, "times", times)
 	}
 }
 
-// receive reads the preface and answers it.
+// receive reads the preface of an incoming connection and responds to it.
 func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handlers, err error) {
 	own := t.config.Identity()
 	s, from, err = readPreface(conn)
@@ -458,7 +454,7 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 	var no *Refused
 	switch {
 	case errors.As(err, &no):
-		_, _ = conn.Write(appendRefusal(nil, no.Reason)) // best effort
+		_, _ = conn.Write(appendRefusal(nil, no.Reason)) // Best effort.
 		return s, from, handlers{}, err
 	case err != nil:
 		return s, from, handlers{}, err
@@ -473,7 +469,7 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 	return s, from, h, err
 }
 
-// admitted returns the handlers for a connection, or why it is refused.
+// admitted returns the handlers for a connection, or an error if it must be refused.
 func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error) {
 	if err := admit(s, own, from); err != nil {
 		return handlers{}, err

@@ -9,23 +9,23 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// Without certificates the port is open to this machine alone, and there only to the user who runs
-// this program, and to root. Both sides check who the other one is. Another user may have taken
-// the port first. A node or a command that talked to him would hand him a log or a backup, or
-// believe what he says.
+// Without TLS, the cluster port accepts only local connections, and only from root and from the OS user that runs
+// this process. The dialing side also checks the owner of the listening socket, because another user could have
+// bound the port first. A node or tool that connected to it would leak the Raft log or a backup, or trust forged
+// responses.
 
-// strangersMax is how many refused users are told the reason at a time.
+// maxRefusals is the maximum number of connections from other OS users that are being sent a refusal at once.
 const strangersMax = 16
 
-// forOthers is the advice for users who are refused.
+// certificateAdvice is appended to errors about a connection between different OS users.
 const forOthers = "nodes and commands of other users need certificates (--cluster-cert, --cluster-key, --cluster-ca)"
 
-// otherwise tells whether the other side is identified by something else than its user: by
-// certificates, or by a Network.
+// skipsUserCheck reports whether the peer's OS user is irrelevant, because the Transport uses TLS or a custom
+// Network.
 func (t *Transport) otherwise() bool { return t.tls != nil || t.config.Network != nil }
 
-// caller returns why the one who has connected may not come in, or nil. Nothing was read from the
-// connection yet.
+// checkCaller returns an error if the OS user that opened an incoming connection is not allowed to use the port. It
+// runs before anything is read from the connection.
 func (t *Transport) caller(raw net.Conn) error {
 	if t.otherwise() {
 		return nil
@@ -35,8 +35,9 @@ func (t *Transport) caller(raw net.Conn) error {
 	return loopback.Trust(ctx, raw)
 }
 
-// turnAway tells a stranger why he is refused, and ends his connection. Strangers have places of
-// their own (strangersMax), so that they can't keep nodes out by saying nothing.
+// refuseUser sends the reason for a refusal to another OS user's process and closes the connection. These
+// connections have their own limit, maxRefusals, so that idle ones cannot use up the handshake slots that nodes
+// need.
 func (t *Transport) turnAway(conn net.Conn, why error) {
 	defer conn.Close()
 	if errors.Is(why, loopback.ErrEnded) {
@@ -50,13 +51,13 @@ func (t *Transport) turnAway(conn net.Conn, why error) {
 	}
 	defer func() { <-t.strangers }()
 	if _, _, err := readPreface(conn); err != nil {
-		return // whoever does not speak the protocol gets no answer
+		return // Do not respond to a client that does not speak the protocol.
 	}
-	_, _ = conn.Write(appendRefusal(nil, why.Error()+"; "+forOthers)) // best effort
+	_, _ = conn.Write(appendRefusal(nil, why.Error()+"; "+forOthers)) // Best effort.
 }
 
-// answerer returns why this side must not talk to the one who answers at an address, or nil.
-// Nothing was sent yet.
+// checkListener returns an error if the OS user that owns the other end of an outgoing connection is not trusted.
+// It runs before anything is sent.
 func (t *Transport) answerer(ctx context.Context, raw net.Conn) error {
 	if t.otherwise() {
 		return nil

@@ -1,7 +1,6 @@
-// Package seams lets a simulation (raftfsm/simcluster) replace parts of a node's surroundings: its
-// clock and its disk. The simulation can also pause the process at the worst moments, and plant
-// mistakes to see whether its checks find them. No package outside of raftfsm can import this one,
-// so no configuration of the program reaches it.
+// Package seams defines the hooks through which the simulation (raftfsm/simcluster) replaces a node's clock and
+// disk. The simulation can also pause a node at critical points, and inject bugs to verify that its checks detect
+// them. The package is internal to raftfsm, so no configuration of the server can enable the hooks.
 package seams
 
 import (
@@ -10,63 +9,64 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Node has what a simulation replaces. With the zero value a node uses the machine.
+// Node holds the simulation hooks of one node. With the zero value, the node uses the real clock and disk.
 type Node struct {
-	// Clock is the lease's clock; nil: lease.BootClock.
+	// Clock is the clock for leases. If it is nil, the node uses lease.NewClock.
 	Clock func() time.Duration
-	// Boot tells this boot of the machine from others; "": lease.BootID.
+	// Boot identifies the current boot of the machine. If it is empty, the node uses lease.BootID.
 	Boot string
-	// Disk takes the place of the data folder; nil: the folder.
+	// Disk, if set, replaces the data directory.
 	Disk Disk
-	// Proposing is called before an entry is handed to raft, after the term that it
-	// carries was read: a process that is paused here may go on in another term.
+	// Proposing is called after an entry's term has been read and before the entry is passed to Raft. A node that
+	// is paused here may resume in a different term.
 	Proposing func()
-	// Applying is called with every entry that the state machine executes.
+	// Applying is called for every entry that the state machine applies.
 	Applying func(*raft.Log)
 	Mistakes Mistakes
 }
 
-// Propose calls Proposing.
+// Propose calls Proposing if it is set.
 func (n *Node) Propose() {
 	if n.Proposing != nil {
 		n.Proposing()
 	}
 }
 
-// Apply calls Applying.
+// Apply calls Applying if it is set.
 func (n *Node) Apply(l *raft.Log) {
 	if n.Applying != nil {
 		n.Applying(l)
 	}
 }
 
-// Mistakes plants mistakes in the protocol. Each is something that the protocol must not do.
+// Mistakes selects bugs to inject into the protocol. Each field disables one safety mechanism.
 type Mistakes struct {
-	NoLease bool // a leader serves for as long as it believes that it leads
-	NoWait  bool // a new leader does not wait for its predecessor's lease
-	NoFence bool // an entry counts although another term than its own logged it
-	// NoGrants: a change is acknowledged while other nodes may hand out cached values
-	// that it voids.
+	NoLease bool // A leader serves without a lease, for as long as it considers itself the leader.
+	NoWait  bool // A new leader does not wait for the previous leader's lease to expire.
+	NoFence bool // An entry is applied even if it was logged in a different term than it was proposed in.
+	// NoCacheLeases acknowledges a change while other nodes may still return cached values that the change
+	// invalidates.
 	NoGrants bool
-	// OldMoves: a transaction sends the position that it saw under its lock, even if it has lost
-	// the lock since and others have drawn.
+	// OldMoves makes a transaction commit the position that it read under its lock, even if it has since lost the
+	// lock and other sessions have allocated values.
 	OldMoves bool
-	// NoRecheck: a sequence is locked while other nodes may hand out cached values of it.
+	// NoRecheck locks a sequence while other nodes may still return its cached values.
 	NoRecheck bool
-	// NoPin: a transaction commits although it has lost its locks on rows.
+	// NoPin lets a transaction commit although it has lost its row locks.
 	NoPin bool
 }
 
-// Disk keeps what outlives a node's process.
+// Disk is a node's persistent storage, which survives restarts.
 type Disk interface {
 	Log
 	Snapshots() raft.SnapshotStore
-	// Identity is zero on a disk that no node has begun yet.
+	// Identity returns the zero value if no node has initialized the disk.
 	Identity() Identity
 	SetIdentity(Identity) error
 }
 
-// Log is raft's log and its variables (raft-boltdb's store, or what stands for it).
+// Log stores the Raft log and raft's persistent variables. It is implemented by raft-boltdb and by the simulated
+// disk.
 type Log interface {
 	raft.LogStore
 	Set(key, value []byte) error
@@ -74,8 +74,8 @@ type Log interface {
 	Close() error
 }
 
-// Identity says which node of which cluster a disk belongs to.
+// Identity records the node and the cluster that a disk belongs to.
 type Identity struct {
 	Cluster, Node string
-	Joining       bool // the node has joined a cluster, and may not have received its state yet
+	Joining       bool // The node has joined a cluster but may not have received its state yet.
 }
