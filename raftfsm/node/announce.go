@@ -22,30 +22,30 @@ const announceEvery = 2
 
 // announce sends this node's address and version to the leader until the cluster has recorded them.
 func (n *Node) announce() {
-	look := time.NewTicker(announceEvery * n.timing.Election)
-	defer look.Stop()
-	for !n.known() {
+	tick := time.NewTicker(announceEvery * n.timing.Election)
+	defer tick.Stop()
+	for !n.isRegistered() {
 		select {
-		case <-look.C:
+		case <-tick.C:
 		case <-n.down:
 			return
 		}
 		if n.Serving() {
 			continue // The leader records its own address in registerSelf.
 		}
-		if err := n.tellLeader(); err != nil {
+		if err := n.notifyLeader(); err != nil {
 			n.config.Logger.Debug("the leader could not be told about this node", "error", err)
 		}
 	}
 }
 
 func (n *Node) self() peer.Announcement {
-	return peer.Announcement{ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.knows()}
+	return peer.Announcement{ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.maxFormat()}
 }
 
 // isRegistered reports whether the cluster has recorded this node's current address and version, according to the
 // log entries applied on this node.
-func (n *Node) known() bool {
+func (n *Node) isRegistered() bool {
 	self := n.self()
 	return slices.ContainsFunc(n.servers(), func(x raft.Server) bool {
 		return string(x.ID) == self.ID && string(x.Address) == self.Addr
@@ -55,7 +55,7 @@ func (n *Node) known() bool {
 }
 
 // notifyLeader sends this node's address and version to each member in turn, until one request reaches the leader.
-func (n *Node) tellLeader() (err error) {
+func (n *Node) notifyLeader() (err error) {
 	self := n.self()
 	for _, x := range n.servers() {
 		if string(x.ID) == self.ID {
@@ -89,7 +89,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 				WithHint("If it has moved too, it has to say so first.")
 		}
 	}
-	if err := n.answersAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {
+	if err := n.checkNodeAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {
 		return err
 	}
 	if string(servers[i].Address) != r.Addr {
@@ -117,7 +117,7 @@ func (n *Node) readdress(x raft.Server, addr string) error {
 
 // checkNodeAt returns an error unless the node with the given ID responds at addr. If cluster is not empty, the
 // node must also belong to that cluster.
-func (n *Node) answersAt(ctx context.Context, id, addr, cluster string) error {
+func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error {
 	ask, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	status, err := n.config.Peer.Admin(addr).StatusHere(ask)

@@ -29,7 +29,7 @@ func TestMovedMembers(t *testing.T) {
 					return false
 				}
 			}
-			return m.node.Load().known()
+			return m.node.Load().isRegistered()
 		})
 		for _, s := range m.node.Load().servers() {
 			if voter := s.Suffrage == raft.Voter; string(s.ID) == m.name && voter != (m != reader) {

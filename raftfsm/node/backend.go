@@ -119,14 +119,14 @@ const sweepEvery = 10 * time.Second
 func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	pos, err := n.allocator.Lock(ctx, owner, id)
 	if err == nil {
-		err = n.haveAsked(ctx, id)
+		err = n.awaitRecheck(ctx, id)
 	}
 	return pos, err
 }
 
 // awaitRecheck waits until no node can return cached values of a locked sequence without first checking with the
 // leader. This covers both node caches and session caches. See allocator/recheck.go for the protocol.
-func (n *Node) haveAsked(ctx context.Context, id engine.SequenceID) error {
+func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	s := n.allocator.Sequence(id)
 	if s == nil || n.grants.Barred() || n.fsm.Format() < 3 {
 		return nil // There are no other nodes, or the cluster's format predates Recheck.
@@ -196,8 +196,8 @@ type oids struct {
 // that fewer than oidRange CREATE statements are in progress at once, and that the leader changes fewer than
 // oidRangeCount times during any of them.
 const (
-	oidRange = 1 << 10
-	oidTurns = 16
+	oidRange      = 1 << 10
+	oidRangeCount = 16
 )
 
 // AllocateOID returns an OID that no object has ever used.
@@ -211,7 +211,7 @@ func (n *Node) AllocateOID(context.Context) (engine.OID, error) {
 	if term := n.gate.current(); term != n.oids.term {
 		n.oids.term, n.oids.next = term, oid
 		if len(n.raft.GetConfiguration().Configuration().Servers) > 1 {
-			n.oids.next += engine.OID(oidRange * (1 + term%oidTurns))
+			n.oids.next += engine.OID(oidRange * (1 + term%oidRangeCount))
 		}
 	}
 	oid = max(n.oids.next, oid)
@@ -296,7 +296,7 @@ func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowReques
 // commit index only with the next entry, or after Timing.Commit. A session on a follower that holds a row lock
 // would block all other sessions for that long.
 func (n *Node) Announce(index uint64) {
-	if told := n.announced.Load(); index > told && n.announced.CompareAndSwap(told, index) {
+	if last := n.announced.Load(); index > last && n.announced.CompareAndSwap(last, index) {
 		go n.raft.Barrier(n.timing.Commit) // Append an empty entry without waiting for it.
 	}
 }

@@ -22,8 +22,8 @@ const (
 	backupPart = 1 << 20 // bytes
 	// backupsMax is the maximum number of concurrent backups. A backup is aborted if its next part is not requested
 	// within backupIdleTimeout.
-	backupsMax     = 8
-	backupPatience = 30 * time.Second
+	backupsMax        = 8
+	backupIdleTimeout = 30 * time.Second
 )
 
 // backups tracks the backups in progress.
@@ -101,7 +101,7 @@ func (b *backups) begin(write func(io.Writer) error) (token uint64, err error) {
 	if b.open == nil {
 		b.open = map[uint64]*backupSource{}
 	}
-	b.open[token] = &backupSource{out: out, idle: time.AfterFunc(backupPatience, func() { b.end(token) })}
+	b.open[token] = &backupSource{out: out, idle: time.AfterFunc(backupIdleTimeout, func() { b.end(token) })}
 	go func() { _ = in.CloseWithError(write(in)) }()
 	return token, nil
 }
@@ -133,7 +133,7 @@ func (b *backups) part(token uint64) (peer.BackupPart, error) {
 	b.mu.Lock()
 	s := b.open[token]
 	if s != nil {
-		s.idle.Reset(backupPatience)
+		s.idle.Reset(backupIdleTimeout)
 	}
 	b.mu.Unlock()
 	if s == nil {

@@ -20,7 +20,7 @@ import (
 // if the node had just compacted its log. The state's sequences have already been advanced by newBootstrapState.
 // Advancing them with a later log entry would be unsafe, because a crash could lose that entry and cause duplicate
 // values.
-func (d *dataDir) foundCluster(state *founding) error {
+func (d *dataDir) bootstrap(state *bootstrapState) error {
 	snapshots, err := openSnapshots(d.path, keepSnapshots, hclog.NewNullLogger())
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (d *dataDir) foundCluster(state *founding) error {
 }
 
 // bootstrapState is the initial state of a cluster created by a restore or a recovery.
-type founding struct {
+type bootstrapState struct {
 	header  codec.Header
 	store   *engine.Store
 	largest uint64 // Size of the old cluster's largest reservation, in values.
@@ -60,14 +60,14 @@ type founding struct {
 
 // newBootstrapState derives a new cluster's initial state from the state of an old cluster. It advances every
 // sequence as if the next log entry had done so.
-func foundOn(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *founding {
+func newBootstrapState(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *bootstrapState {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
-	return &founding{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
+	return &bootstrapState{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
 }
 
 // cluster returns the replicated state that is kept outside the engine. The old cluster's members and request
 // results are omitted.
-func (f *founding) cluster() *codec.Cluster {
+func (f *bootstrapState) cluster() *codec.Cluster {
 	return &codec.Cluster{Format: codec.EntryVersion, Largest: f.largest, Lease: f.lease}
 }
 
@@ -78,7 +78,7 @@ type Founded struct {
 	Skipped       *skip.Report
 }
 
-func (f *founding) report(id identity, path string) Founded {
+func (f *bootstrapState) report(id identity, path string) Founded {
 	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped}
 }
 
@@ -110,10 +110,10 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 	if !d.fresh {
 		return Founded{}, fmt.Errorf("data directory %s is not empty: it holds data of node %q; name another one", path, d.identity.Node)
 	}
-	f := foundOn(h, s, d.identity.Cluster, skip.Plan{
+	f := newBootstrapState(h, s, d.identity.Cluster, skip.Plan{
 		Steps: steps, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()})
 	f.address = d.identity.Node
-	if err := d.foundCluster(f); err != nil {
+	if err := d.bootstrap(f); err != nil {
 		return Founded{}, fmt.Errorf("data directory %s: %w", path, err)
 	}
 	if err := d.finish(false); err != nil {

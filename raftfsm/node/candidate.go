@@ -11,7 +11,7 @@ import "github.com/hashicorp/raft"
 // of a leadership transfer hears from a leader of its own term. Normally the next heartbeat makes the node a
 // follower. If the leader fails before sending it, this function injects a synthetic heartbeat. The node then times
 // out as usual, forgets the leader, and starts an election.
-func (t *transport) remindCandidate() {
+func (t *transport) demoteStuckCandidate() {
 	r := t.raft.Load()
 	if r == nil {
 		return

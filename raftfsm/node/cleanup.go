@@ -10,7 +10,7 @@ import (
 )
 
 // cleanUp removes incomplete and corrupt snapshots, and logs any corruption that caused no data loss.
-func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
+func (c *contents) cleanUp(d *dataDir, logger *slog.Logger) error {
 	for _, note := range c.notes {
 		logger.Warn("the data directory is damaged", "damage", note)
 	}
@@ -20,14 +20,14 @@ func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && strings.HasSuffix(e.Name(), tmpSuffix) {
-			c.litter = append(c.litter, e.Name())
+			c.orphans = append(c.orphans, e.Name())
 		}
 	}
-	litter, _ := filepath.Glob(d.file(arriving + "*")) // Glob fails only on a malformed pattern.
-	for _, name := range c.litter {
-		litter = append(litter, filepath.Join(d.file(snapshotsDir), name))
+	orphans, _ := filepath.Glob(d.file(incomingPrefix + "*")) // Glob fails only on a malformed pattern.
+	for _, name := range c.orphans {
+		orphans = append(orphans, filepath.Join(d.file(snapshotsDir), name))
 	}
-	for _, path := range litter {
+	for _, path := range orphans {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
@@ -38,7 +38,7 @@ func (c *contents) tidy(d *dataDir, logger *slog.Logger) error {
 // cleanUpLog deletes the log entries that verify found to be obsolete. Entries that a snapshot from the leader has
 // replaced may never have been committed. If they were kept and this node later became leader, it would send them
 // to lagging followers.
-func (c *contents) tidyLog(logs raft.LogStore) error {
+func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	if c == nil {
 		return nil
 	}

@@ -56,7 +56,7 @@ func (d *dataDir) file(name string) string { return filepath.Join(d.path, name) 
 // openDataDir locks a data directory, creating it if necessary. If it rejects the directory, it leaves the data
 // unchanged.
 func openDataDir(path, node string) (_ *dataDir, err error) {
-	defer func() { err = unreachable(err) }()
+	defer func() { err = withPermissionAdvice(err) }()
 	d := &dataDir{path: path}
 	if err := d.inspect(); err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func (d *dataDir) begin(node string) error {
 
 func (d *dataDir) isFresh() bool { return d.fresh }
 
-func (d *dataDir) ownedBy(id identity) { d.identity = id }
+func (d *dataDir) setIdentity(id identity) { d.identity = id }
 
 // finish makes a new directory valid by writing its identity file. If joining is true, the node has joined a
 // cluster, and its Raft log is allowed to be empty until markJoined is called.
@@ -210,7 +210,7 @@ func (d *dataDir) finish(joining bool) error {
 
 // markJoined records that a joining node has received the cluster's state, so its Raft log must not be empty from
 // now on.
-func (d *dataDir) arrived() error {
+func (d *dataDir) markJoined() error {
 	if !d.joining {
 		return nil
 	}

@@ -12,9 +12,9 @@ import (
 // The Raft log must leave some of the file system free, because compacting the log and writing a snapshot both need
 // space. The reserve is reserveBytes or 1/reserveFraction of the file system, whichever is smaller.
 const (
-	reserveBytes    = 64 << 20
-	reserveFraction = 20 // 5%
-	spaceFor        = 100 * time.Millisecond
+	reserveBytes       = 64 << 20
+	reserveFraction    = 20 // 5%
+	spaceCheckInterval = 100 * time.Millisecond
 )
 
 // diskGuard rejects writes while the file system is almost full.
@@ -54,7 +54,7 @@ func (g *diskGuard) check() error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if now := time.Now(); now.Sub(g.checked) >= spaceFor {
+	if now := time.Now(); now.Sub(g.checked) >= spaceCheckInterval {
 		free, total, err := g.free()
 		g.full = err == nil && free < min(reserveBytes, total/reserveFraction)
 		g.checked = now

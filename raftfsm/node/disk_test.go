@@ -176,7 +176,7 @@ func TestGuard(t *testing.T) {
 	n, _, id := faultyNode(t, Config{Logger: log.logger(), FreeSpace: func() (uint64, uint64, error) { return free.Load(), 1 << 41, nil }})
 	s := n.Sequence(id)
 	free.Store(reserveBytes - 1)
-	time.Sleep(2 * spaceFor)
+	time.Sleep(2 * spaceCheckInterval)
 	_, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.DiskFull)
 	wantCode(t, n.Checkpoint(t.Context()), sqlstate.DiskFull)
@@ -190,7 +190,7 @@ func TestGuard(t *testing.T) {
 	_, _, err = s.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	free.Store(reserveBytes)
-	time.Sleep(2 * spaceFor)
+	time.Sleep(2 * spaceCheckInterval)
 	if got := next(t, s); got != 34 {
 		t.Errorf("value %d: what was refused must not have happened", got)
 	}
@@ -287,7 +287,7 @@ func TestVoteOnFullDiskAtTheStop(t *testing.T) {
 	stalled := make(chan error, 2)
 	s := newLogStore(unsettable{}, func(err error) { stalled <- err }, func(err error) { t.Error("fatal:", err) })
 	muted := false
-	s.mute = func() { muted = true }
+	s.disconnect = func() { muted = true }
 	done := make(chan error)
 	go func() { done <- s.SetUint64(keyCurrentTerm, 7) }()
 	if err := <-stalled; !errors.Is(err, syscall.ENOSPC) {
@@ -310,7 +310,7 @@ func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
 	w := wrapTransport(newLoopback("a"), nil, nil)
 	var failed error
 	s := newLogStore(unwritable{}, func(error) {}, func(err error) { failed = err })
-	s.mute = func() { _ = w.Close() }
+	s.disconnect = func() { _ = w.Close() }
 	waiting := make(chan struct{})
 	go func() {
 		w.deliver(raft.RPC{}) // while raft appends

@@ -9,22 +9,22 @@ import (
 
 // followerProgress tracks, on the leader, when each follower last responded and how much of the log it has.
 // hashicorp/raft has the same information but does not expose it.
-type reach struct {
+type followerProgress struct {
 	mu    sync.Mutex
 	term  uint64
-	nodes map[raft.ServerID]reached
+	nodes map[raft.ServerID]progress
 }
 
-type reached struct {
-	heard time.Time
-	since time.Time     // Start of the current streak of successful requests; zero after a failure.
-	index uint64        // Index of the last entry known to be in the follower's log.
-	told  uint64        // The highest commit index that the follower has acknowledged.
-	trip  time.Duration // Estimate of the recent minimum round-trip time.
+type progress struct {
+	heard  time.Time
+	since  time.Time     // Start of the current streak of successful requests; zero after a failure.
+	index  uint64        // Index of the last entry known to be in the follower's log.
+	commit uint64        // The highest commit index that the follower has acknowledged.
+	rtt    time.Duration // Estimate of the recent minimum round-trip time.
 }
 
 // answered records a follower's response to an AppendEntries request, and the request's round-trip time.
-func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, trip time.Duration) {
+func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, rtt time.Duration) {
 	if answer.Term > a.Term {
 		return
 	}
@@ -34,18 +34,18 @@ func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer 
 		return
 	}
 	if a.Term != r.term || r.nodes == nil {
-		r.term, r.nodes = a.Term, map[raft.ServerID]reached{}
+		r.term, r.nodes = a.Term, map[raft.ServerID]progress{}
 	}
 	x := r.nodes[id]
 	if x.heard = time.Now(); x.since.IsZero() {
 		x.since = x.heard
 	}
-	if x.trip == 0 || trip < x.trip {
-		x.trip = trip
+	if x.rtt == 0 || rtt < x.rtt {
+		x.rtt = rtt
 	}
-	x.trip += (trip - x.trip) / 64
+	x.rtt += (rtt - x.rtt) / 64
 	if answer.Success { // In a heartbeat, both indexes are 0.
-		x.index, x.told = max(x.index, a.PrevLogEntry), max(x.told, a.LeaderCommitIndex)
+		x.index, x.commit = max(x.index, a.PrevLogEntry), max(x.commit, a.LeaderCommitIndex)
 		if n := len(a.Entries); n > 0 {
 			x.index = max(x.index, a.Entries[n-1].Index)
 		}
@@ -54,34 +54,34 @@ func (r *reach) answered(id raft.ServerID, a *raft.AppendEntriesRequest, answer 
 }
 
 // farRTT is the round-trip time above which a follower is considered distant.
-const farTrip = 10 * time.Millisecond
+const farRTT = 10 * time.Millisecond
 
 // isRedundant reports whether the transport can skip a request: the follower is distant, it has responded within
 // the given window, and the request carries neither new entries nor a new commit index.
-func (r *reach) knows(id raft.ServerID, a *raft.AppendEntriesRequest, lately time.Duration) bool {
+func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRequest, window time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false
 	}
 	x := r.of(a.Term, id)
-	return x.trip > farTrip && !x.since.IsZero() && time.Since(x.heard) < lately && x.index == a.PrevLogEntry && x.told == a.LeaderCommitIndex
+	return x.rtt > farRTT && !x.since.IsZero() && time.Since(x.heard) < window && x.index == a.PrevLogEntry && x.commit == a.LeaderCommitIndex
 }
 
 // failed records that a request got no response. The follower may have restarted and lost its commit index.
-func (r *reach) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
+func (r *followerProgress) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if x, known := r.nodes[id]; known && a.Term == r.term {
-		x.since, x.told = time.Time{}, 0
+		x.since, x.commit = time.Time{}, 0
 		r.nodes[id] = x
 	}
 }
 
 // of returns the progress of a follower in the given term, or the zero value if it is unknown.
-func (r *reach) of(term uint64, id raft.ServerID) reached {
+func (r *followerProgress) of(term uint64, id raft.ServerID) progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if term != r.term {
-		return reached{}
+		return progress{}
 	}
 	return r.nodes[id]
 }

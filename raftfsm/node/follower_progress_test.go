@@ -12,7 +12,7 @@ import (
 // lately, has all entries, and knows that they are committed.
 func TestWhatANodeKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r reach
+		var r followerProgress
 		entries := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}
 		commit := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 6, LeaderCommitIndex: 6}
 		heartbeat := &raft.AppendEntriesRequest{Term: 3}
@@ -20,7 +20,7 @@ func TestWhatANodeKnows(t *testing.T) {
 		far := 100 * time.Millisecond
 		spared := func(step string, a *raft.AppendEntriesRequest, want bool) {
 			t.Helper()
-			if got := r.knows("b", a, far); got != want {
+			if got := r.isRedundant("b", a, far); got != want {
 				t.Errorf("%s: spared %v, want %v", step, got, want)
 			}
 		}

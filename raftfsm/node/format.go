@@ -29,7 +29,7 @@ func (n *Node) Format() uint64 {
 // upgrade, the error names it.
 func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	now := n.fsm.Format()
-	if now >= uint64(n.config.knows()) {
+	if now >= uint64(n.config.maxFormat()) {
 		return nil
 	}
 	common, err := n.commonFormat()
@@ -43,7 +43,7 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 // commonFormat asks every member for its version and returns the lowest. It returns 0 if any member does not
 // respond.
 func (n *Node) commonFormat() (common uint64, err error) {
-	common = uint64(n.config.knows())
+	common = uint64(n.config.maxFormat())
 	for _, x := range n.servers() {
 		if string(x.ID) == n.identity.Node {
 			continue

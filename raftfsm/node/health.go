@@ -23,41 +23,41 @@ import (
 const (
 	// unavailableAfter is how long the cluster may make no progress before it is reported as unavailable. It is
 	// longer than an election takes.
-	tellAfter = 4
+	unavailableAfter = 4
 	// resignAfter is how long a leader may commit nothing before it steps down.
 	resignAfter = 8
 )
 
 // health holds the reason why the cluster is unavailable, or nil if the cluster is healthy.
-type trouble struct{ why atomic.Pointer[string] }
+type health struct{ why atomic.Pointer[string] }
 
 // UnavailableReason returns the reason why this node cannot serve clients, or "" if it knows of none.
 func (n *Node) Trouble() string {
-	if why := n.trouble.why.Load(); why != nil {
+	if why := n.health.why.Load(); why != nil {
 		return *why
 	}
 	return ""
 }
 
 // monitorHealth checks the cluster's health periodically and logs changes, until the node shuts down.
-func (n *Node) watchTrouble() {
-	look := time.NewTicker(n.timing.Election / 2)
-	defer look.Stop()
-	w := progressWatch{n: n, moved: time.Now(), led: time.Now()}
+func (n *Node) monitorHealth() {
+	tick := time.NewTicker(n.timing.Election / 2)
+	defer tick.Stop()
+	w := healthMonitor{n: n, moved: time.Now(), led: time.Now()}
 	var since time.Time
 	for {
 		select {
-		case <-look.C:
+		case <-tick.C:
 		case <-n.down:
 			return
 		}
-		w.tellDisk()
-		switch why, before := w.look(), n.Trouble(); {
+		w.logDiskState()
+		switch why, before := w.check(), n.Trouble(); {
 		case why == "" && before != "":
-			n.trouble.why.Store(nil)
+			n.health.why.Store(nil)
 			n.config.Logger.Info("the cluster gets on again", "after", time.Since(since).Round(time.Millisecond))
 		case why != "":
-			n.trouble.why.Store(&why)
+			n.health.why.Store(&why)
 			if before == "" {
 				since = time.Now()
 				n.config.Logger.Warn("the cluster gets nothing done", "why", why)
@@ -67,7 +67,7 @@ func (n *Node) watchTrouble() {
 }
 
 // healthMonitor is the state that monitorHealth keeps between checks.
-type progressWatch struct {
+type healthMonitor struct {
 	n      *Node
 	commit uint64
 	term   uint64
@@ -77,7 +77,7 @@ type progressWatch struct {
 }
 
 // logDiskState logs a message when the disk guard starts or stops rejecting writes.
-func (w *progressWatch) tellDisk() {
+func (w *healthMonitor) logDiskState() {
 	full := w.n.disk.check() != nil
 	switch logger := w.n.config.Logger; {
 	case full && !w.full:
@@ -88,32 +88,32 @@ func (w *progressWatch) tellDisk() {
 	w.full = full
 }
 
-func (w *progressWatch) look() string {
+func (w *healthMonitor) check() string {
 	n := w.n
 	if n.store != nil {
-		if d := n.store.busyFor(); d > tellAfter*n.timing.Election {
+		if d := n.store.busyFor(); d > unavailableAfter*n.timing.Election {
 			return fmt.Sprintf("a write to the log of node %q has not ended for %v", n.identity.Node, d.Round(time.Second))
 		}
 	}
 	if n.raft.State() == raft.Leader {
 		w.led = time.Now()
-		return w.lead()
+		return w.checkLeader()
 	}
 	w.moved = time.Now()
 	id, addr, _ := n.Leader()
 	switch {
 	case id != "":
 		w.led = time.Now()
-		return n.askTrouble(addr)
-	case time.Since(w.led) > tellAfter*n.timing.Election && !n.ending.Load():
-		return n.whyNobodyLeads()
+		return n.askLeaderHealth(addr)
+	case time.Since(w.led) > unavailableAfter*n.timing.Election && !n.shuttingDown.Load():
+		return n.noLeaderReason()
 	}
 	return ""
 }
 
 // checkLeader runs on the leader. It returns a reason if pending entries are not being committed, and "" otherwise.
 // If that lasts longer than resignAfter, the leader steps down.
-func (w *progressWatch) lead() string {
+func (w *healthMonitor) checkLeader() string {
 	n, now := w.n, time.Now()
 	term, last, commit := n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
 	if term != w.term || commit != w.commit || commit >= last || (n.config.Peer != nil && now.Before(n.config.Peer.Sending())) {
@@ -124,7 +124,7 @@ func (w *progressWatch) lead() string {
 	if stands > resignAfter*n.timing.Election && !n.onlyVoter() {
 		n.resign(term, "nothing gets committed")
 	}
-	if stands > tellAfter*n.timing.Election {
+	if stands > unavailableAfter*n.timing.Election {
 		return fmt.Sprintf("node %q leads, and has committed nothing for %v", n.identity.Node, stands.Round(time.Second))
 	}
 	return ""
@@ -140,7 +140,7 @@ func (n *Node) resign(term uint64, why string) {
 
 // askLeaderHealth asks the leader why the cluster is unavailable. It returns "" if the leader is healthy, does not
 // respond, or does not support the request.
-func (n *Node) askTrouble(addr string) string {
+func (n *Node) askLeaderHealth(addr string) string {
 	if n.config.Peer == nil || addr == "" {
 		return ""
 	}
@@ -162,8 +162,8 @@ func (a admin) Trouble(context.Context) (string, error) {
 }
 
 // noLeaderReason returns a message that says there is no leader and names the unreachable voters.
-func (n *Node) whyNobodyLeads() string {
-	missing, voters := n.missing()
+func (n *Node) noLeaderReason() string {
+	missing, voters := n.unreachableVoters()
 	if len(missing) == 0 {
 		return "there is no leader"
 	}
@@ -171,7 +171,7 @@ func (n *Node) whyNobodyLeads() string {
 }
 
 // unreachableVoters returns the IDs of the voters that do not respond, and the total number of voters.
-func (n *Node) missing() (missing []string, voters int) {
+func (n *Node) unreachableVoters() (missing []string, voters int) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	var answers []func()

@@ -151,7 +151,7 @@ func halve(t *testing.T, dir string, rng *rand.Rand) {
 	if err != nil || len(names) < 2 {
 		return
 	}
-	for _, file := range []string{stateFile, "meta.json", labelFile} {
+	for _, file := range []string{stateFile, "meta.json", metaSumFile} {
 		if rng.IntN(2) == 0 {
 			_ = os.Remove(filepath.Join(dir, snapshotsDir, names[0], file))
 		}

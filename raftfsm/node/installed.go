@@ -22,9 +22,9 @@ type installable struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
 
-	mu     sync.Mutex
-	end    raft.Log // The last entry covered by the snapshot. Only Index and Term are set.
-	ghosts uint64   // Index of the last placeholder entry; 0 if there are none.
+	mu              sync.Mutex
+	end             raft.Log // The last entry covered by the snapshot. Only Index and Term are set.
+	lastPlaceholder uint64   // Index of the last placeholder entry; 0 if there are none.
 }
 
 func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installable, error) {
@@ -58,9 +58,9 @@ func (s *installable) IsMonotonic() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.end, s.ghosts = raft.Log{Index: base.Index, Term: base.Term}, 0
+	s.end, s.lastPlaceholder = raft.Log{Index: base.Index, Term: base.Term}, 0
 	if last >= base.Index {
-		s.ghosts = last
+		s.lastPlaceholder = last
 	}
 	return true
 }
@@ -79,7 +79,7 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 	if errors.Is(err, raft.ErrLogNotFound) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.end.Index < index && index <= s.ghosts {
+		if s.end.Index < index && index <= s.lastPlaceholder {
 			*l = raft.Log{Index: index}
 			return nil
 		}
@@ -93,15 +93,15 @@ func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.L
 // StoreLogs implements raft.LogStore. Storing the first entries after the snapshot removes the placeholders.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	s.mu.Lock()
-	haunted, next := s.ghosts > 0, s.end.Index+1
+	hasPlaceholders, next := s.lastPlaceholder > 0, s.end.Index+1
 	s.mu.Unlock()
-	if haunted && logs[0].Index != next {
+	if hasPlaceholders && logs[0].Index != next {
 		return fmt.Errorf("entry %d does not go on from the snapshot of entry %d", logs[0].Index, next-1)
 	}
 	err := s.LogStore.StoreLogs(logs)
-	if haunted && err == nil {
+	if hasPlaceholders && err == nil {
 		s.mu.Lock()
-		s.ghosts = 0
+		s.lastPlaceholder = 0
 		s.mu.Unlock()
 	}
 	return err

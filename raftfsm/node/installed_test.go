@@ -36,8 +36,8 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 				must(t, logs.StoreLogs(x.log))
 			}
 			s := &installable{LogStore: logs, snapshots: snapshots}
-			if goes := s.IsMonotonic(); goes != x.goes || s.ghosts != x.ghosts {
-				t.Errorf("goes %t, ghosts up to %d", goes, s.ghosts)
+			if goes := s.IsMonotonic(); goes != x.goes || s.lastPlaceholder != x.ghosts {
+				t.Errorf("goes %t, ghosts up to %d", goes, s.lastPlaceholder)
 			}
 		})
 	}

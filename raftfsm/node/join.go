@@ -13,41 +13,41 @@ import (
 // A node waits joinRetryMin between attempts to join a cluster. If the address belongs to a server that is not a
 // seqd node, the delay doubles up to joinRetryMax, because that server may log every attempt.
 const (
-	lookAgain     = 200 * time.Millisecond
-	lookAgainMost = 30 * time.Second
+	joinRetryMin = 200 * time.Millisecond
+	joinRetryMax = 30 * time.Second
 )
 
 // retryDelay returns the delay before the next attempt to join, given the last attempt's error and the previous
 // delay.
-func pauseAfter(err error, last time.Duration) time.Duration {
+func retryDelay(err error, last time.Duration) time.Duration {
 	if errors.Is(err, peer.ErrNoNode) {
-		return min(2*last, lookAgainMost)
+		return min(2*last, joinRetryMax)
 	}
-	return lookAgain
+	return joinRetryMin
 }
 
 // joinOrBootstrap makes a new node join one of the clusters in Config.Join, or bootstrap a new cluster. With
 // BootstrapExpect, the nodes wait until the expected number are running. The node with the lowest ID then
 // bootstraps the cluster, and the others join it.
-func (n *Node) joinOrBegin(ctx context.Context) error {
+func (n *Node) joinOrBootstrap(ctx context.Context) error {
 	what := "this node looks for a cluster to join at " + strings.Join(n.config.Join, ", ")
 	if n.config.BootstrapExpect > 0 {
 		what = fmt.Sprintf("%s, or for %d nodes to begin one", what, n.config.BootstrapExpect)
 	}
-	search := n.awaits(what)
+	search := n.beginWait(what)
 	defer search.end()
-	for pause := lookAgain; ; {
+	for pause := joinRetryMin; ; {
 		joined, err := n.join(ctx)
 		if joined {
 			return nil
 		}
-		if n.config.BootstrapExpect > 0 && n.shallBegin(ctx) {
+		if n.config.BootstrapExpect > 0 && n.shouldBootstrap(ctx) {
 			n.identity.Cluster = newIdentity("").Cluster
-			n.identified()
+			n.publishIdentity()
 			return nil
 		}
 		search.failed(err)
-		pause = pauseAfter(err, pause)
+		pause = retryDelay(err, pause)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -65,12 +65,12 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 		}
 		ask, cancel := context.WithTimeout(ctx, 4*askTimeout)
 		reply, err := n.config.Peer.Admin(addr).Join(ask, peer.JoinRequest{
-			ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.knows(), NonVoter: n.config.NonVoter})
+			ID: n.identity.Node, Addr: n.config.Peer.Addr(), Version: n.config.maxFormat(), NonVoter: n.config.NonVoter})
 		cancel()
 		if err == nil && reply.ClusterID != "" {
 			n.identity.Cluster = reply.ClusterID
 			n.joining = true
-			n.identified()
+			n.publishIdentity()
 			return true, nil
 		}
 		failed = errors.Join(failed, err)
@@ -83,7 +83,7 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 
 // shouldBootstrap reports whether this node must bootstrap the cluster: all expected nodes are running, none of
 // them belongs to a cluster, and this node has the lowest ID.
-func (n *Node) shallBegin(ctx context.Context) bool {
+func (n *Node) shouldBootstrap(ctx context.Context) bool {
 	there := map[string]bool{n.identity.Node: true}
 	for _, addr := range n.config.Join {
 		ask, cancel := context.WithTimeout(ctx, askTimeout)
@@ -101,9 +101,9 @@ func (n *Node) shallBegin(ctx context.Context) bool {
 }
 
 // publishIdentity passes this node's identity to its storage and to the cluster port.
-func (n *Node) identified() {
-	if n.home != nil {
-		n.home.ownedBy(n.identity)
+func (n *Node) publishIdentity() {
+	if n.storage != nil {
+		n.storage.setIdentity(n.identity)
 	}
 	if n.config.Identified != nil {
 		n.config.Identified(peer.Identity{ClusterID: n.identity.Cluster, NodeID: n.identity.Node})
@@ -112,17 +112,17 @@ func (n *Node) identified() {
 
 // awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks it
 // ready.
-func (n *Node) arrive(ctx context.Context) {
-	defer n.awaits("this node has joined its cluster, and waits for what the cluster has").end()
+func (n *Node) awaitInitialState(ctx context.Context) {
+	defer n.beginWait("this node has joined its cluster, and waits for what the cluster has").end()
 	for ctx.Err() == nil {
 		changed := time.After(5 * time.Millisecond)
 		if id, _, _ := n.Leader(); id != "" && n.fsm.Applied() > 0 && n.fsm.Applied() >= n.raft.CommitIndex() {
-			if n.home != nil && n.joining {
-				if err := n.home.arrived(); err != nil {
+			if n.storage != nil && n.joining {
+				if err := n.storage.markJoined(); err != nil {
 					n.failed(err)
 				}
 			}
-			n.nowReady()
+			n.markReady()
 			return
 		}
 		select {
@@ -134,4 +134,4 @@ func (n *Node) arrive(ctx context.Context) {
 }
 
 // markReady unblocks Open.
-func (n *Node) nowReady() { n.once.Do(func() { close(n.ready) }) }
+func (n *Node) markReady() { n.once.Do(func() { close(n.ready) }) }

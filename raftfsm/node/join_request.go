@@ -23,8 +23,8 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	if _, err := n.awaitServing(ctx); err != nil {
 		return reply, err
 	}
-	if n.unsettled.Load() {
-		return reply, errUnsettled
+	if n.choosingCluster.Load() {
+		return reply, errChoosingCluster
 	}
 	if n.config.Enter == nil {
 		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node can't leave its cluster")
@@ -37,12 +37,12 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q has objects of its own, or had some: they would be lost", reply.Node).
 			WithHint("Start it with an empty data directory and --join instead; or have the new nodes join this one.")
 	}
-	stranger, err := n.config.Peer.Stranger()
+	anonymous, err := n.config.Peer.Stranger()
 	if err != nil {
 		return reply, err
 	}
-	defer stranger.Close()
-	status, err := stranger.Admin(r.Addr).Status(ctx)
+	defer anonymous.Close()
+	status, err := anonymous.Admin(r.Addr).Status(ctx)
 	switch {
 	case err != nil:
 		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s can't be asked: %w", r.Addr, err)

@@ -26,15 +26,15 @@ import (
 
 // leadership is one continuous period during which this node serves as leader, within one term.
 type leadership struct {
-	term   uint64
-	stop   chan struct{} // Closed when the leadership ends, to stop its background goroutines.
-	beside sync.WaitGroup
+	term  uint64
+	stop  chan struct{} // Closed when the leadership ends, to stop its background goroutines.
+	tasks sync.WaitGroup
 }
 
 // leadershipLoop starts and stops serving as this node gains and loses Raft leadership, and runs the functions
 // passed to onLeadershipLoop. Its goroutine is called the leadership goroutine. While it runs, no other goroutine
 // changes whether this node is serving.
-func (n *Node) watchLeadership() {
+func (n *Node) leadershipLoop() {
 	defer close(n.left)
 	for {
 		select {
@@ -44,7 +44,7 @@ func (n *Node) watchLeadership() {
 			if leads {
 				n.serve()
 			}
-		case order := <-n.orders:
+		case order := <-n.leadershipCalls:
 			order()
 		case <-n.leave:
 			return
@@ -54,10 +54,10 @@ func (n *Node) watchLeadership() {
 
 // onLeadershipLoop runs do on the leadership goroutine, so that it is serialized with leadership changes, and
 // returns its error.
-func (n *Node) order(ctx context.Context, do func() error) error {
+func (n *Node) onLeadershipLoop(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	select {
-	case n.orders <- func() { done <- do() }:
+	case n.leadershipCalls <- func() { done <- do() }:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-n.left:
@@ -114,11 +114,11 @@ func (n *Node) serve() {
 	}
 	n.allocator.Start(term)
 	n.gate.open(term)
-	l.beside.Go(func() { n.renewLease(l) })
-	l.beside.Go(func() { n.organize(l) })
-	l.beside.Go(func() { n.sweepWorkers(l) })
-	n.nowReady()
-	n.changes.tell()
+	l.tasks.Go(func() { n.renewLease(l) })
+	l.tasks.Go(func() { n.manageMembership(l) })
+	l.tasks.Go(func() { n.sweepWorkers(l) })
+	n.markReady()
+	n.changes.notify()
 	if len(n.servers()) > 1 {
 		n.config.Logger.Info("this node leads and serves", "term", term, "log applied after", applied.Sub(elected).Round(time.Millisecond),
 			"waited for the last leader's lease", waited.Sub(applied).Round(time.Millisecond), "own lease after", time.Since(waited).Round(time.Millisecond))
@@ -138,7 +138,7 @@ func (n *Node) applyAll(term uint64) bool {
 			n.fsm.Settle()
 			return true
 		}
-		if errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Since(begun) > tellAfter*n.timing.Election {
+		if errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Since(begun) > unavailableAfter*n.timing.Election {
 			n.resign(term, err.Error())
 		}
 		select {
@@ -245,9 +245,9 @@ func (n *Node) stopServing() (term uint64) {
 		n.served.Store(&now)
 		n.leadership = nil
 		close(l.stop)
-		l.beside.Wait()
+		l.tasks.Wait()
 		term = l.term
-		n.changes.tell()
+		n.changes.notify()
 	}
 	return term
 }
@@ -276,7 +276,7 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 			n.config.Logger.Warn("the exact positions could not be committed: values reserved ahead are lost", "error", err)
 		}
 	}()
-	stalled, _ := n.stall.watch()
+	stalled, _ := n.stall.state()
 	select {
 	case <-done:
 	case <-stalled:

@@ -272,7 +272,7 @@ func TestNothingHangsAtTheEnd(t *testing.T) {
 		}()
 	}
 	time.Sleep(20 * time.Millisecond)
-	n.sayDown() // what shutdown does once raft is told
+	n.signalDown() // what shutdown does once raft is told
 	for range 20 {
 		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)

@@ -20,7 +20,7 @@ var ErrRemoved = errors.New("this node was removed from its cluster; to use it a
 
 const (
 	// maxPromotionLag is the number of log entries by which a node may lag and still count as caught up.
-	caughtUp = 100
+	maxPromotionLag = 100
 	// askTimeout is the timeout for a status request to another node.
 	askTimeout = time.Second
 )
@@ -72,11 +72,11 @@ func (n *Node) NodeAt(addr string) string {
 
 // manageMembership runs on the leader. It promotes nodes that have caught up and raises the cluster's format, until
 // the leadership ends.
-func (n *Node) organize(l *leadership) {
+func (n *Node) manageMembership(l *leadership) {
 	if n.config.Peer == nil {
 		return
 	}
-	n.introduce(l)
+	n.registerSelf(l)
 	tick := time.NewTicker(n.timing.Election / 4)
 	defer tick.Stop()
 	for i := 0; ; i++ {
@@ -95,8 +95,8 @@ func (n *Node) organize(l *leadership) {
 }
 
 // registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated.
-func (n *Node) introduce(l *leadership) {
-	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.knows()), Voter: true}
+func (n *Node) registerSelf(l *leadership) {
+	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.maxFormat()), Voter: true}
 	if !slices.Contains(n.fsm.Members(), self) {
 		// On failure, the next leadership retries.
 		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
@@ -121,7 +121,7 @@ func (n *Node) promoteNext(l *leadership) {
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 		status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 		cancel()
-		if err != nil || status.Node != string(x.ID) || status.Applied+caughtUp < n.fsm.Applied() || status.Applied == 0 {
+		if err != nil || status.Node != string(x.ID) || status.Applied+maxPromotionLag < n.fsm.Applied() || status.Applied == 0 {
 			continue
 		}
 		if err := n.promote(l, x); err != nil {
@@ -152,8 +152,8 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, err
 	}
-	if n.unsettled.Load() && len(n.servers()) == 1 {
-		return peer.JoinReply{}, errUnsettled
+	if n.choosingCluster.Load() && len(n.servers()) == 1 {
+		return peer.JoinReply{}, errChoosingCluster
 	}
 	if r.ID == "" || r.Addr == "" {
 		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a node that joins must have an ID and an address")
@@ -163,7 +163,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 			"node %q has version %d, the cluster has come to write format %d", r.ID, r.Version, f).
 			WithHint("Run the seqd that the other nodes run.")
 	}
-	if err := n.roomFor(ctx, r); err != nil {
+	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
 	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
@@ -182,7 +182,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 
 // prepareJoin rejects a node that cannot be added. It also removes a non-voter with the same address, which an
 // interrupted join may have left behind.
-func (n *Node) roomFor(ctx context.Context, r peer.JoinRequest) error {
+func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	for _, x := range n.servers() {
 		switch {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
@@ -198,7 +198,7 @@ func (n *Node) roomFor(ctx context.Context, r peer.JoinRequest) error {
 			}
 		}
 	}
-	return n.answersAt(ctx, r.ID, r.Addr, "")
+	return n.checkNodeAt(ctx, r.ID, r.Addr, "")
 }
 
 func (n *Node) notServing() error {
@@ -250,7 +250,7 @@ func (a admin) Remove(ctx context.Context, id string) error {
 	}
 	// A leader does not remove itself. It transfers leadership, and the error redirects the caller to the new
 	// leader.
-	if err := n.order(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
+	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
 		return err
 	}
 	return n.notServing()
@@ -260,7 +260,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id }) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", id)
 	}
-	return n.order(ctx, func() error {
+	return n.onLeadershipLoop(ctx, func() error {
 		if n.leadership == nil {
 			return n.notServing()
 		}
@@ -298,7 +298,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}
-	if err := n.order(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
+	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 		return fmt.Errorf("transfer to %q: %w", to, err)
 	}
 	return nil
@@ -317,16 +317,16 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	if !n.started.Load() {
 		// The node is still looking for a cluster.
-		return peer.Status{Node: n.identity.Node, Life: n.life, Version: n.config.knows()}, nil
+		return peer.Status{Node: n.identity.Node, Life: n.instance, Version: n.config.maxFormat()}, nil
 	}
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
 		id, addr, self = "", "", false // The other nodes have elected a new leader by now, but raft is blocked and cannot learn of it.
 	}
 	r := n.waiter.Record()
-	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Life: n.life, Leader: id, LeaderAddr: addr,
+	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Life: n.instance, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.raft.CommitIndex(), Nodes: n.nodes(),
-		Version: n.config.knows(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
+		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
 		Release: n.config.Release, Started: n.began}
 	if left := n.waiter.Left(); left > 0 {
 		s.LeaseHolder, s.LeaseLeft = r.Holder, left
@@ -339,7 +339,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 
 // diskFull reports whether the Raft log cannot be written for lack of disk space.
 func (n *Node) diskFull() bool {
-	_, stalled := n.stall.watch()
+	_, stalled := n.stall.state()
 	return stalled || n.disk.check() != nil
 }
 
@@ -371,7 +371,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				}
 				var err error
 				if other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx); err != nil {
-					x.Heard = n.trans.reach.of(s.Term, raft.ServerID(x.ID)).heard
+					x.Heard = n.trans.progress.of(s.Term, raft.ServerID(x.ID)).heard
 					return
 				}
 				x.Version = other.Version

@@ -92,8 +92,8 @@ type Config struct {
 	// Seams holds the hooks that the cluster simulation uses.
 	Seams seams.Node
 	// version overrides the newest format that the node claims to support, for tests. It is ignored if 0.
-	version int
-	pieces  int // Maximum number of changes per log entry; 0 selects the default.
+	version        int
+	maxChunkWrites int // Maximum number of changes per log entry; 0 selects the default.
 	// logBudget overrides the constant of the same name, for tests.
 	logBudget int64
 }
@@ -108,7 +108,7 @@ type Notifications interface {
 	Missed()
 }
 
-func (c *Config) knows() int { return cmp.Or(c.version, codec.EntryVersion) }
+func (c *Config) maxFormat() int { return cmp.Or(c.version, codec.EntryVersion) }
 
 // Timing holds the timeouts of Raft and of the leader lease.
 type Timing struct {
@@ -133,7 +133,7 @@ var defaultTiming = Timing{Election: 700 * time.Millisecond, Commit: 20 * time.M
 // Node is a running cluster member.
 type Node struct {
 	config     Config
-	home       home // nil if ephemeral
+	storage    storage // nil if ephemeral
 	identity   identity
 	store      *logStore // nil if ephemeral
 	contents   *contents // Contents of the data directory at startup; nil if it is new or the node is ephemeral.
@@ -147,34 +147,34 @@ type Node struct {
 	trans      *transport
 	announced  atomic.Uint64 // The highest index passed to Announce.
 
-	timing   Timing
-	clock    func() time.Duration
-	boot     string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.
-	life     string // Random ID that distinguishes this Node from others with the same identity.
-	began    time.Time
-	holder   *lease.Holder
-	waiter   *lease.Waiter
-	grants   *lease.Grants
-	receipts *receipts
-	bounded  *boundedLog
-	voids    voids
+	timing        Timing
+	clock         func() time.Duration
+	boot          string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.
+	instance      string // Random ID that distinguishes this Node from others with the same identity.
+	began         time.Time
+	holder        *lease.Holder
+	waiter        *lease.Waiter
+	grants        *lease.Grants
+	receipts      *receipts
+	bounded       *boundedLog
+	invalidations invalidations
 	// rechecked is the index that Rechecked returns.
-	rechecked  atomic.Uint64
-	leadership *leadership // Nil unless the node is serving. Owned by the leadership goroutine.
-	paused     uint64      // The term in which approveShutdown paused this leader. Owned by the leadership goroutine.
-	orders     chan func()
-	changes    changes
-	joining    bool                      // The node has joined a cluster but had not received its state at startup.
-	started    atomic.Bool               // Raft is running.
-	unsettled  atomic.Bool               // chooseCluster has not finished, so the node may still discard its cluster.
-	ending     atomic.Bool               // The node is shutting down.
-	served     atomic.Pointer[time.Time] // When this node last stopped serving.
+	rechecked       atomic.Uint64
+	leadership      *leadership // Nil unless the node is serving. Owned by the leadership goroutine.
+	paused          uint64      // The term in which approveShutdown paused this leader. Owned by the leadership goroutine.
+	leadershipCalls chan func()
+	changes         changes
+	joining         bool                      // The node has joined a cluster but had not received its state at startup.
+	started         atomic.Bool               // Raft is running.
+	choosingCluster atomic.Bool               // chooseCluster has not finished, so the node may still discard its cluster.
+	shuttingDown    atomic.Bool               // The node is shutting down.
+	served          atomic.Pointer[time.Time] // When this node last stopped serving.
 
-	gate    gate
-	pieces  chan struct{} // Semaphore that lets one large transaction be proposed at a time.
-	large   uint64        // Number of large transactions proposed so far. Guarded by the chunks semaphore.
-	stall   stall
-	trouble trouble
+	gate   gate
+	chunks chan struct{} // Semaphore that lets one large transaction be proposed at a time.
+	large  uint64        // Number of large transactions proposed so far. Guarded by the chunks semaphore.
+	stall  stall
+	health health
 
 	backups    backups
 	oids       oids
@@ -203,16 +203,16 @@ func openAsIs(ctx context.Context, c Config) (*Node, error) {
 	if err := n.findCluster(ctx); err != nil {
 		return nil, errors.Join(err, n.closeStorage())
 	}
-	n.unsettled.Store(n.settles())
+	n.choosingCluster.Store(n.mustChooseCluster())
 	if err := n.startRaft(ctx); err != nil {
 		return nil, errors.Join(err, n.closeStorage())
 	}
-	go n.watchLeadership()
+	go n.leadershipLoop()
 	switch {
 	case n.joining:
-		go n.arrive(ctx)
+		go n.awaitInitialState(ctx)
 	case !n.onlyVoter():
-		n.nowReady()
+		n.markReady()
 	}
 	select {
 	case <-n.ready:
@@ -238,9 +238,9 @@ func newNode(c Config) *Node {
 		c.FreeSpace = func() (uint64, uint64, error) { return freeSpace(c.DataDir) }
 	}
 	n := &Node{
-		config: c, timing: c.Timing, clock: c.Seams.Clock, life: rand.Text(), began: time.Now(), orders: make(chan func()), stall: stall{begun: make(chan struct{})},
+		config: c, timing: c.Timing, clock: c.Seams.Clock, instance: rand.Text(), began: time.Now(), leadershipCalls: make(chan func()), stall: stall{begun: make(chan struct{})},
 		closed: make(chan struct{}), leave: make(chan struct{}), left: make(chan struct{}),
-		down: make(chan struct{}), ready: make(chan struct{}), pieces: make(chan struct{}, 1),
+		down: make(chan struct{}), ready: make(chan struct{}), chunks: make(chan struct{}, 1),
 		departures: departures{since: map[raft.ServerID]time.Time{}, over: make(chan struct{})},
 	}
 	if n.timing == (Timing{}) {
@@ -270,20 +270,20 @@ func (c *Config) check() error {
 // or bootstraps its cluster here.
 func (n *Node) findCluster(ctx context.Context) error {
 	n.waiter = lease.NewWaiter(n.identity.Node, n.boot, n.clock)
-	fresh := n.home == nil || n.home.isFresh()
+	fresh := n.storage == nil || n.storage.isFresh()
 	if n.config.Peer == nil {
-		n.identified()
+		n.publishIdentity()
 		return nil
 	}
 	if !fresh || len(n.config.Join) == 0 {
-		n.identified()
+		n.publishIdentity()
 		n.config.Peer.Handle(peer.StreamAdmin, peer.AdminHandler(n.Admin()))
 		return nil
 	}
 	n.identity.Cluster = ""
-	n.identified()
+	n.publishIdentity()
 	n.config.Peer.Handle(peer.StreamAdmin, peer.AdminHandler(n.Admin()))
-	return n.joinOrBegin(ctx)
+	return n.joinOrBootstrap(ctx)
 }
 
 // stalled is called by the log store with an error when it starts waiting for disk space, and with nil when the
@@ -325,11 +325,11 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) stop(ctx context.Context) error {
-	if _, stalled := n.stall.watch(); stalled {
+	if _, stalled := n.stall.state(); stalled {
 		n.store.stopWaiting() // Otherwise the steps below would block forever.
 	}
 	n.succession.successor.Store(nil)
-	n.askToLeave(ctx)
+	n.requestShutdown(ctx)
 	close(n.leave)
 	<-n.left
 	term := n.stopServing()
@@ -365,8 +365,8 @@ func (n *Node) compact() {
 	for db := range n.fsm.Catalog().Databases {
 		objects += db.SequenceCount()
 	}
-	_, stalled := n.stall.watch() // Ignore the disk guard, because snapshots may use the space that it reserves.
-	if s := n.Status(); n.home == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
+	_, stalled := n.stall.state() // Ignore the disk guard, because snapshots may use the space that it reserves.
+	if s := n.Status(); n.storage == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
 		return
 	}
 	if err := n.snapshot(); err != nil {
@@ -381,12 +381,12 @@ func (n *Node) shutdown() error {
 	}
 	n.config.closeAdmin()
 	n.backups.endAll()
-	n.ending.Store(true)
+	n.shuttingDown.Store(true)
 	end := n.raft.Shutdown()
-	n.sayDown()
+	n.signalDown()
 	err := end.Error()
 	return errors.Join(err, n.closeStorage())
 }
 
 // signalDown wakes all goroutines that wait for Raft, because it is shutting down.
-func (n *Node) sayDown() { n.isDown.Do(func() { close(n.down) }) }
+func (n *Node) signalDown() { n.isDown.Do(func() { close(n.down) }) }

@@ -35,16 +35,16 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 	if commit, ok := c.(*engine.Commit); ok && len(commit.Notifications) > 0 && r.Err == nil && o.n.config.Notifications != nil {
 		o.n.config.Notifications.Add(commit)
 	}
-	tell := r.Err == nil && raftfsm.ChangesCatalog(c)
+	invalidates := r.Err == nil && raftfsm.ChangesCatalog(c)
 	if _, recheck := c.(*engine.Recheck); recheck {
 		o.n.rechecked.Store(index)
-		tell = true
+		invalidates = true
 	}
 	for i := range r.Effects {
-		tell = tell || r.Effects[i].EndsEpoch(index)
+		invalidates = invalidates || r.Effects[i].EndsEpoch(index)
 	}
-	if tell {
-		o.n.voids.tell(index)
+	if invalidates {
+		o.n.invalidations.notify(index)
 	}
 }
 
@@ -54,7 +54,7 @@ func (o logObserver) Restored() {
 	o.n.rechecked.Store(o.n.fsm.LastIndex())        // The snapshot may contain a Recheck.
 	o.n.succession.began.Store(o.n.fsm.LastIndex()) // It may also contain the start of a leadership.
 	o.n.allocator.Restored()
-	o.n.voids.tell(o.n.fsm.LastIndex())
+	o.n.invalidations.notify(o.n.fsm.LastIndex())
 	if o.n.config.Notifications != nil {
 		o.n.config.Notifications.Missed()
 	}
@@ -75,7 +75,7 @@ func (c *changes) next() <-chan struct{} {
 	return c.ch
 }
 
-func (c *changes) tell() {
+func (c *changes) notify() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ch != nil {
@@ -86,22 +86,22 @@ func (c *changes) tell() {
 
 // handleObservations logs Raft's leader and heartbeat observations, and signals LeaderChanged. It also detects that
 // this node was removed while it was the leader, because Raft then shuts itself down.
-func (n *Node) watchRaft(observed, heartbeats <-chan raft.Observation) {
+func (n *Node) handleObservations(observed, heartbeats <-chan raft.Observation) {
 	events := newEvents(n.config.Logger, n.identity.Node)
 	for {
 		select {
 		case e := <-observed:
-			if n.config.Peer != nil && !n.ending.Load() {
+			if n.config.Peer != nil && !n.shuttingDown.Load() {
 				events.observe(e)
 			}
-			if e.Data == raft.Shutdown && !n.ending.Load() {
+			if e.Data == raft.Shutdown && !n.shuttingDown.Load() {
 				n.failed(ErrRemoved)
 			}
-			n.changes.tell()
+			n.changes.notify()
 		case e := <-heartbeats:
 			events.observe(e)
 		case <-n.down:
-			n.changes.tell()
+			n.changes.notify()
 			return
 		}
 	}
@@ -109,16 +109,16 @@ func (n *Node) watchRaft(observed, heartbeats <-chan raft.Observation) {
 
 // removalCheckEvery is the interval, in election timeouts, at which a node without a leader checks whether it is
 // still a member.
-const removedLook = 5
+const removalCheckEvery = 5
 
 // detectRemoval detects that this node was removed while it was a follower. Raft notifies only a leader of its own
 // removal. A removed follower just stops receiving messages.
-func (n *Node) watchMembership() {
-	look := time.NewTicker(removedLook * n.timing.Election)
-	defer look.Stop()
+func (n *Node) detectRemoval() {
+	tick := time.NewTicker(removalCheckEvery * n.timing.Election)
+	defer tick.Stop()
 	for {
 		select {
-		case <-look.C:
+		case <-tick.C:
 			if id, _, _ := n.Leader(); id == "" && n.wasRemoved() {
 				n.failed(ErrRemoved)
 			}
@@ -152,8 +152,8 @@ func (n *Node) wasRemoved() bool {
 // keepReady keeps connections to all other members open, so that a failover does not have to wait for new
 // connections.
 func (n *Node) keepReady() {
-	look := time.NewTicker(n.timing.Election)
-	defer look.Stop()
+	tick := time.NewTicker(n.timing.Election)
+	defer tick.Stop()
 	for {
 		var others []string
 		for _, x := range n.servers() {
@@ -164,7 +164,7 @@ func (n *Node) keepReady() {
 		n.config.Peer.KeepReady(others)
 		n.succession.members(n.servers())
 		select {
-		case <-look.C:
+		case <-tick.C:
 		case <-n.down:
 			return
 		}
@@ -188,12 +188,12 @@ func (n *Node) observeRaft() {
 		}
 		return false
 	}))
-	go n.watchRaft(events, heartbeats)
-	go n.watchTrouble()
+	go n.handleObservations(events, heartbeats)
+	go n.monitorHealth()
 	if n.config.Peer != nil {
-		go n.watchMembership()
+		go n.detectRemoval()
 		go n.announce()
-		go n.relieve()
+		go n.transferOnDiskFull()
 		go n.keepReady()
 	}
 }

@@ -24,9 +24,9 @@ const enqueueTimeout = 5 * time.Second
 type gate struct {
 	term atomic.Uint64 // The term being served; 0 if the gate is closed. Written with mu held.
 
-	mu    sync.Mutex
-	under int
-	idle  chan struct{} // Closed when no proposal is in flight; nil if there is no waiter.
+	mu       sync.Mutex
+	inFlight int
+	idle     chan struct{} // Closed when no proposal is in flight; nil if there is no waiter.
 }
 
 func (g *gate) open(term uint64) {
@@ -52,7 +52,7 @@ func (g *gate) enter() uint64 {
 	defer g.mu.Unlock()
 	term := g.term.Load()
 	if term != 0 {
-		g.under++
+		g.inFlight++
 	}
 	return term
 }
@@ -60,7 +60,7 @@ func (g *gate) enter() uint64 {
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.under--; g.under == 0 && g.idle != nil {
+	if g.inFlight--; g.inFlight == 0 && g.idle != nil {
 		close(g.idle)
 		g.idle = nil
 	}
@@ -74,7 +74,7 @@ func (g *gate) empty() <-chan struct{} {
 		g.idle = make(chan struct{})
 	}
 	idle := g.idle
-	if g.under == 0 {
+	if g.inFlight == 0 {
 		close(g.idle)
 		g.idle = nil
 	}
@@ -112,7 +112,7 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 	if err := n.disk.check(); err != nil {
 		return r, err
 	}
-	stalled, now := n.stall.watch()
+	stalled, now := n.stall.state()
 	if now {
 		return r, errDiskFull()
 	}
@@ -128,8 +128,8 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		}
 		return r, err
 	case *engine.Commit:
-		if n.config.isLarge(c) && n.fsm.Format() >= piecesFormat {
-			return n.logPieces(e, h, c, stalled)
+		if n.config.isLarge(c) && n.fsm.Format() >= chunksFormat {
+			return n.logChunks(e, h, c, stalled)
 		}
 	}
 	return n.logPinned(e, h, c, stalled)
@@ -236,7 +236,7 @@ type stall struct {
 	begun chan struct{} // Closed when a stall begins.
 }
 
-func (s *stall) watch() (begun <-chan struct{}, now bool) {
+func (s *stall) state() (begun <-chan struct{}, now bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.begun, s.now

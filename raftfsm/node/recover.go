@@ -91,7 +91,7 @@ func (s *Survivor) Close() { s.dir.close() }
 // replay applies the snapshot and all log entries, including entries that are not known to be committed. Such an
 // entry may be a reservation whose values were already returned to clients.
 func (s *Survivor) replay(found *contents) (err error) {
-	defer recovered(&err)()
+	defer recoverAsError(&err)()
 	s.state = raftfsm.New(s.Cluster)
 	if err := s.restore(found.snapshot); err != nil {
 		return err
@@ -153,13 +153,13 @@ func members(c raft.Configuration) (list []peer.NodeStatus) {
 }
 
 // plan returns the new cluster's initial state and the new identity of its node.
-func (s *Survivor) plan(steps *uint64) (*founding, identity) {
+func (s *Survivor) plan(steps *uint64) (*bootstrapState, identity) {
 	id := newIdentity(s.Node)
 	h, store, c := s.state.State()
 	h.Index, h.Term = s.Index, max(s.Term, s.current)
 	statistics := usage.New()
 	statistics.Open(s.dir.file(usage.FileName))
-	f := foundOn(h, store, id.Cluster, skip.Plan{
+	f := newBootstrapState(h, store, id.Cluster, skip.Plan{
 		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
 	f.lease = lease.Record{Holder: id.Node} // A released lease, which makes hadOthers return true.
@@ -185,7 +185,7 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 	if err := os.WriteFile(inner.file(initFile), nil, 0o600); err != nil {
 		return Founded{}, err
 	}
-	err := inner.foundCluster(f)
+	err := inner.bootstrap(f)
 	if err == nil {
 		err = inner.finish(false)
 	}
@@ -195,7 +195,7 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 	if err != nil {
 		return Founded{}, errors.Join(fmt.Errorf("nothing was changed: %w", err), os.RemoveAll(inner.path))
 	}
-	if err := takePlace(s.DataDir, id.Cluster); err != nil {
+	if err := swapInRecovered(s.DataDir, id.Cluster); err != nil {
 		return Founded{}, fmt.Errorf("the recovery has to be run again: %w", err)
 	}
 	return f.report(id, s.DataDir), nil
@@ -203,7 +203,7 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 
 // dataFiles lists the files that a recovery replaces as a set. The identity file must come first, because removing
 // it marks the directory as invalid.
-var folderContent = []string{identityFile, logFile, snapshotsDir, joiningFile}
+var dataFiles = []string{identityFile, logFile, snapshotsDir, joiningFile}
 
 // finishRecovery completes a recovery that was interrupted after it had moved the old identity file away.
 func finishRecovery(path string) error {
@@ -223,18 +223,18 @@ func finishRecovery(path string) error {
 		return err
 	}
 	defer d.close()
-	return takePlace(path, id.Cluster)
+	return swapInRecovered(path, id.Cluster)
 }
 
 // swapInRecovered moves the old files aside and the recovered files into their place. It is safe to run again after
 // an interruption: as long as the recovered version of a file has not been moved, the file in the data directory is
 // the old one.
-func takePlace(path, newCluster string) error {
+func swapInRecovered(path, newCluster string) error {
 	from, old := filepath.Join(path, recoveredDir), filepath.Join(path, beforeRecovery(newCluster))
 	if err := os.MkdirAll(old, 0o700); err != nil {
 		return err
 	}
-	for _, name := range folderContent {
+	for _, name := range dataFiles {
 		if _, err := os.Stat(filepath.Join(from, name)); err != nil && name != joiningFile {
 			continue
 		}
@@ -242,8 +242,8 @@ func takePlace(path, newCluster string) error {
 			return err
 		}
 	}
-	for i := len(folderContent) - 1; i >= 0; i-- { // Reverse order moves the identity file last.
-		if err := move(from, path, folderContent[i]); err != nil {
+	for i := len(dataFiles) - 1; i >= 0; i-- { // Reverse order moves the identity file last.
+		if err := move(from, path, dataFiles[i]); err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ func (c *contents) shrink(d *dataDir, free func() (free, total uint64, err error
 // copyLog writes a compacted, durable copy of the log file, verifies that it has every record, and returns its
 // size.
 func (c *contents) copyLog(from, to string) (size int64, err error) {
-	defer recovered(&err)()
+	defer recoverAsError(&err)()
 	old, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return 0, err

@@ -24,10 +24,10 @@ import (
 
 // departures records when other nodes notified this node that they are shutting down.
 type departures struct {
-	mu    sync.Mutex
-	since map[raft.ServerID]time.Time
-	over  chan struct{} // Closed during this node's shutdown, once it has nothing left to commit as leader.
-	heir  bool          // Another node takes over as leader. Set before over is closed.
+	mu           sync.Mutex
+	since        map[raft.ServerID]time.Time
+	over         chan struct{} // Closed during this node's shutdown, once it has nothing left to commit as leader.
+	hasSuccessor bool          // Another node takes over as leader. Set before over is closed.
 }
 
 func (d *departures) add(id raft.ServerID) {
@@ -43,29 +43,29 @@ func (d *departures) of(id raft.ServerID) time.Time {
 }
 
 // end unblocks the Leave requests that arrived while this node was itself shutting down.
-func (d *departures) end(heir bool) {
+func (d *departures) end(hasSuccessor bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.heir = heir
+	d.hasSuccessor = hasSuccessor
 	close(d.over)
 }
 
 // requestShutdown asks the leader for permission to stop and waits until it is given. It also returns if the
 // cluster has no leader or no quorum, or if ctx is done. On the leader itself, it waits briefly for other nodes
 // that are being stopped at the same time.
-func (n *Node) askToLeave(ctx context.Context) {
+func (n *Node) requestShutdown(ctx context.Context) {
 	if n.config.Peer == nil || !n.isVoter() {
 		return
 	}
-	nobody := time.Now() // Start of the period without a responsive leader.
+	noLeaderSince := time.Now() // Start of the period without a responsive leader.
 	for ctx.Err() == nil {
 		changed := n.LeaderChanged()
 		id, addr, self := n.Leader()
 		if self {
-			n.hearOthers(ctx)
+			n.awaitOtherShutdowns(ctx)
 			return
 		}
-		if time.Since(nobody) > 2*n.timing.Election || (id == "" && n.Silence() > 3*n.timing.Election) {
+		if time.Since(noLeaderSince) > 2*n.timing.Election || (id == "" && n.Silence() > 3*n.timing.Election) {
 			return
 		}
 		if id != "" {
@@ -75,11 +75,11 @@ func (n *Node) askToLeave(ctx context.Context) {
 			if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 				return // A leader of an older release does not support Leave, so stop anyway.
 			}
-			if missing, voters := n.missing(); voters-len(missing) <= voters/2 {
+			if missing, voters := n.unreachableVoters(); voters-len(missing) <= voters/2 {
 				return // The quorum is already lost, so waiting cannot save any values.
 			}
 			if errors.Is(ask.Err(), context.DeadlineExceeded) {
-				nobody = time.Now() // The leader is reachable but busy.
+				noLeaderSince = time.Now() // The leader is reachable but busy.
 			}
 		}
 		select {
@@ -92,7 +92,7 @@ func (n *Node) askToLeave(ctx context.Context) {
 }
 
 // awaitOtherShutdowns gives nodes that are stopped at the same time as this leader a chance to announce it.
-func (n *Node) hearOthers(ctx context.Context) {
+func (n *Node) awaitOtherShutdowns(ctx context.Context) {
 	if n.onlyVoter() {
 		return
 	}
@@ -122,7 +122,7 @@ func (a admin) Leave(ctx context.Context, id string) error {
 	if !n.started.Load() {
 		return n.notLeader()
 	}
-	err := n.order(ctx, func() error { return n.letGo(ctx, raft.ServerID(id)) })
+	err := n.onLeadershipLoop(ctx, func() error { return n.approveShutdown(ctx, raft.ServerID(id)) })
 	if !errors.Is(err, raft.ErrRaftShutdown) {
 		return err
 	}
@@ -130,7 +130,7 @@ func (a admin) Leave(ctx context.Context, id string) error {
 	n.departures.add(raft.ServerID(id))
 	select {
 	case <-n.departures.over:
-		if !n.departures.heir {
+		if !n.departures.hasSuccessor {
 			return nil
 		}
 	case <-ctx.Done():
@@ -141,7 +141,7 @@ func (a admin) Leave(ctx context.Context, id string) error {
 
 // approveShutdown runs on the leadership goroutine and returns nil when node id may stop. If the cluster would lose
 // its quorum without that node, the leader first stops serving and commits the exact positions.
-func (n *Node) letGo(ctx context.Context, id raft.ServerID) error {
+func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 	term := n.raft.CurrentTerm()
 	switch {
 	case n.leadership == nil && n.paused == term && n.leads(term):
@@ -187,7 +187,7 @@ func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 
 // stays reports whether node id is responding and has not announced a shutdown since it last started.
 func (n *Node) stays(term uint64, id raft.ServerID) bool {
-	r := n.trans.reach.of(term, id)
+	r := n.trans.progress.of(term, id)
 	return time.Since(r.heard) < n.timing.Election && r.since.After(n.departures.of(id))
 }
 
@@ -197,7 +197,7 @@ func (n *Node) othersStay(term uint64) bool {
 	silent := func(x raft.Server) bool {
 		return string(x.ID) != n.identity.Node && !n.stays(term, x.ID) && n.departures.of(x.ID).IsZero()
 	}
-	for end := time.Now().Add(n.timing.Election / 2); n.leads(term); time.Sleep(transferLook) {
+	for end := time.Now().Add(n.timing.Election / 2); n.leads(term); time.Sleep(transferPoll) {
 		if n.quorumWithout(term, "", true) {
 			return true
 		}
@@ -220,7 +220,7 @@ func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 			return
 		}
 	}
-	_ = n.order(context.Background(), func() error { // An error means that this node is shutting down.
+	_ = n.onLeadershipLoop(context.Background(), func() error { // An error means that this node is shutting down.
 		if n.paused == term && n.leadership == nil && n.leads(term) {
 			n.paused = 0
 			n.serve()
@@ -233,11 +233,11 @@ func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 // remaining nodes have a quorum.
 func (n *Node) stopLeading(term uint64) {
 	n.release(term)
-	heir := !n.onlyVoter() && n.othersStay(term)
-	if heir {
+	hasSuccessor := !n.onlyVoter() && n.othersStay(term)
+	if hasSuccessor {
 		if err := n.transfer(term, ""); err != nil {
 			n.config.Logger.Warn("the others will elect a leader by themselves", "error", err)
 		}
 	}
-	n.departures.end(heir)
+	n.departures.end(hasSuccessor)
 }

@@ -102,7 +102,7 @@ func TestLeaderThatLetsNobodyGo(t *testing.T) {
 			m.start()
 			eventually(t, "it follows", func() bool { id, _, _ := m.node.Load().Leader(); return id == leader.name })
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			m.node.Load().askToLeave(ctx)
+			m.node.Load().requestShutdown(ctx)
 			if ctx.Err() != nil {
 				t.Error("it would have waited for ever")
 			}

@@ -16,7 +16,7 @@ import (
 
 // incomingPrefix is the name prefix of the temporary file that receives a snapshot. The file is unlinked right
 // after it is created.
-const arriving = "arriving-"
+const incomingPrefix = "arriving-"
 
 // receive reads a complete snapshot from the leader and then passes it to raft.
 func (t *transport) receive(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
@@ -40,13 +40,13 @@ func (t *transport) receive(rpc raft.RPC, request *raft.InstallSnapshotRequest) 
 // collect reads an entire snapshot into an unlinked file in the data directory, or into memory if the node has no
 // data directory.
 func (n *Node) collect(from io.Reader) (io.ReadCloser, error) {
-	dir, ok := n.home.(*dataDir)
+	dir, ok := n.storage.(*dataDir)
 	if !ok {
 		var b bytes.Buffer
 		_, err := b.ReadFrom(from)
 		return io.NopCloser(&b), err
 	}
-	f, err := os.CreateTemp(dir.path, arriving)
+	f, err := os.CreateTemp(dir.path, incomingPrefix)
 	if err != nil {
 		return nil, err
 	}

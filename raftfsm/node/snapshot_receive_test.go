@@ -12,7 +12,7 @@ import (
 // TestRaftGoesOnWhileASnapshotArrives: raft hears of others' messages in the meantime, and
 // of the snapshot when it is whole.
 func TestRaftGoesOnWhileASnapshotArrives(t *testing.T) {
-	for name, n := range map[string]*Node{"in memory": {}, "in the data folder": {home: &dataDir{path: t.TempDir()}}} {
+	for name, n := range map[string]*Node{"in memory": {}, "in the data folder": {storage: &dataDir{path: t.TempDir()}}} {
 		_, near := raft.NewInmemTransportWithTimeout("near", time.Minute)
 		_, far := raft.NewInmemTransportWithTimeout("far", time.Minute)
 		far.Connect("near", near)

@@ -69,7 +69,7 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 		return nil, err
 	}
 	begun := &snapshotSink{SnapshotSink: sink, store: s, index: index, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
-	if err := sealLabel(begun.dir, labelSum(version, index, term, members, membersIndex)); err != nil {
+	if err := writeMetaSum(begun.dir, metaSum(version, index, term, members, membersIndex)); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return &pacedSink{SnapshotSink: begun, began: time.Now()}, nil

@@ -59,10 +59,10 @@ func (n *Node) openStorage() (err error) {
 	if err != nil {
 		return err
 	}
-	n.home = dir
+	n.storage = dir
 	defer func() {
 		if err != nil {
-			err = errors.Join(unreachable(err), n.closeStorage())
+			err = errors.Join(withPermissionAdvice(err), n.closeStorage())
 		}
 	}()
 	n.identity, n.joining = dir.identity, dir.joining
@@ -70,7 +70,7 @@ func (n *Node) openStorage() (err error) {
 		if n.contents, err = verify(dir); err != nil {
 			return err
 		}
-		if err := n.contents.tidy(dir, n.config.Logger); err != nil {
+		if err := n.contents.cleanUp(dir, n.config.Logger); err != nil {
 			return fmt.Errorf("data directory %s: %w", dir.path, err)
 		}
 		if err := n.contents.shrink(dir, n.config.FreeSpace, n.config.Logger); err != nil {
@@ -97,8 +97,8 @@ func (n *Node) closeStorage() error {
 	if n.store != nil {
 		err = n.store.Close()
 	}
-	if n.home != nil {
-		n.home.close()
+	if n.storage != nil {
+		n.storage.close()
 	}
 	return err
 }
@@ -130,19 +130,19 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	n.trans = n.newTransport(logs.endsWith)
 	if n.store != nil {
-		n.store.mute = func() { _ = n.trans.Close() } // raft closes it a second time, which is harmless.
+		n.store.disconnect = func() { _ = n.trans.Close() } // raft closes it a second time, which is harmless.
 	}
 	trans := raft.Transport(n.trans)
 	id, address := raft.ServerID(n.identity.Node), trans.LocalAddr()
 	c := n.raftConfig()
-	if !n.joining && (n.home == nil || n.home.isFresh()) {
+	if !n.joining && (n.storage == nil || n.storage.isFresh()) {
 		alone := raft.Configuration{Servers: []raft.Server{{ID: id, Address: address}}}
 		if err := raft.BootstrapCluster(c, logs, stable, n.snapshots, trans, alone); err != nil {
 			return err
 		}
 	}
-	if n.home != nil && n.home.isFresh() {
-		if err := n.home.finish(n.joining); err != nil {
+	if n.storage != nil && n.storage.isFresh() {
+		if err := n.storage.finish(n.joining); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	n.raft = r
 	n.trans.raft.Store(r)
 	if n.config.Peer == nil && !n.onlyVoter() {
-		n.sayDown()
+		n.signalDown()
 		_ = r.Shutdown().Error()
 		return fmt.Errorf("data directory %s belongs to a cluster of the nodes %v: it needs a cluster port", n.config.DataDir, n.servers())
 	}
@@ -183,7 +183,7 @@ func (n *Node) openLogs() (*installable, raft.StableStore, error) {
 		logs, stable = m, m
 	} else {
 		logs, stable = n.store, &voteStore{StableStore: n.store}
-		if err := n.contents.tidyLog(n.store); err != nil {
+		if err := n.contents.cleanUpLog(n.store); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -8,11 +8,11 @@ import (
 
 // storage is where a node keeps its persistent state: a data directory or a simulated disk. An ephemeral node has
 // none.
-type home interface {
-	isFresh() bool       // Reports whether the storage is new, and thus not valid until finish is called.
-	ownedBy(id identity) // Must be called before finish.
+type storage interface {
+	isFresh() bool           // Reports whether the storage is new, and thus not valid until finish is called.
+	setIdentity(id identity) // Must be called before finish.
 	finish(joining bool) error
-	arrived() error // Records that a joining node has received the cluster's state.
+	markJoined() error // Records that a joining node has received the cluster's state.
 	close()
 }
 
@@ -22,16 +22,16 @@ type simulated struct {
 	id   seams.Identity
 }
 
-func (s *simulated) isFresh() bool       { return s.disk.Identity() == seams.Identity{} }
-func (s *simulated) ownedBy(id identity) { s.id.Cluster, s.id.Node = id.Cluster, id.Node }
-func (s *simulated) close()              {}
+func (s *simulated) isFresh() bool           { return s.disk.Identity() == seams.Identity{} }
+func (s *simulated) setIdentity(id identity) { s.id.Cluster, s.id.Node = id.Cluster, id.Node }
+func (s *simulated) close()                  {}
 
 func (s *simulated) finish(joining bool) error {
 	s.id.Joining = joining
 	return s.disk.SetIdentity(s.id)
 }
 
-func (s *simulated) arrived() error {
+func (s *simulated) markJoined() error {
 	s.id.Joining = false
 	return s.disk.SetIdentity(s.id)
 }
@@ -40,24 +40,24 @@ func (s *simulated) arrived() error {
 func (n *Node) openSimulated() error {
 	d := n.config.Seams.Disk
 	id := d.Identity()
-	n.home = &simulated{disk: d, id: id}
-	if n.joining = id.Joining; n.home.isFresh() {
+	n.storage = &simulated{disk: d, id: id}
+	if n.joining = id.Joining; n.storage.isFresh() {
 		n.identity = newIdentity(n.config.NodeID)
 	} else {
 		n.identity = identity{Format: FolderVersion, Cluster: id.Cluster, Node: id.Node}
 	}
 	n.store = newLogStore(d, n.stalled, n.failed)
 	n.snapshots = d.Snapshots()
-	if n.home.isFresh() {
+	if n.storage.isFresh() {
 		return nil
 	}
 	var err error
-	n.contents, err = lookOver(n.store, n.snapshots)
+	n.contents, err = verifySimulated(n.store, n.snapshots)
 	return err
 }
 
 // verifySimulated is the equivalent of verify for a simulated disk, which is never corrupt.
-func lookOver(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
+func verifySimulated(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
 	c := &contents{}
 	list, err := snapshots.List()
 	if err == nil && len(list) > 0 {
@@ -72,5 +72,5 @@ func lookOver(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, c.leaveOutStale(logs)
+	return c, c.ignoreStaleLog(logs)
 }

@@ -25,12 +25,12 @@ type bolt = seams.Log
 // After a failed write, hashicorp/raft continues in ways that make replicas diverge or cause repeated elections, so
 // it must never see one. logStore waits while the disk is full, and treats any other failure as fatal.
 type logStore struct {
-	bolt    bolt
-	onStall func(error) // Called with the error when a wait for disk space begins, and with nil when it ends.
-	onFatal func(error)
-	retry   time.Duration
-	onWrite func(time.Duration)
-	mute    func() // Disconnects this node from all others; nil until the transport exists.
+	bolt       bolt
+	onStall    func(error) // Called with the error when a wait for disk space begins, and with nil when it ends.
+	onFatal    func(error)
+	retry      time.Duration
+	onWrite    func(time.Duration)
+	disconnect func() // Disconnects this node from all others; nil until the transport exists.
 
 	written Written // Accessed only with atomic operations.
 
@@ -93,8 +93,8 @@ func (s *logStore) Close() error {
 // node reported them as committed.
 func (s *logStore) write(f func() error) error {
 	err := s.try(f)
-	if err != nil && s.mute != nil {
-		s.mute()
+	if err != nil && s.disconnect != nil {
+		s.disconnect()
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 func (s *logStore) Set(key, value []byte) error {
 	sealed := binary.LittleEndian.AppendUint32(value[:len(value):len(value)], keySum(key, value))
 	err := s.write(func() error { return s.bolt.Set(key, sealed) })
-	if err != nil && s.mute != nil {
+	if err != nil && s.disconnect != nil {
 		// The node is about to exit. Hide the error, because raft panics if it cannot persist a vote. This is safe
 		// because write has disconnected the node, so no other node will learn of the vote.
 		return nil

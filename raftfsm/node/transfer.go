@@ -55,7 +55,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || (to != "" && string(x.ID) != to) {
 			continue
 		}
-		if has := n.trans.reach.of(term, x.ID).index; n.stays(term, x.ID) && (err != nil || has > farthest) {
+		if has := n.trans.progress.of(term, x.ID).index; n.stays(term, x.ID) && (err != nil || has > farthest) {
 			s, farthest, err = x, has, nil
 		}
 	}
@@ -80,15 +80,15 @@ func (n *Node) transfer(term uint64, to string) error {
 }
 
 // transferPoll is the interval at which the progress of a leadership transfer is polled.
-const transferLook = time.Millisecond
+const transferPoll = time.Millisecond
 
 // awaitLog waits until node id has this node's entire log, without which it could not win the election.
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
-	for end := time.Now().Add(2 * n.timing.Election); n.trans.reach.of(term, id).index < n.raft.LastIndex(); {
+	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.of(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
 			return fmt.Errorf("node %q has not caught up", id)
 		}
-		time.Sleep(transferLook)
+		time.Sleep(transferPoll)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 				return err
 			}
 			sent = nil
-		case <-time.After(transferLook):
+		case <-time.After(transferPoll):
 		case <-n.down:
 			return raft.ErrRaftShutdown
 		}

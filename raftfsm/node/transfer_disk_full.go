@@ -13,12 +13,12 @@ import (
 
 // transferOnDiskFull checks the disk periodically while this node is the leader, and transfers leadership if it is
 // almost full.
-func (n *Node) relieve() {
-	look := time.NewTicker(n.timing.Election)
-	defer look.Stop()
+func (n *Node) transferOnDiskFull() {
+	tick := time.NewTicker(n.timing.Election)
+	defer tick.Stop()
 	for {
 		select {
-		case <-look.C:
+		case <-tick.C:
 		case <-n.left:
 			return
 		}
@@ -31,7 +31,7 @@ func (n *Node) relieve() {
 		}
 		n.config.Logger.Warn("the disk is full: another node is to lead", "node", to)
 		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
-		if err := n.order(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
+		if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 			n.config.Logger.Warn("the leadership could not be handed over", "to", to, "error", err)
 		}
 		cancel()
@@ -47,7 +47,7 @@ func (n *Node) voterWithSpace() string {
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 		s, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 		cancel()
-		if err == nil && s.Node == string(x.ID) && !s.DiskFull && s.Applied+caughtUp >= n.fsm.Applied() {
+		if err == nil && s.Node == string(x.ID) && !s.DiskFull && s.Applied+maxPromotionLag >= n.fsm.Applied() {
 			return s.Node
 		}
 	}

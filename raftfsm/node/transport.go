@@ -34,12 +34,12 @@ type transport struct {
 	endsWith func(index, term uint64) bool          // Reports whether the installed snapshot ends with the given entry; may be nil.
 	resigned atomic.Uint64                          // The last term whose leadership this node has given up.
 	raft     atomic.Pointer[raft.Raft]              // Used by demoteStuckCandidate; nil until Raft has started.
-	reach    reach
+	progress followerProgress
 	// skipWindow is how long after a distant follower's last response redundant AppendEntries requests to it are
 	// skipped. raft sends such requests continually, and each new entry would have to wait for the one in flight,
 	// which costs half a round trip on average. Heartbeats are never skipped. The cost is that a partitioned leader
 	// notices the partition up to skipWindow later.
-	lately time.Duration
+	skipWindow time.Duration
 }
 
 // errStuck is returned instead of sending AppendEntries while the leader's log store hangs. Otherwise raft would
@@ -58,31 +58,31 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 	case a.Term <= t.resigned.Load():
 		return errResigned
 	}
-	if t.reach.knows(id, a, t.lately) {
+	if t.progress.isRedundant(id, a, t.skipWindow) {
 		*r = raft.AppendEntriesResponse{RPCHeader: a.RPCHeader, Term: a.Term, LastLog: a.PrevLogEntry, Success: true}
 		return nil
 	}
-	a.Entries = a.Entries[:atOnce(a.Entries)]
+	a.Entries = a.Entries[:entriesToSend(a.Entries)]
 	sent := time.Now()
 	err := t.fullTransport.AppendEntries(id, to, a, r)
 	if err != nil {
-		t.reach.failed(id, a)
+		t.progress.failed(id, a)
 		return err
 	}
-	t.reach.answered(id, a, r, time.Since(sent))
+	t.progress.answered(id, a, r, time.Since(sent))
 	return nil
 }
 
 // maxMessageBytes is the maximum size of the entries in one AppendEntries request, unless a single entry is larger.
 // It limits how much must be resent if the connection breaks.
-const messageMost = 1 << 20
+const maxMessageBytes = 1 << 20
 
 // entriesToSend returns how many of the entries fit in one request. The caller can truncate the request, because
 // raft inspects it afterward to determine where to continue.
-func atOnce(entries []*raft.Log) int {
+func entriesToSend(entries []*raft.Log) int {
 	size := 0
 	for i, x := range entries {
-		if size += len(x.Data); size > messageMost && i > 0 {
+		if size += len(x.Data); size > maxMessageBytes && i > 0 {
 			return i
 		}
 	}
@@ -122,7 +122,7 @@ func (t *transport) forward() {
 				rpc.Command = &known
 			}
 			if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
-				t.remindCandidate()
+				t.demoteStuckCandidate()
 			}
 			t.deliver(rpc)
 		case <-t.closed:
@@ -196,7 +196,7 @@ func (n *Node) newTransport(endsWith func(index, term uint64) bool) *transport {
 		t = n.config.wrapTransport(t)
 	}
 	w := wrapTransport(t, n.collect, endsWith)
-	w.lately = n.timing.Election / 4
+	w.skipWindow = n.timing.Election / 4
 	if n.store != nil && n.config.Peer != nil {
 		w.stuck = func() bool { return n.store.busyFor() > stuckAfter*n.timing.Election }
 	}

@@ -82,7 +82,7 @@ func TestUnusualFolders(t *testing.T) {
 			must(t, os.Mkdir(filepath.Join(dir, snapshotsDir, fmt.Sprintf("%d-%d-1900000000000", term, found.last)), 0o700))
 		},
 		"a snapshot of a release without checksums of labels": func(t *testing.T, dir string) {
-			must(t, os.Remove(filepath.Join(dir, snapshot, labelFile)))
+			must(t, os.Remove(filepath.Join(dir, snapshot, metaSumFile)))
 		},
 		"a damaged entry that the snapshot has": func(t *testing.T, dir string) {
 			inLog(t, dir, func(s *logStore) {
@@ -163,7 +163,7 @@ func TestForeignOwner(t *testing.T) {
 	dir, want := usedFolder(t)
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	must(t, os.Chmod(dir, 0o777))
-	stranger := func(f func()) { // root's file accesses become those of another user, in one thread
+	anonymous := func(f func()) { // root's file accesses become those of another user, in one thread
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -182,7 +182,7 @@ func TestForeignOwner(t *testing.T) {
 			must(t, os.Chmod(filepath.Join(dir, other), 0o777))
 		}
 		must(t, os.Chmod(filepath.Join(dir, name), denied))
-		stranger(func() {
+		anonymous(func() {
 			_, err := Open(t.Context(), Config{DataDir: dir})
 			if err == nil || !strings.Contains(err.Error(), "must belong to") || strings.Contains(err.Error(), "remove it from the cluster") {
 				t.Errorf("%s of another user: %v", name, err)

@@ -29,7 +29,7 @@ import (
 type contents struct {
 	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
 	broken   []brokenSnapshot   // Corrupt snapshots newer than snapshot, newest first. The log must cover them.
-	litter   []string           // Names of the snapshot directories to delete.
+	orphans  []string           // Names of the snapshot directories to delete.
 
 	first, last uint64 // Index range of the newest consecutive valid entries; 0 if there are none.
 	sizes       []int  // Sizes in bytes of the entries up to last.
@@ -69,17 +69,17 @@ func (c *contents) base() (index, term uint64) {
 func verify(d *dataDir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("data directory %s lacks %s: without it values could come twice. %s", d.path, logFile, doWithout)
+		return nil, fmt.Errorf("data directory %s lacks %s: without it values could come twice. %s", d.path, logFile, replaceAdvice)
 	}
 	c := &contents{}
 	if err := checkBolt(path, c.record); err != nil {
-		return nil, refused(path, err)
+		return nil, unusableFile(path, err)
 	}
 	if err := c.findSnapshot(d); err != nil {
-		return nil, refused(d.file(snapshotsDir), err)
+		return nil, unusableFile(d.file(snapshotsDir), err)
 	}
 	if err := c.verifyLog(path, d.joining); err != nil {
-		return nil, refused(path, err)
+		return nil, unusableFile(path, err)
 	}
 	return c, nil
 }
@@ -107,7 +107,7 @@ func checkRecord(bucket string, key, value []byte) error {
 // verifyLog reads all valid entries. Each must match its checksum, and together they must continue from the
 // snapshot without a gap.
 func (c *contents) verifyLog(path string, joining bool) (err error) {
-	defer recovered(&err)()
+	defer recoverAsError(&err)()
 	b, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: time.Second}})
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 			return err
 		}
 	}
-	if err := c.leaveOutStale(s); err != nil {
+	if err := c.ignoreStaleLog(s); err != nil {
 		return err
 	}
 	base, _ := c.base()
@@ -136,7 +136,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 	if err := verifyEntries(s, max(c.first, base+1), c.last, current); err != nil {
 		return err
 	}
-	if err := c.standIn(s); err != nil {
+	if err := c.checkLogCoversBroken(s); err != nil {
 		return err
 	}
 	return c.verifyOld(s, current)
@@ -145,7 +145,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 // ignoreStaleLog marks the log as empty if a snapshot from the leader has replaced it. That is the case if the log
 // ends before the snapshot's index, or has a different term at that index. Entries after such a conflict were never
 // committed.
-func (c *contents) leaveOutStale(s *logStore) error {
+func (c *contents) ignoreStaleLog(s *logStore) error {
 	base, term := c.base()
 	if base == 0 || c.last == 0 || c.first > base {
 		return nil
@@ -237,13 +237,13 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 
 // openSafely opens the log file for writing, and converts a panic in bolt to an error.
 func openSafely(path string) (store *raftboltdb.BoltStore, err error) {
-	defer recovered(&err)()
+	defer recoverAsError(&err)()
 	return openBolt(path)
 }
 
 // recoverAsError converts a panic, or a fault from reading past a mapped file, to an error. bolt can cause either
 // on a corrupt file that has passed all checks. Use it as defer recoverAsError(&err)().
-func recovered(err *error) func() {
+func recoverAsError(err *error) func() {
 	old := debug.SetPanicOnFault(true)
 	return func() {
 		debug.SetPanicOnFault(old)

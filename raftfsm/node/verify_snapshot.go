@@ -35,7 +35,7 @@ func (c *contents) findSnapshot(d *dataDir) error {
 		name := names[i]
 		if c.snapshot != nil {
 			if !complete(d, store, name) {
-				c.litter = append(c.litter, name)
+				c.orphans = append(c.orphans, name)
 			}
 			continue
 		}
@@ -43,12 +43,12 @@ func (c *contents) findSnapshot(d *dataDir) error {
 		switch {
 		case err == nil:
 			c.snapshot = meta
-		case errors.Is(err, errNewer) || errors.Is(err, errElsewhere) || systemRefuses(err):
+		case errors.Is(err, errNewer) || errors.Is(err, errOtherCluster) || isAccessError(err):
 			return fmt.Errorf("snapshot %s: %w", name, err)
 		default:
 			n := append(numbers(name), 0, 0)
 			c.broken = append(c.broken, brokenSnapshot{name: name, term: n[0], index: n[1], err: err})
-			c.litter = append(c.litter, name)
+			c.orphans = append(c.orphans, name)
 		}
 	}
 	return nil
@@ -71,11 +71,11 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
 		return nil, fmt.Errorf("%w: its label says entry %d of term %d", errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
-		return nil, fmt.Errorf("%w: to %s, not to %s, which %s names", errElsewhere, h.Cluster, d.identity.Cluster, identityFile)
+		return nil, fmt.Errorf("%w: to %s, not to %s, which %s names", errOtherCluster, h.Cluster, d.identity.Cluster, identityFile)
 	case h.Index > meta.Index:
 		return nil, fmt.Errorf("its content is of entry %d, its label says %d", h.Index, meta.Index)
 	}
-	return meta, checkLabel(filepath.Join(d.file(snapshotsDir), name), meta)
+	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
 // complete reports whether a snapshot has all of its files. raft deletes old snapshots file by file, and may have
@@ -96,7 +96,7 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 
 // checkLogCoversBroken returns an error unless the log can replace the corrupt snapshots. The log must contain
 // every entry from the last intact snapshot up to the entry at which each corrupt one was taken.
-func (c *contents) standIn(s *logStore) error {
+func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
 			return c.missing(fmt.Errorf("%w: the log ends at entry %d", errDamagedFile, c.last))

@@ -28,12 +28,12 @@ type voteStore struct {
 }
 
 // noCandidate is an address that matches no real candidate.
-var forgotten = []byte{0}
+var noCandidate = []byte{0}
 
 // Get implements raft.StableStore.
 func (v *voteStore) Get(key []byte) ([]byte, error) {
 	if bytes.Equal(key, keyVoteCandidate) && !v.cast.Load() {
-		return forgotten, nil
+		return noCandidate, nil
 	}
 	return v.StableStore.Get(key)
 }

@@ -14,9 +14,9 @@ import (
 // A node that must wait for other nodes before it can serve logs the reason, first after firstReportAfter and then
 // at increasing intervals. It also calls Config.Waiting, so that the server can pass the reason on to clients.
 const (
-	silentFor   = time.Second
-	tellAgain   = 10 * time.Second // Doubles after each report.
-	tellAtLeast = 5 * time.Minute
+	firstReportAfter  = time.Second
+	reportIntervalMin = 10 * time.Second // Doubles after each report.
+	reportIntervalMax = 5 * time.Minute
 )
 
 // waiting describes a wait that keeps the node from serving.
@@ -30,12 +30,12 @@ type waiting struct {
 
 // beginWait starts reporting a wait periodically. The caller must call the result's end function when the wait is
 // over.
-func (n *Node) awaits(what string) *waiting {
+func (n *Node) beginWait(what string) *waiting {
 	over := make(chan struct{})
 	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}
 	go func() {
-		began, pause := time.Now(), silentFor
-		for next := tellAgain; ; next = min(2*next, tellAtLeast) {
+		began, pause := time.Now(), firstReportAfter
+		for next := reportIntervalMin; ; next = min(2*next, reportIntervalMax) {
 			select {
 			case <-time.After(pause):
 			case <-over:
@@ -46,13 +46,13 @@ func (n *Node) awaits(what string) *waiting {
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
-			level, told := slog.LevelInfo, what
-			if refusal, remedy := w.refusal(); remedy != "" { // The operator has to intervene.
-				level, args, told = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
+			level, description := slog.LevelInfo, what
+			if refusal, remedy := w.rejection(); remedy != "" { // The operator has to intervene.
+				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
 			n.config.Logger.Log(context.Background(), level, "not ready yet: "+what, args...)
 			if n.config.Waiting != nil {
-				n.config.Waiting(told)
+				n.config.Waiting(description)
 			}
 		}
 	}()
@@ -67,7 +67,7 @@ func (w *waiting) failed(err error) {
 
 // rejection returns the message and the hint with which another node rejected the last attempt. Both are empty if
 // the attempt failed in another way.
-func (w *waiting) refusal() (why, remedy string) {
+func (w *waiting) rejection() (why, remedy string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e := new(sqlstate.Error); errors.As(w.err, &e) {

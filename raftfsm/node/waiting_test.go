@@ -39,7 +39,7 @@ func TestRefusedNodeSaysWhatHelps(t *testing.T) {
 	var log notes
 	told := make(chan string, 1)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { told <- what }}}
-	w := n.awaits("it looks for a cluster")
+	w := n.beginWait("it looks for a cluster")
 	defer w.end()
 	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")))
 	if what := <-told; what != "it looks for a cluster, but it is a member already. Remove it." {

@@ -308,7 +308,7 @@ func TestNotSentWasNotCarriedOut(t *testing.T) {
 			}
 			side.mu.Lock()
 			for conn := range side.conns {
-				_ = conn.sever()
+				_ = conn.closeRaw()
 			}
 			side.mu.Unlock()
 		}

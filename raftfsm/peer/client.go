@@ -113,10 +113,10 @@ type clientConn struct {
 }
 
 type call struct {
-	done  chan struct{} // Receives a value when reply and err are set.
-	place uint64        // Offset of the call's frame in the stream; see link.put.
-	reply []byte
-	err   error
+	done   chan struct{} // Receives a value when reply and err are set.
+	offset uint64        // Offset of the call's frame in the stream; see link.put.
+	reply  []byte
+	err    error
 }
 
 // errStale means that the connection broke before the call was queued.
@@ -141,7 +141,7 @@ func (c *clientConn) isBroken() bool {
 func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	switch err := c.reserve(ctx.Done()); err {
 	case nil:
-	case errGivenUp:
+	case errCanceled:
 		return nil, notSent(ctx.Err())
 	default:
 		return nil, errStale
@@ -149,15 +149,15 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	k := c.free.Get().(*call)
 	c.lastID++
 	id := c.lastID
-	k.place = c.put(frameCall, kind, id, body)
+	k.offset = c.put(frameCall, kind, id, body)
 	c.calls[id] = k
 	c.mu.Unlock()
-	c.ring()
+	c.wakeWriter()
 
 	select {
 	case <-k.done:
 	case <-ctx.Done():
-		if err := c.giveUp(id, k, ctx.Err()); err != nil {
+		if err := c.abandon(id, k, ctx.Err()); err != nil {
 			return nil, err
 		}
 		<-k.done // The reply arrived just as ctx was done.
@@ -170,14 +170,14 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 
 // abandon cancels a call whose context is done, and returns the call's error. It returns nil if the reply has
 // already arrived.
-func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
+func (c *clientConn) abandon(id uint64, k *call, cause error) error {
 	c.mu.Lock()
 	if c.calls[id] != k {
 		c.mu.Unlock()
 		return nil
 	}
 	delete(c.calls, id)
-	back := c.takeBack(k.place)
+	back := c.retract(k.offset)
 	if !back {
 		// Ignore the queue limit, because the frame is small and must not block.
 		c.put(frameCancel, 0, id, nil)
@@ -187,7 +187,7 @@ func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
 	if back {
 		return notSent(cause)
 	}
-	c.ring()
+	c.wakeWriter()
 	return lost(cause)
 }
 
@@ -195,7 +195,7 @@ func (c *clientConn) giveUp(id uint64, k *call, cause error) error {
 func (c *clientConn) run() {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.fail(c.write()) })
-	wg.Go(func() { c.watch(pingEvery, deadAfter, true) })
+	wg.Go(func() { c.heartbeat(pingEvery, deadAfter, true) })
 	c.fail(c.read())
 	wg.Wait()
 
@@ -203,7 +203,7 @@ func (c *clientConn) run() {
 	defer c.mu.Unlock()
 	for id, k := range c.calls {
 		delete(c.calls, id)
-		if k.place < c.taken {
+		if k.offset < c.taken {
 			k.err = lost(c.broken)
 		} else {
 			k.err = notSent(c.broken)

@@ -16,16 +16,16 @@ import (
 
 const (
 	// writeChunkSize is the number of bytes written at a time. Smaller messages bypass flow control.
-	pieceSize = 32 << 10
+	writeChunkSize = 32 << 10
 	// maxQueueDelay is the longest that a large message should delay other traffic on the link.
-	queueMost = 100 * time.Millisecond
+	maxQueueDelay = 100 * time.Millisecond
 	// minWindow is the number of bytes that may always be in flight, even before the link's bandwidth is known.
-	windowLeast = 64 << 10
+	minWindow = 64 << 10
 	// slowestLink is the lowest supported bandwidth, in bytes per second. A proxy between two nodes may accept a
 	// message immediately and then forward it at this rate.
 	slowestLink = 64 << 10
 	// flowPoll is the interval at which the amount of data in flight is polled.
-	flowLook = 2 * time.Millisecond
+	flowPoll = 2 * time.Millisecond
 )
 
 // MaxTransitTime returns how long a message of the given size takes on the slowest supported link. The sender may
@@ -56,12 +56,12 @@ func newFlow(conn net.Conn) flow {
 
 // write writes b in chunks. It fails if there is no progress for the duration of timeout; 0 means no timeout. On
 // each sign of progress it calls moved with the number of bytes written since the previous call.
-func (f flow) write(b []byte, patience time.Duration, moved func(bytes int)) (n int, err error) {
+func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
-		if patience > 0 {
-			_ = f.conn.SetWriteDeadline(time.Now().Add(patience)) // Write reports any problem with the connection.
+		if timeout > 0 {
+			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout)) // Write reports any problem with the connection.
 		}
-		written, err := f.conn.Write(b[:min(len(b), pieceSize)])
+		written, err := f.conn.Write(b[:min(len(b), writeChunkSize)])
 		n += written
 		moved(written)
 		if err != nil {
@@ -70,7 +70,7 @@ func (f flow) write(b []byte, patience time.Duration, moved func(bytes int)) (n 
 		if b = b[written:]; len(b) == 0 {
 			break
 		}
-		if err := f.settle(patience, moved); err != nil {
+		if err := f.awaitWindow(timeout, moved); err != nil {
 			return n, err
 		}
 	}
@@ -78,10 +78,10 @@ func (f flow) write(b []byte, patience time.Duration, moved func(bytes int)) (n 
 }
 
 // awaitWindow waits until the data in flight fits in the window.
-func (f flow) settle(patience time.Duration, moved func(int)) error {
+func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 	least, at := -1, time.Now()
 	for {
-		waiting, window, ok := f.underWay()
+		waiting, window, ok := f.inFlight()
 		if !ok || waiting <= window {
 			return nil
 		}
@@ -89,16 +89,16 @@ func (f flow) settle(patience time.Duration, moved func(int)) error {
 		case least < 0 || waiting < least:
 			least, at = waiting, now
 			moved(0)
-		case patience > 0 && now.Sub(at) > patience:
+		case timeout > 0 && now.Sub(at) > timeout:
 			return os.ErrDeadlineExceeded
 		}
-		time.Sleep(flowLook)
+		time.Sleep(flowPoll)
 	}
 }
 
 // window returns the number of bytes that may be in flight on a link with the given rate, in bytes per second, and
 // round-trip time.
-func window(rate uint64, trip time.Duration) int {
-	span := uint64((trip + queueMost) / time.Microsecond)
-	return int(max(windowLeast, min(rate, 1<<32)*span/1e6))
+func window(rate uint64, rtt time.Duration) int {
+	span := uint64((rtt + maxQueueDelay) / time.Microsecond)
+	return int(max(minWindow, min(rate, 1<<32)*span/1e6))
 }

@@ -8,7 +8,7 @@ import (
 
 // inFlight returns the number of bytes that the peer has not acknowledged yet, and the window that limits them. ok
 // is false if the socket cannot be inspected.
-func (f flow) underWay() (waiting, most int, ok bool) {
+func (f flow) inFlight() (waiting, most int, ok bool) {
 	if f.raw == nil {
 		return 0, 0, false
 	}

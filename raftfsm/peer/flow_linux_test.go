@@ -38,7 +38,7 @@ func TestLittleIsOnItsWay(t *testing.T) {
 	for last := int64(-1); last != sent.Load(); time.Sleep(200 * time.Millisecond) {
 		last = sent.Load()
 	}
-	if waiting, window, _ := f.underWay(); waiting > window+pieceSize {
+	if waiting, window, _ := f.inFlight(); waiting > window+writeChunkSize {
 		t.Errorf("%d bytes wait, %d may", waiting, window)
 	}
 	if _, err := io.CopyN(io.Discard, far, int64(len(long))); err != nil {

@@ -14,13 +14,13 @@ const headerSize = 14
 type frameType byte
 
 const (
-	frameCall   frameType = 1 // A request. The caller chooses kind and id.
-	frameCancel frameType = 2 // The caller has abandoned call id.
-	frameReply  frameType = 3
-	frameError  frameType = 4 // The body is an encoded sqlstate.Error.
-	framePing   frameType = 5
-	framePong   frameType = 6
-	frameVoid   frameType = 7 // A call that was retracted while queued. The receiver ignores it.
+	frameCall      frameType = 1 // A request. The caller chooses kind and id.
+	frameCancel    frameType = 2 // The caller has abandoned call id.
+	frameReply     frameType = 3
+	frameError     frameType = 4 // The body is an encoded sqlstate.Error.
+	framePing      frameType = 5
+	framePong      frameType = 6
+	frameRetracted frameType = 7 // A call that was retracted while queued. The receiver ignores it.
 )
 
 // typeOffset is the offset of the type in a frame header. retract overwrites the type of a queued frame.
@@ -74,7 +74,7 @@ func (f *frameReader) next() (fr frame, err error) {
 	if n > MaxBody {
 		return fr, fmt.Errorf("%w: %d bytes", errFrame, n)
 	}
-	if fr.typ < frameCall || fr.typ > frameVoid {
+	if fr.typ < frameCall || fr.typ > frameRetracted {
 		return fr, fmt.Errorf("%w: type %d", errFrame, byte(fr.typ))
 	}
 	_, _ = f.r.Discard(headerSize) // Cannot fail, because the header is buffered.

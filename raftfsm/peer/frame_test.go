@@ -23,7 +23,7 @@ func TestFramesAreRefused(t *testing.T) {
 		{"a header alone", good[:headerSize], io.ErrUnexpectedEOF},
 		{"part of a body", good[:len(good)-1], io.ErrUnexpectedEOF},
 		{"type 0", appendFrame(nil, 0, 1, 2, nil), errFrame},
-		{"type 8", appendFrame(nil, frameVoid+1, 1, 2, nil), errFrame},
+		{"type 8", appendFrame(nil, frameRetracted+1, 1, 2, nil), errFrame},
 		{"a byte too long", []byte("\x80\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00"), errFrame},
 		{"the longest length", []byte("\xff\xff\xff\xff\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00"), errFrame},
 	} {

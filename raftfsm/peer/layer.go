@@ -42,33 +42,33 @@ type raftConn struct {
 	// timeout and sent describe the current message: how long raft is willing to wait for the response (0 means
 	// forever), and how many bytes have been written. They need no lock, because only one goroutine uses a
 	// connection at a time.
-	patience time.Duration
-	sent     int
+	timeout time.Duration
+	sent    int
 }
 
 // maxStall is the longest that writing a message may make no progress. raft's own timeout for a snapshot is many
 // times longer, because it includes the time that the receiver needs to restore it.
-const stillMost = 10 * time.Second
+const maxStall = 10 * time.Second
 
 // SetDeadline implements net.Conn. raft sets a single deadline for a request and its response, regardless of their
 // size. raftConn instead restarts the timeout after each chunk that is written.
 func (c *raftConn) SetDeadline(t time.Time) error {
-	c.patience, c.sent = 0, 0
+	c.timeout, c.sent = 0, 0
 	if !t.IsZero() {
-		c.patience = time.Until(t)
+		c.timeout = time.Until(t)
 	}
 	return c.Conn.SetDeadline(t)
 }
 
 // Write implements net.Conn.
 func (c *raftConn) Write(b []byte) (int, error) {
-	if c.patience <= 0 || c.sent+len(b) <= pieceSize {
+	if c.timeout <= 0 || c.sent+len(b) <= writeChunkSize {
 		c.sent += len(b)
 		return c.Conn.Write(b)
 	}
-	n, err := c.flow.write(b, min(c.patience, stillMost), c.moved)
+	n, err := c.flow.write(b, min(c.timeout, maxStall), c.moved)
 	if err == nil {
-		err = c.Conn.SetReadDeadline(time.Now().Add(c.patience + Allowance(c.sent)))
+		err = c.Conn.SetReadDeadline(time.Now().Add(c.timeout + Allowance(c.sent)))
 	}
 	return n, err
 }
@@ -76,8 +76,8 @@ func (c *raftConn) Write(b []byte) (int, error) {
 // moved records the progress of a large message. The first bytes are ignored, because the socket buffer accepts
 // them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
-	if c.sent += bytes; c.sent > 2*windowLeast {
-		c.layer.sending.Store(time.Now().Add(min(c.patience, stillMost) + Allowance(c.sent)).UnixNano())
+	if c.sent += bytes; c.sent > 2*minWindow {
+		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + Allowance(c.sent)).UnixNano())
 	}
 }
 

@@ -55,22 +55,22 @@ func (l *link) reserve(done <-chan struct{}) error {
 		case <-space:
 		case <-l.gone:
 		case <-done:
-			return errGivenUp
+			return errCanceled
 		}
 	}
 }
 
-var errGivenUp = errors.New("given up")
+var errCanceled = errors.New("given up")
 
 // put queues a frame and returns its offset in the stream. The caller must hold mu.
-func (l *link) put(typ frameType, kind byte, id uint64, body []byte) (place uint64) {
-	place = l.taken + uint64(len(l.out))
+func (l *link) put(typ frameType, kind byte, id uint64, body []byte) (offset uint64) {
+	offset = l.taken + uint64(len(l.out))
 	l.out = appendFrame(l.out, typ, kind, id, body)
-	return place
+	return offset
 }
 
 // wakeWriter wakes the writer goroutine. It must be called after put.
-func (l *link) ring() {
+func (l *link) wakeWriter() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -79,11 +79,11 @@ func (l *link) ring() {
 
 // retract marks a queued frame so that the receiver ignores it. It returns false if the writer has already taken
 // the frame. The caller must hold mu.
-func (l *link) takeBack(place uint64) bool {
-	if place < l.taken {
+func (l *link) retract(offset uint64) bool {
+	if offset < l.taken {
 		return false
 	}
-	l.out[place-l.taken+typeOffset] = byte(frameVoid)
+	l.out[offset-l.taken+typeOffset] = byte(frameRetracted)
 	return true
 }
 
@@ -94,7 +94,7 @@ func (l *link) send(typ frameType, kind byte, id uint64, body []byte) error {
 	}
 	l.put(typ, kind, id, body)
 	l.mu.Unlock()
-	l.ring()
+	l.wakeWriter()
 	return nil
 }
 
@@ -127,14 +127,14 @@ func (l *link) write() error {
 // transmit writes out to the connection. Progress on a large message counts as activity of the peer, because pings
 // are queued behind the message and cannot be answered until it ends.
 func (l *link) transmit(out []byte) error {
-	if len(out) <= pieceSize {
+	if len(out) <= writeChunkSize {
 		_, err := l.conn.Write(out)
 		return err
 	}
 	_, err := l.flow.write(out, 0, func(int) {
 		l.heard.Store(true)
 		if l.ends.Load() != nil {
-			l.hurry()
+			l.extendDrain()
 		}
 	})
 	return err
@@ -160,7 +160,7 @@ func (l *link) writeNow() {
 		l.fail(err)
 	}
 	if l.wrote() {
-		l.ring()
+		l.wakeWriter()
 	}
 }
 
@@ -204,20 +204,20 @@ func (l *link) take() (_ []byte, last bool) {
 // drain waits until all queued frames are written and the link is closed. It gives up after drainIdleLimit without
 // progress, or after drainTotalLimit.
 func (l *link) drain() {
-	end := time.Now().Add(drainMost)
+	end := time.Now().Add(drainTotalLimit)
 	l.ends.Store(&end)
-	l.hurry()
+	l.extendDrain()
 	l.mu.Lock()
 	l.last = true
 	l.mu.Unlock()
-	l.ring()
+	l.wakeWriter()
 	<-l.gone
 }
 
 // extendDrain sets the write deadline to drainIdleLimit from now, but not past the hard deadline. It is called
 // again whenever a large message makes progress.
-func (l *link) hurry() {
-	until := time.Now().Add(drainLimit)
+func (l *link) extendDrain() {
+	until := time.Now().Add(drainIdleLimit)
 	if end := *l.ends.Load(); until.After(end) {
 		until = end
 	}
@@ -251,7 +251,7 @@ var errSilent = errors.New("no sign of life from the peer")
 // heartbeat checks for activity at the interval every, and breaks the link if the peer has been silent for the
 // duration dead. The client side also sends a ping at each check, because a healthy connection is otherwise silent
 // while it is idle or a handler is slow.
-func (l *link) watch(every, dead time.Duration, ping bool) {
+func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	silent := time.Duration(0)
@@ -280,5 +280,5 @@ func (l *link) ping() {
 		l.put(framePing, 0, 0, nil)
 	}
 	l.mu.Unlock()
-	l.ring()
+	l.wakeWriter()
 }

@@ -92,8 +92,8 @@ type Quick func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool
 
 // handlers holds the functions that serve the calls of one stream type.
 type handlers struct {
-	full  Handler
-	quick Quick // May be nil.
+	full Handler
+	fast Quick // May be nil.
 }
 
 // If a call fails in transit, or because its context is done, the error matches exactly one of ErrNotSent and
@@ -121,8 +121,8 @@ const (
 	handshakeTimeout = 1500 * time.Millisecond // Total for dialing, the TLS handshake and the preface.
 	pingEvery        = time.Second             // Interval between pings from the client side.
 	deadAfter        = 4 * time.Second         // A connection is closed after this much silence.
-	drainLimit       = time.Second             // Timeout without progress when sending the last replies.
-	drainMost        = 5 * time.Second         // Total timeout for sending the last replies.
+	drainIdleLimit   = time.Second             // Timeout without progress when sending the last replies.
+	drainTotalLimit  = 5 * time.Second         // Total timeout for sending the last replies.
 	handshakesMax    = 256                     // Maximum number of concurrent incoming handshakes.
 	callsMax         = 1 << 16                 // Maximum number of concurrent calls per connection.
 	queuedMax        = 4 << 20                 // Bytes in the send queue at which callers block.

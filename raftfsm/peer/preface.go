@@ -25,7 +25,7 @@ const (
 	// prefaceVersion is sent in every preface, but this release ignores it on receipt. Releases 95b8e21 and da950c7
 	// send 2 and 3, and refuse a peer whose version differs from theirs by more than one. Format compatibility is
 	// checked separately, before the cluster's format is raised.
-	versionSaid = 3
+	prefaceVersion = 3
 )
 
 // Refused is the error for a connection that either the peer or this node has refused.
@@ -45,13 +45,13 @@ func tooEarly(format string, args ...any) *Refused {
 }
 
 // errNotSeqd means that the peer does not speak the cluster protocol. No response is sent to it.
-var errStranger = errors.New("not a seqd node")
+var errNotSeqd = errors.New("not a seqd node")
 
 func appendIdentity(b []byte, id Identity) ([]byte, error) {
 	if len(id.ClusterID) > idMax || len(id.NodeID) > idMax {
 		return nil, fmt.Errorf("identity %+v does not fit into a preface", id)
 	}
-	b = binary.BigEndian.AppendUint16(b, versionSaid)
+	b = binary.BigEndian.AppendUint16(b, prefaceVersion)
 	b = append(append(b, byte(len(id.ClusterID))), id.ClusterID...)
 	return append(append(b, byte(len(id.NodeID))), id.NodeID...), nil
 }
@@ -94,7 +94,7 @@ func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 		return 0, id, err
 	}
 	if string(b[:len(magic)]) != magic {
-		return 0, id, errStranger
+		return 0, id, errNotSeqd
 	}
 	if got := b[len(magic)]; got != protocol {
 		return 0, id, refusef("this node speaks version %d of the cluster protocol, not %d", protocol, got)
@@ -136,7 +136,7 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 		}
 		return id, &Refused{Reason: string(text)}
 	case b[0] != protocol || b[1] != statusOK:
-		return id, errStranger
+		return id, errNotSeqd
 	}
 	return readIdentity(r)
 }

@@ -48,7 +48,7 @@ func (l *raftLayer) dialSpare(addr string) *spare {
 		return nil
 	}
 	s := &spare{conn: conn, woken: make(chan struct{})}
-	if !l.t.spawn(s.watch) {
+	if !l.t.spawn(s.awaitClose) {
 		_ = conn.Close()
 		return nil
 	}
@@ -63,7 +63,7 @@ type spare struct {
 }
 
 // awaitClose blocks until the peer closes the connection or take interrupts the read.
-func (s *spare) watch() {
+func (s *spare) awaitClose() {
 	_, s.err = s.conn.Read(make([]byte, 1))
 	close(s.woken)
 }

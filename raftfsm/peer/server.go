@@ -47,11 +47,11 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 	wg.Go(func() {
 		err := s.write()
 		if errors.Is(err, ErrClosed) {
-			linger(conn, drainLimit)
+			linger(conn, drainIdleLimit)
 		}
 		s.fail(err)
 	})
-	wg.Go(func() { s.watch(pingEvery, deadAfter, false) })
+	wg.Go(func() { s.heartbeat(pingEvery, deadAfter, false) })
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	err := s.read()
 	stop()
@@ -93,7 +93,7 @@ func (s *serverConn) read() error {
 		}
 		switch f.typ {
 		case frameCall:
-			if s.quick != nil && s.answerNow(f, r.r.Buffered() == 0) {
+			if s.fast != nil && s.answerNow(f, r.r.Buffered() == 0) {
 				continue
 			}
 			if err := s.start(f); err != nil {
@@ -105,7 +105,7 @@ func (s *serverConn) read() error {
 			if err := s.send(framePong, 0, 0, nil); err != nil {
 				return err
 			}
-		case frameVoid:
+		case frameRetracted:
 		default:
 			return fmt.Errorf("%w: type %d from the side that calls", errFrame, byte(f.typ))
 		}
@@ -115,7 +115,7 @@ func (s *serverConn) read() error {
 // answerNow tries to serve a call on the reader goroutine, and reports whether it did. The overhead of an RPC
 // exceeds the work of most calls, and half of that overhead is the handoff between goroutines.
 func (s *serverConn) answerNow(f frame, last bool) bool {
-	reply, ok := s.quick(s.from, f.kind, f.body, s.reply[:0])
+	reply, ok := s.fast(s.from, f.kind, f.body, s.reply[:0])
 	if !ok {
 		return false
 	}
@@ -130,7 +130,7 @@ func (s *serverConn) answerNow(f frame, last bool) bool {
 	if last {
 		s.writeNow()
 	} else {
-		s.ring() // More calls have arrived, so their replies can share one write.
+		s.wakeWriter() // More calls have arrived, so their replies can share one write.
 	}
 	return true
 }
@@ -250,5 +250,5 @@ func (s *serverConn) run(w *worker, f frame) {
 		s.put(typ, f.kind, f.id, reply)
 	}
 	s.mu.Unlock()
-	s.ring()
+	s.wakeWriter()
 }

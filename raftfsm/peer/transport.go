@@ -28,8 +28,8 @@ type Transport struct {
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
 
-	strangers chan struct{}                  // Semaphore that limits how many refusals are sent to other OS users at once.
-	refusals  logthrottle.Repeats[[2]string] // Throttles log messages by remote host and reason.
+	refusing chan struct{}                  // Semaphore that limits how many refusals are sent to other OS users at once.
+	refusals logthrottle.Repeats[[2]string] // Throttles log messages by remote host and reason.
 
 	mu         sync.Mutex
 	closed     bool
@@ -117,10 +117,10 @@ func newTransport(c Config) (*Transport, error) {
 	}
 	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
 	if c.TurnedAway == nil {
-		t.config.TurnedAway = t.refused
+		t.config.TurnedAway = t.logRefusal
 	}
 	t.refusals.Every = time.Hour
-	t.strangers = make(chan struct{}, strangersMax)
+	t.refusing = make(chan struct{}, maxRefusals)
 	if c.TLS != nil {
 		if c.TLS.RootCAs == nil || c.TLS.ClientCAs == nil || (len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil) {
 			// Falling back to the system's CAs would admit any publicly issued certificate.
@@ -160,7 +160,7 @@ func (t *Transport) HandleQuick(s StreamType, q Quick) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := t.handlers[s]
-	h.quick = q
+	h.fast = q
 	t.handlers[s] = h
 }
 
@@ -197,11 +197,11 @@ func (t *Transport) Close() error {
 		go func() { t.serving.Wait(); close(answered) }()
 		select {
 		case <-answered:
-		case <-time.After(drainMost + drainLimit):
+		case <-time.After(drainTotalLimit + drainIdleLimit):
 		}
 		t.mu.Lock()
 		for c := range t.conns {
-			_ = c.sever()
+			_ = c.closeRaw()
 		}
 		t.mu.Unlock()
 	}
@@ -230,12 +230,12 @@ func (c *tracked) Close() error {
 	c.t.mu.Lock()
 	delete(c.t.conns, c)
 	c.t.mu.Unlock()
-	return c.sever()
+	return c.closeRaw()
 }
 
 // closeRaw closes the connection without sending the TLS close_notify alert, which could block. The peer still
 // detects truncated data, because all messages are framed.
-func (c *tracked) sever() error { return c.raw().Close() }
+func (c *tracked) closeRaw() error { return c.raw().Close() }
 
 // raw returns the connection underneath TLS.
 func (c *tracked) raw() net.Conn {
@@ -279,7 +279,7 @@ func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.
 	}
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
-	if err := t.introduce(conn, addr, s); err != nil {
+	if err := t.sendPreface(conn, addr, s); err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
@@ -300,7 +300,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 		_ = raw.Close()
 		return nil, refusef("%s is on another machine, and there are no certificates for talking to it", addr)
 	}
-	if err := t.answerer(ctx, raw); err != nil {
+	if err := t.checkListener(ctx, raw); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
@@ -317,7 +317,7 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 }
 
 // sendPreface sends this node's preface and validates the response.
-func (t *Transport) introduce(conn net.Conn, addr string, s StreamType) error {
+func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) error {
 	own := t.config.Identity()
 	b, err := appendPreface(nil, s, own)
 	if err != nil {
@@ -362,13 +362,13 @@ func (t *Transport) accept() {
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAliveConfig(keepAlive)
 		}
-		t.greet(raw)
+		t.startHandshake(raw)
 	}
 }
 
 // startHandshake starts the goroutine that serves a new connection. It closes the connection instead if too many
 // handshakes are in progress.
-func (t *Transport) greet(raw net.Conn) {
+func (t *Transport) startHandshake(raw net.Conn) {
 	conn := raw
 	if t.tls != nil {
 		conn = tls.Server(raw, t.tls)
@@ -389,7 +389,7 @@ func (t *Transport) greet(raw net.Conn) {
 }
 
 // handshakeDone releases the slot taken by startHandshake.
-func (t *Transport) greeted() {
+func (t *Transport) handshakeDone() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.handshakes--
@@ -398,16 +398,16 @@ func (t *Transport) greeted() {
 // serve handles an accepted connection until it closes or is passed to raft. raw is the connection underneath TLS.
 func (t *Transport) serve(conn, raw net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
-	if err := t.caller(raw); err != nil {
-		t.greeted()
-		t.turnAway(conn, err)
+	if err := t.checkCaller(raw); err != nil {
+		t.handshakeDone()
+		t.refuseUser(conn, err)
 		return
 	}
 	s, from, h, err := t.receive(conn)
-	t.greeted()
+	t.handshakeDone()
 	if err != nil {
 		_ = conn.Close()
-		t.refused(conn.RemoteAddr().String(), err)
+		t.logRefusal(conn.RemoteAddr().String(), err)
 		return
 	}
 	if s == StreamRaft {
@@ -429,7 +429,7 @@ func (t *Transport) serve(conn, raw net.Conn) {
 
 // logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one
 // left over after a recovery, may retry several times per second for days.
-func (t *Transport) refused(from string, why error) {
+func (t *Transport) logRefusal(from string, why error) {
 	if no := new(Refused); errors.As(why, &no) && no.early {
 		t.config.Logger.Debug("a connection to the cluster port came too early", "from", from, "error", why)
 		return

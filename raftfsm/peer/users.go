@@ -15,19 +15,19 @@ import (
 // responses.
 
 // maxRefusals is the maximum number of connections from other OS users that are being sent a refusal at once.
-const strangersMax = 16
+const maxRefusals = 16
 
 // certificateAdvice is appended to errors about a connection between different OS users.
-const forOthers = "nodes and commands of other users need certificates (--cluster-cert, --cluster-key, --cluster-ca)"
+const certificateAdvice = "nodes and commands of other users need certificates (--cluster-cert, --cluster-key, --cluster-ca)"
 
 // skipsUserCheck reports whether the peer's OS user is irrelevant, because the Transport uses TLS or a custom
 // Network.
-func (t *Transport) otherwise() bool { return t.tls != nil || t.config.Network != nil }
+func (t *Transport) skipsUserCheck() bool { return t.tls != nil || t.config.Network != nil }
 
 // checkCaller returns an error if the OS user that opened an incoming connection is not allowed to use the port. It
 // runs before anything is read from the connection.
-func (t *Transport) caller(raw net.Conn) error {
-	if t.otherwise() {
+func (t *Transport) checkCaller(raw net.Conn) error {
+	if t.skipsUserCheck() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
@@ -38,28 +38,28 @@ func (t *Transport) caller(raw net.Conn) error {
 // refuseUser sends the reason for a refusal to another OS user's process and closes the connection. These
 // connections have their own limit, maxRefusals, so that idle ones cannot use up the handshake slots that nodes
 // need.
-func (t *Transport) turnAway(conn net.Conn, why error) {
+func (t *Transport) refuseUser(conn net.Conn, why error) {
 	defer conn.Close()
 	if errors.Is(why, loopback.ErrEnded) {
 		return
 	}
 	t.config.TurnedAway(conn.RemoteAddr().String(), why)
 	select {
-	case t.strangers <- struct{}{}:
+	case t.refusing <- struct{}{}:
 	default:
 		return
 	}
-	defer func() { <-t.strangers }()
+	defer func() { <-t.refusing }()
 	if _, _, err := readPreface(conn); err != nil {
 		return // Do not respond to a client that does not speak the protocol.
 	}
-	_, _ = conn.Write(appendRefusal(nil, why.Error()+"; "+forOthers)) // Best effort.
+	_, _ = conn.Write(appendRefusal(nil, why.Error()+"; "+certificateAdvice)) // Best effort.
 }
 
 // checkListener returns an error if the OS user that owns the other end of an outgoing connection is not trusted.
 // It runs before anything is sent.
-func (t *Transport) answerer(ctx context.Context, raw net.Conn) error {
-	if t.otherwise() {
+func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
+	if t.skipsUserCheck() {
 		return nil
 	}
 	u, err := loopback.Peer(ctx, raw)
@@ -67,14 +67,14 @@ func (t *Transport) answerer(ctx context.Context, raw net.Conn) error {
 	case errors.Is(err, loopback.ErrEnded):
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("no answer: the node hangs, or the system does not tell whose it is (then %s): %w", forOthers, ctx.Err())
+		return fmt.Errorf("no answer: the node hangs, or the system does not tell whose it is (then %s): %w", certificateAdvice, ctx.Err())
 	case err != nil:
-		return refusef("%v; %s", err, forOthers)
+		return refusef("%v; %s", err, certificateAdvice)
 	case u == loopback.Self() || u == loopback.Root:
 		return nil
 	case t.config.Met != nil && loopback.Self() == loopback.Root:
 		t.config.Met(u)
 		return nil
 	}
-	return refusef("user %s answers there, and user %s asks; %s", u, loopback.Self(), forOthers)
+	return refusef("user %s answers there, and user %s asks; %s", u, loopback.Self(), certificateAdvice)
 }

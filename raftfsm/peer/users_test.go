@@ -44,7 +44,7 @@ func TestOtherUsers(t *testing.T) {
 // TestOthersKeepNobodyOut: connections of another user that say nothing take no place of
 // those who may come in.
 func TestOthersKeepNobodyOut(t *testing.T) {
-	const many = handshakesMax + strangersMax
+	const many = handshakesMax + maxRefusals
 	seen := make(chan error, many)
 	a := listen(t, node("a"), func(c *Config) { c.TurnedAway = func(_ string, why error) { seen <- why } })
 	a.Handle(StreamRPC, echo)
@@ -130,7 +130,7 @@ func TestNobodyAccepts(t *testing.T) {
 	}
 	defer raw.Close()
 	cancel()
-	if err := b.answerer(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node hangs") {
+	if err := b.checkListener(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node hangs") {
 		t.Error(err)
 	}
 	_ = l.Close()

@@ -23,7 +23,7 @@ func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64
 	if n.gate.current() == 0 || !n.grants.Note(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
-	if index, _ = n.voids.last(); index > applied {
+	if index, _ = n.invalidations.last(); index > applied {
 		n.Announce(index)
 	}
 	if err := n.allocator.Confirm(ctx); err != nil {
@@ -49,7 +49,7 @@ func (n *Node) Now() time.Duration { return n.clock() }
 
 // Voided returns the index of the last log entry that changed the catalog or ended an epoch. next is closed when
 // another such entry is applied.
-func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.voids.last() }
+func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
 // openGrants initializes the table of cache leases for a new leadership. serve calls it after the previous leader's
 // lease has expired.
@@ -79,13 +79,13 @@ func (n *Node) awaitGrants(ctx context.Context) error {
 
 // invalidations tracks the last log entry that invalidated cached state, and wakes the goroutines that wait for the
 // next one.
-type voids struct {
+type invalidations struct {
 	mu    sync.Mutex
 	index uint64
 	next  chan struct{}
 }
 
-func (v *voids) last() (uint64, <-chan struct{}) {
+func (v *invalidations) last() (uint64, <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.next == nil {
@@ -94,7 +94,7 @@ func (v *voids) last() (uint64, <-chan struct{}) {
 	return v.index, v.next
 }
 
-func (v *voids) tell(index uint64) {
+func (v *invalidations) notify(index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.index = max(v.index, index) // A large transaction can finish after later entries.

@@ -18,13 +18,13 @@ import (
 // stores a checksum of the metadata in metaSumFile, in the snapshot's directory. Older releases neither write nor
 // read that file.
 const (
-	labelFile = "label.crc32c"
-	stateFile = "state.bin" // The file in which raft stores a snapshot's contents.
-	tmpSuffix = ".tmp"      // Suffix of a snapshot directory that is still being written.
+	metaSumFile = "label.crc32c"
+	stateFile   = "state.bin" // The file in which raft stores a snapshot's contents.
+	tmpSuffix   = ".tmp"      // Suffix of a snapshot directory that is still being written.
 )
 
 // metaSum returns the checksum of the snapshot metadata fields that raft uses.
-func labelSum(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64) string {
+func metaSum(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64) string {
 	var b []byte
 	for _, x := range []uint64{uint64(version), index, term, membersIndex} {
 		b = binary.BigEndian.AppendUint64(b, x)
@@ -34,8 +34,8 @@ func labelSum(version raft.SnapshotVersion, index, term uint64, members raft.Con
 }
 
 // writeMetaSum writes the metadata checksum of the snapshot that is being created in dir.
-func sealLabel(dir, sum string) error {
-	f, err := os.OpenFile(filepath.Join(dir, labelFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func writeMetaSum(dir, sum string) error {
+	f, err := os.OpenFile(filepath.Join(dir, metaSumFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func sealLabel(dir, sum string) error {
 }
 
 // checkMeta verifies a snapshot's size and, if it has a checksum file, its metadata.
-func checkLabel(dir string, m *raft.SnapshotMeta) error {
+func checkMeta(dir string, m *raft.SnapshotMeta) error {
 	state, err := os.Stat(filepath.Join(dir, stateFile))
 	if err != nil {
 		return err
@@ -52,11 +52,11 @@ func checkLabel(dir string, m *raft.SnapshotMeta) error {
 	if state.Size() != m.Size {
 		return fmt.Errorf("%w: the label says %d bytes, there are %d", errDamagedFile, m.Size, state.Size())
 	}
-	sum, err := os.ReadFile(filepath.Join(dir, labelFile))
+	sum, err := os.ReadFile(filepath.Join(dir, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && strings.TrimSpace(string(sum)) != labelSum(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex) {
+	if err == nil && strings.TrimSpace(string(sum)) != metaSum(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex) {
 		err = fmt.Errorf("%w: its label does not match its checksum", errDamagedFile)
 	}
 	return err

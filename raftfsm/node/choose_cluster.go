@@ -31,34 +31,34 @@ import (
 
 // mustChooseCluster reports whether the node has to run chooseCluster before it serves. A node that has just
 // bootstrapped or joined a cluster does not.
-func (n *Node) settles() bool {
-	return n.config.Peer != nil && len(n.config.Join) > 0 && n.home != nil && !n.home.isFresh() && !n.joining && n.config.Seams.Disk == nil
+func (n *Node) mustChooseCluster() bool {
+	return n.config.Peer != nil && len(n.config.Join) > 0 && n.storage != nil && !n.storage.isFresh() && !n.joining && n.config.Seams.Disk == nil
 }
 
 // chooseCluster returns an address of the cluster that this node must move to, or "" if it stays in its own
 // cluster.
-func (n *Node) settle(ctx context.Context) (string, error) {
-	if !n.unsettled.Load() {
+func (n *Node) chooseCluster(ctx context.Context) (string, error) {
+	if !n.choosingCluster.Load() {
 		return "", nil
 	}
-	defer n.unsettled.Store(false)
+	defer n.choosingCluster.Store(false)
 	if len(n.servers()) > 1 {
 		return "", nil
 	}
-	stranger, err := n.config.Peer.Stranger() // The other nodes may belong to a different cluster.
+	anonymous, err := n.config.Peer.Stranger() // The other nodes may belong to a different cluster.
 	if err != nil {
 		return "", err
 	}
-	defer stranger.Close()
+	defer anonymous.Close()
 	hadOthers := n.hadOthers()
 	advice := " (without --join it serves alone)"
 	if hadOthers || n.restored() {
 		advice = " (its data comes from another cluster: start the other nodes with empty data directories)"
 	}
-	search := n.awaits("this node has run alone before, and looks for those that it is to join, at " + strings.Join(n.config.Join, ", ") + advice)
+	search := n.beginWait("this node has run alone before, and looks for those that it is to join, at " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
-	for pause := lookAgain; ; {
-		seen := n.lookAround(ctx, stranger)
+	for pause := joinRetryMin; ; {
+		seen := n.probeJoinAddrs(ctx, anonymous)
 		switch {
 		case seen.copy != "":
 			return "", fmt.Errorf("the node at %s runs on a copy of this data directory: both would hand out the same values; "+
@@ -71,7 +71,7 @@ func (n *Node) settle(ctx context.Context) (string, error) {
 			return "", nil
 		}
 		search.failed(seen.err)
-		pause = pauseAfter(seen.err, pause)
+		pause = retryDelay(seen.err, pause)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -101,7 +101,7 @@ func (n *Node) restored() bool {
 
 // expected returns the number of nodes, including this one, that must be running before this node keeps its cluster
 // for the others to join.
-func (n *Node) expected(s surroundings) int {
+func (n *Node) expected(s probeResult) int {
 	if n.config.BootstrapExpect > 0 {
 		return n.config.BootstrapExpect
 	}
@@ -120,7 +120,7 @@ func (n *Node) hadOthers() bool {
 }
 
 // probeResult summarizes the responses from the addresses in Config.Join.
-type surroundings struct {
+type probeResult struct {
 	others      int    // Number of addresses that do not belong to this node.
 	newcomers   int    // Number of nodes that are looking for a cluster.
 	cluster, at string // ID and address of another running cluster, if one was found.
@@ -128,7 +128,7 @@ type surroundings struct {
 	err         error  // Errors from the addresses that did not respond.
 }
 
-func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundings) {
+func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeResult) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -146,7 +146,7 @@ func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundin
 			switch {
 			case err != nil:
 				s.err = errors.Join(s.err, err)
-			case own && status.Life != "" && status.Life != n.life:
+			case own && status.Life != "" && status.Life != n.instance:
 				s.copy = addr
 			case own:
 				return // The address is an alias of this node.
@@ -164,7 +164,7 @@ func (n *Node) lookAround(ctx context.Context, by *peer.Transport) (s surroundin
 }
 
 // errChoosingCluster rejects join requests until chooseCluster has finished.
-var errUnsettled = sqlstate.New(sqlstate.CannotConnectNow, "this node has run alone before, and looks for the nodes that it was told to join")
+var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node has run alone before, and looks for the nodes that it was told to join")
 
 // ErrForgot is returned by Open when the node has discarded its own empty cluster in order to join another. The
 // caller must call Open again with the same configuration and a new Peer, because the old Peer's connections carry
@@ -180,7 +180,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := n.settle(ctx)
+	to, err := n.chooseCluster(ctx)
 	if err == nil && to == "" {
 		return n, nil
 	}

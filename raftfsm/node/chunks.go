@@ -13,23 +13,23 @@ import (
 // logged. The transaction takes effect atomically when its last entry is applied.
 
 const (
-	piecesFormat = 3
+	chunksFormat = 3
 	// chunkWrites is the maximum number of catalog changes per entry, which amounts to a few hundred kilobytes.
-	pieceWrites = 4096
+	chunkWrites = 4096
 	// chunkRowBytes is the maximum size of the rows in one entry, unless a single row is larger.
-	pieceRows = 256 << 10
+	chunkRowBytes = 256 << 10
 	// chunkObjectBytes is the maximum size of the object definitions in one entry, unless a single definition is
 	// larger.
-	pieceObjects = 1 << 20
+	chunkObjectBytes = 1 << 20
 	// maxRow is the maximum size of a row in bytes. A row cannot be split, and must fit in the log store.
 	maxRow = 1 << 30
 )
 
-func (c *Config) pieceWrites() int {
-	if c.pieces > 0 {
-		return c.pieces
+func (c *Config) chunkWrites() int {
+	if c.maxChunkWrites > 0 {
+		return c.maxChunkWrites
 	}
-	return pieceWrites
+	return chunkWrites
 }
 
 func (c *Config) isLarge(commit *engine.Commit) bool {
@@ -37,14 +37,14 @@ func (c *Config) isLarge(commit *engine.Commit) bool {
 	for i := range commit.Rows {
 		size += sizeOfRows(&commit.Rows[i])
 	}
-	return c.firstPiece(commit.Writes) < len(commit.Writes) || size > pieceRows
+	return c.firstChunk(commit.Writes) < len(commit.Writes) || size > chunkRowBytes
 }
 
 // firstChunk returns how many of the leading writes fit in one entry.
-func (c *Config) firstPiece(writes []engine.Write) int {
-	writes, size := writes[:min(len(writes), c.pieceWrites())], 0
+func (c *Config) firstChunk(writes []engine.Write) int {
+	writes, size := writes[:min(len(writes), c.chunkWrites())], 0
 	for i, w := range writes {
-		if size += engine.SizeOf(w); size > pieceObjects && i > 0 {
+		if size += engine.SizeOf(w); size > chunkObjectBytes && i > 0 {
 			return i
 		}
 	}
@@ -76,20 +76,20 @@ func sizeOfRows(c *engine.ChangeRows) int {
 }
 
 // divideRows splits row changes into chunks of about chunkRowBytes.
-func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
-	var piece []engine.ChangeRows
+func divideRows(list []engine.ChangeRows) (chunks [][]engine.ChangeRows) {
+	var chunk []engine.ChangeRows
 	size := 0
 	for _, c := range list {
 		for {
 			n := 0
-			for size += 4 * len(c.Delete); n < len(c.Put) && (size < pieceRows || n == 0); n++ {
+			for size += 4 * len(c.Delete); n < len(c.Put) && (size < chunkRowBytes || n == 0); n++ {
 				size += rowSize + len(c.Put[n].Values)
 			}
 			part := c
 			part.Put, c.Put = c.Put[:n], c.Put[n:]
-			piece = append(piece, part)
-			if size >= pieceRows {
-				pieces, piece, size = append(pieces, piece), nil, 0
+			chunk = append(chunk, part)
+			if size >= chunkRowBytes {
+				chunks, chunk, size = append(chunks, chunk), nil, 0
 			}
 			if len(c.Put) == 0 {
 				break
@@ -97,33 +97,33 @@ func divideRows(list []engine.ChangeRows) (pieces [][]engine.ChangeRows) {
 			c.Clear, c.Delete = false, nil
 		}
 	}
-	return append(pieces, piece)
+	return append(chunks, chunk)
 }
 
 // logChunks proposes a large transaction as several entries. Only one large transaction is proposed at a time.
-func (n *Node) logPieces(e codec.Entry, h allocator.Held, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
+func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if err := checkRowSizes(c.Rows); err != nil {
 		return r, err
 	}
 	select {
-	case n.pieces <- struct{}{}:
-		defer func() { <-n.pieces }()
+	case n.chunks <- struct{}{}:
+		defer func() { <-n.chunks }()
 	case <-n.down:
 		return r, allocator.ErrNotServing
 	}
 	n.large++
 	e.Join = codec.PieceID(e.Term, n.large)
-	rest, size := c.Writes, n.config.firstPiece(c.Writes)
+	rest, size := c.Writes, n.config.firstChunk(c.Writes)
 	rows := divideRows(c.Rows)
 	for len(rest) > size || len(rows) > 1 {
-		piece := &codec.Piece{ID: e.Join}
+		chunk := &codec.Piece{ID: e.Join}
 		if len(rest) > size {
-			piece.Writes, rest = rest[:size], rest[size:]
-			size = n.config.firstPiece(rest)
+			chunk.Writes, rest = rest[:size], rest[size:]
+			size = n.config.firstChunk(rest)
 		} else {
-			piece.Rows, rows = rows[0], rows[1:]
+			chunk.Rows, rows = rows[0], rows[1:]
 		}
-		if _, err := n.log(codec.Entry{Term: e.Term, Piece: piece}, stalled); err != nil {
+		if _, err := n.log(codec.Entry{Term: e.Term, Piece: chunk}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 				err = allocator.ErrNotServing // A chunk changes nothing by itself, so the transaction has certainly not committed.
 			}

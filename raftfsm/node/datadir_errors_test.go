@@ -29,9 +29,9 @@ func TestAdvice(t *testing.T) {
 		{bolterrors.ErrTimeout, "another program"},
 		{&codec.VersionError{What: "log entry", Have: 9, Know: 2}, "run the version of seqd that wrote it"},
 		{fmt.Errorf("%w: unknown type", errNewer), "run the version of seqd that wrote it"},
-		{fmt.Errorf("%w: b, not a", errElsewhere), "put those together that belong together"},
+		{fmt.Errorf("%w: b, not a", errOtherCluster), "put those together that belong together"},
 	} {
-		got := refused("raft.db", x.err).Error()
+		got := unusableFile("raft.db", x.err).Error()
 		if !strings.Contains(got, x.advice) || strings.Count(got, "remove it from the cluster") != strings.Count(x.advice, "remove it from the cluster") {
 			t.Errorf("%v: %s", x.err, got)
 		}

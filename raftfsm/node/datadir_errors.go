@@ -14,7 +14,7 @@ import (
 
 // hasErrno reports whether err was caused by one of the given errnos. It also matches the error text, because bolt
 // and raft format system errors into strings, where errors.Is cannot find them.
-func because(err error, causes ...syscall.Errno) bool {
+func hasErrno(err error, causes ...syscall.Errno) bool {
 	if err == nil {
 		return false
 	}
@@ -27,48 +27,48 @@ func because(err error, causes ...syscall.Errno) bool {
 }
 
 // outOfSpace reports whether a write failed because the disk or the quota is full.
-func outOfSpace(err error) bool { return because(err, syscall.ENOSPC, syscall.EDQUOT) }
+func outOfSpace(err error) bool { return hasErrno(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // isAccessError reports whether the operating system prevented seqd from reading a file. Such an error does not
 // mean that the file is corrupt.
-func systemRefuses(err error) bool {
-	return because(err, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
+func isAccessError(err error) bool {
+	return hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
 // errNewer means that the data is intact but in a format that this release cannot read.
 var errNewer = errors.New("a newer version of seqd wrote it")
 
 // errOtherCluster means that the data is intact but comes from another cluster's data directory.
-var errElsewhere = errors.New("it belongs to another cluster")
+var errOtherCluster = errors.New("it belongs to another cluster")
 
 // replaceAdvice is the advice for a data directory that cannot be repaired.
-const doWithout = "If the node is one of several that work, remove it from the cluster (seqd cluster remove) " +
+const replaceAdvice = "If the node is one of several that work, remove it from the cluster (seqd cluster remove) " +
 	"and let it join again with an empty directory; else restore the data directory from a backup"
 
 // unusableFile returns the error, with advice, for a file in the data directory that cannot be used. It advises
 // replacing the directory only if the file is corrupt, because all other causes can be fixed.
-func refused(path string, err error) error {
+func unusableFile(path string, err error) error {
 	var newer *codec.VersionError
-	advice := doWithout
+	advice := replaceAdvice
 	switch {
-	case because(err, syscall.EACCES, syscall.EPERM, syscall.EROFS):
-		advice = "The data may well be whole: " + ownership()
+	case hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS):
+		advice = "The data may well be whole: " + ownershipAdvice()
 	case errors.Is(err, errNewer) || errors.As(err, &newer):
 		advice = "The data is whole: run the version of seqd that wrote it, or a later one"
-	case errors.Is(err, errElsewhere):
+	case errors.Is(err, errOtherCluster):
 		advice = "Files of several folders have been mixed: put those together that belong together"
 	case outOfSpace(err):
 		advice = "The data may well be whole: make room on its file system"
 	case errors.Is(err, bolterrors.ErrTimeout):
 		advice = "The data may well be whole: another program has the file open"
-	case systemRefuses(err):
+	case isAccessError(err):
 		advice = "The data may well be whole: see why the system can't read the file, and start the node again"
 	}
 	return fmt.Errorf("%s can't be used: %w; nothing was changed. %s", path, err, advice)
 }
 
 // ownershipAdvice returns advice on which user must own the data directory.
-func ownership() string {
+func ownershipAdvice() string {
 	name := "the user that seqd runs as"
 	if u, err := user.Current(); err == nil {
 		name = fmt.Sprintf("user %q, as whom seqd runs", u.Username)
@@ -77,9 +77,9 @@ func ownership() string {
 }
 
 // withPermissionAdvice appends ownershipAdvice to err if err is a permission error.
-func unreachable(err error) error {
-	if because(err, syscall.EACCES, syscall.EPERM, syscall.EROFS) && !strings.Contains(err.Error(), "chown") {
-		return fmt.Errorf("%w; %s", err, ownership())
+func withPermissionAdvice(err error) error {
+	if hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS) && !strings.Contains(err.Error(), "chown") {
+		return fmt.Errorf("%w; %s", err, ownershipAdvice())
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 // after a restart.
 func TestLargeTransactionsGoInPieces(t *testing.T) {
 	dir := t.TempDir()
-	n := open(t, Config{DataDir: dir, pieces: 10})
+	n := open(t, Config{DataDir: dir, maxChunkWrites: 10})
 	before := n.raft.LastIndex()
 	c := &engine.Commit{Database: engine.PostgresDatabase}
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
@@ -51,7 +51,7 @@ func TestLongDefinitionsGoInPieces(t *testing.T) {
 	const comments = 5
 	n := open(t, Config{Ephemeral: true})
 	c := &engine.Commit{Database: engine.PostgresDatabase}
-	text := strings.Repeat("x", pieceObjects*2/3)
+	text := strings.Repeat("x", chunkObjectBytes*2/3)
 	for i := range comments {
 		id := create(t, n, fmt.Sprint("s", i), nil)
 		c.Writes = append(c.Writes, &engine.Put{Object: &engine.Comment{Class: engine.ClassRelation, OID: id.Sequence, Text: text}})
