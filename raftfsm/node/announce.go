@@ -34,7 +34,7 @@ func (n *Node) announce() {
 			continue // The leader records its own address in registerSelf.
 		}
 		if err := n.notifyLeader(); err != nil {
-			n.config.Logger.Debug("the leader could not be told about this node", "error", err)
+			n.config.Logger.Debug("could not announce this node to the leader", "error", err)
 		}
 	}
 }
@@ -85,17 +85,17 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	}
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q has the address %s already", x.ID, r.Addr).
-				WithHint("If it has moved too, it has to say so first.")
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
+				WithHint("If that node has moved too, start it first, so that it announces its new address.")
 		}
 	}
 	if err := n.checkNodeAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {
 		return err
 	}
 	if string(servers[i].Address) != r.Addr {
-		n.config.Logger.Info("a member has another address now", "node", r.ID, "was", servers[i].Address, "is", r.Addr)
+		n.config.Logger.Info("member address changed", "node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
 		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.leave); err != nil {
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "the address of node %q could not be changed: %w", r.ID, err)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %q: %w", r.ID, err)
 		}
 	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: servers[i].Suffrage == raft.Voter}
@@ -123,10 +123,10 @@ func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error 
 	status, err := n.config.Peer.Admin(addr).StatusHere(ask)
 	switch {
 	case err != nil:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q can't be reached at %s: %w", id, addr, err).
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", id, addr, err).
 			WithHint("Check the address that the node advertises.")
 	case status.Node != id:
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "at %s answers node %q, not %q", addr, status.Node, id)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", addr, status.Node, id)
 	case cluster != "" && status.ClusterID != cluster:
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", id, addr)
 	}

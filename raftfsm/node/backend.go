@@ -216,7 +216,7 @@ func (n *Node) AllocateOID(context.Context) (engine.OID, error) {
 	}
 	oid = max(n.oids.next, oid)
 	if oid >= engine.FirstTemporaryOID {
-		return 0, sqlstate.New(sqlstate.ProgramLimitExceeded, "no more OIDs are left")
+		return 0, sqlstate.New(sqlstate.ProgramLimitExceeded, "all OIDs have been used")
 	}
 	n.oids.next = oid + 1
 	return oid, nil

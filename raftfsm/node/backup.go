@@ -37,8 +37,8 @@ type backupSource struct {
 	idle *time.Timer
 }
 
-var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup is over").
-	WithHint("Begin another one.")
+var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup has ended or timed out").
+	WithHint("Start a new backup.")
 
 // Index implements peer.Admin.
 func (a admin) Index(ctx context.Context) (uint64, error) {
@@ -92,7 +92,7 @@ func (b *backups) begin(write func(io.Writer) error) (token uint64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.open) >= backupsMax {
-		return 0, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "%d backups are being made already", backupsMax)
+		return 0, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "too many concurrent backups (the limit is %d)", backupsMax)
 	}
 	out, in := io.Pipe()
 	for token == 0 || b.open[token] != nil {

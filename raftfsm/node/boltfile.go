@@ -64,7 +64,7 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 		return err
 	}
 	if f.meta.high > uint64(info.Size())/f.meta.pageSize {
-		return fmt.Errorf("%w: it was cut off at %d bytes", errDamagedFile, info.Size())
+		return fmt.Errorf("%w: it is truncated at %d bytes", errDamagedFile, info.Size())
 	}
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
@@ -80,7 +80,8 @@ func (f *boltFile) readMetas() error {
 	if err != nil {
 		return err
 	}
-	if f.meta = first; second.tx > first.tx {
+	f.meta = first
+	if second.tx > first.tx {
 		f.meta = second
 	}
 	return nil
@@ -89,23 +90,23 @@ func (f *boltFile) readMetas() error {
 func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	b := make([]byte, boltPageHeader+boltMetaSize)
 	if _, err := f.in.ReadAt(b, int64(id*pageSize)); err != nil {
-		return m, fmt.Errorf("%w: meta page %d can't be read", errDamagedFile, id)
+		return m, fmt.Errorf("%w: meta page %d cannot be read", errDamagedFile, id)
 	}
 	b = b[boltPageHeader:]
 	sum := fnv.New64a()
 	sum.Write(b[:56])
 	switch order := binary.NativeEndian; {
 	case order.Uint32(b) != boltMagic:
-		return m, fmt.Errorf("%w: meta page %d is not one of bolt's", errDamagedFile, id)
+		return m, fmt.Errorf("%w: meta page %d has an invalid magic number", errDamagedFile, id)
 	case order.Uint32(b[4:]) != boltVersion:
-		return m, fmt.Errorf("%w: meta page %d has version %d", errDamagedFile, id, order.Uint32(b[4:]))
+		return m, fmt.Errorf("%w: meta page %d has unsupported version %d", errDamagedFile, id, order.Uint32(b[4:]))
 	case order.Uint64(b[56:]) != sum.Sum64():
 		return m, fmt.Errorf("%w: meta page %d does not match its checksum", errDamagedFile, id)
 	default:
 		m = boltMeta{pageSize: uint64(order.Uint32(b[8:])), root: order.Uint64(b[16:]), high: order.Uint64(b[40:]), tx: order.Uint64(b[48:])}
 	}
 	if m.pageSize < 512 || m.pageSize > 1<<20 || (pageSize != 0 && m.pageSize != pageSize) {
-		return m, fmt.Errorf("%w: meta page %d has page size %d", errDamagedFile, id, m.pageSize)
+		return m, fmt.Errorf("%w: meta page %d has invalid page size %d", errDamagedFile, id, m.pageSize)
 	}
 	return m, nil
 }
@@ -114,7 +115,7 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 // unbounded.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
 	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
-		return fmt.Errorf("%w: reference to page %d", errDamagedFile, id)
+		return fmt.Errorf("%w: invalid reference to page %d", errDamagedFile, id)
 	}
 	head := make([]byte, boltPageHeader)
 	if err := f.read(head, id); err != nil {
@@ -122,11 +123,11 @@ func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) 
 	}
 	overflow := uint64(binary.NativeEndian.Uint32(head[12:]))
 	if binary.NativeEndian.Uint64(head) != id || overflow >= f.meta.high-id {
-		return fmt.Errorf("%w: page %d has a wrong header", errDamagedFile, id)
+		return fmt.Errorf("%w: page %d has an invalid header", errDamagedFile, id)
 	}
 	for i := range overflow + 1 {
 		if f.seen[id+i] {
-			return fmt.Errorf("%w: page %d belongs to two places", errDamagedFile, id+i)
+			return fmt.Errorf("%w: page %d is referenced twice", errDamagedFile, id+i)
 		}
 		f.seen[id+i] = true
 	}
@@ -142,7 +143,7 @@ func (f *boltFile) read(b []byte, id uint64) error {
 		return errDamagedFile
 	}
 	if _, err := f.in.ReadAt(b, int64(id*f.meta.pageSize)); err != nil {
-		return fmt.Errorf("%w: page %d can't be read: %w", errDamagedFile, id, err)
+		return fmt.Errorf("%w: page %d cannot be read: %w", errDamagedFile, id, err)
 	}
 	return nil
 }
@@ -152,7 +153,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 	order := binary.NativeEndian
 	flags, count := order.Uint16(b[8:]), uint64(order.Uint16(b[10:]))
 	if flags != boltBranch && flags != boltLeaf || boltPageHeader+count*boltElement > uint64(len(b)) {
-		return fmt.Errorf("%w: page with flags %#x and %d elements", errDamagedFile, flags, count)
+		return fmt.Errorf("%w: invalid page with flags %#x and %d elements", errDamagedFile, flags, count)
 	}
 	if flags == boltBranch && count == 0 {
 		return fmt.Errorf("%w: empty branch page", errDamagedFile)
@@ -161,7 +162,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 	// gaps. Checking this layout detects a page that has lost elements, such as the newest log entries.
 	next := boltPageHeader + count*boltElement
 	if rest := b[boltPageHeader:]; count == 0 && !bytes.Equal(rest[:min(len(rest), boltElement)], make([]byte, min(len(rest), boltElement))) {
-		return fmt.Errorf("%w: a page has lost its elements", errDamagedFile)
+		return fmt.Errorf("%w: a page has data but an element count of 0", errDamagedFile)
 	}
 	var keys [][]byte
 	for i := range count {
@@ -172,7 +173,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 			pos, size, value = order.Uint32(e), order.Uint32(e[4:]), 0
 		}
 		if at+uint64(pos) != next {
-			return fmt.Errorf("%w: an element is out of place", errDamagedFile)
+			return fmt.Errorf("%w: a page element has an invalid offset", errDamagedFile)
 		}
 		next += uint64(size) + uint64(value)
 		k, err := part(b, at+uint64(pos), uint64(size))
@@ -214,13 +215,13 @@ func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) err
 	case flags == 0:
 		return f.visit(bucket, k, v)
 	case flags != boltBucket || bucket != "" || len(v) < boltBucketSize:
-		return fmt.Errorf("%w: element with flags %#x", errDamagedFile, flags)
+		return fmt.Errorf("%w: a page element has invalid flags %#x", errDamagedFile, flags)
 	}
 	if root := binary.NativeEndian.Uint64(v); root != 0 {
 		return f.page(root, string(k), depth+1, nil, nil)
 	}
 	if v = v[boltBucketSize:]; len(v) < boltPageHeader {
-		return fmt.Errorf("%w: short bucket", errDamagedFile)
+		return fmt.Errorf("%w: truncated bucket", errDamagedFile)
 	}
 	return f.elements(v, string(k), depth+1, nil, nil)
 }
@@ -228,7 +229,7 @@ func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) err
 // part returns b[at:at+n], or an error if that is out of bounds.
 func part(b []byte, at, n uint64) ([]byte, error) {
 	if at > uint64(len(b)) || n > uint64(len(b))-at {
-		return nil, fmt.Errorf("%w: element beyond its page", errDamagedFile)
+		return nil, fmt.Errorf("%w: an element extends past the end of its page", errDamagedFile)
 	}
 	return b[at : at+n], nil
 }

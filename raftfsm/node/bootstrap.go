@@ -108,7 +108,7 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 	}
 	defer d.close()
 	if !d.fresh {
-		return Founded{}, fmt.Errorf("data directory %s is not empty: it holds data of node %q; name another one", path, d.identity.Node)
+		return Founded{}, fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, d.identity.Node)
 	}
 	f := newBootstrapState(h, s, d.identity.Cluster, skip.Plan{
 		Steps: steps, Rates: info.Rates, Largest: c.Largest, Written: time.Unix(int64(info.Created), 0), Now: time.Now()})

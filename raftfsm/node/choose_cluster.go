@@ -51,18 +51,18 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	}
 	defer anonymous.Close()
 	hadOthers := n.hadOthers()
-	advice := " (without --join it serves alone)"
+	advice := " (to run it standalone, remove --join)"
 	if hadOthers || n.restored() {
 		advice = " (its data comes from another cluster: start the other nodes with empty data directories)"
 	}
-	search := n.beginWait("this node has run alone before, and looks for those that it is to join, at " + strings.Join(n.config.Join, ", ") + advice)
+	search := n.beginWait("this node last ran standalone and is looking for the nodes to join at " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
 	for pause := joinRetryMin; ; {
 		seen := n.probeJoinAddrs(ctx, anonymous)
 		switch {
 		case seen.copy != "":
-			return "", fmt.Errorf("the node at %s runs on a copy of this data directory: both would hand out the same values; "+
-				"start this one with an empty data directory", seen.copy)
+			return "", fmt.Errorf("the node at %s is running on a copy of this data directory, so both would return the same values; "+
+				"start this node with an empty data directory", seen.copy)
 		case seen.cluster != "" && n.Blank():
 			return seen.at, nil
 		case seen.cluster != "":
@@ -75,7 +75,7 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return "", fmt.Errorf("none of the nodes that this one is to join was found at %v: %w", n.config.Join, errors.Join(context.Cause(ctx), seen.err))
+			return "", fmt.Errorf("could not find the nodes to join at %v: %w", n.config.Join, errors.Join(context.Cause(ctx), seen.err))
 		}
 	}
 }
@@ -164,12 +164,12 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 }
 
 // errChoosingCluster rejects join requests until chooseCluster has finished.
-var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node has run alone before, and looks for the nodes that it was told to join")
+var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node last ran standalone and is still looking for the nodes in its --join list")
 
 // ErrForgot is returned by Open when the node has discarded its own empty cluster in order to join another. The
 // caller must call Open again with the same configuration and a new Peer, because the old Peer's connections carry
 // the old identity.
-var ErrForgot = errors.New("the node has forgotten a cluster of its own, to join another one")
+var ErrForgot = errors.New("the node discarded its own empty cluster and must be reopened to join another")
 
 // Open starts a node. A standalone node returns once it is serving, and a joining node returns once it has received
 // the cluster's state. A member of a multi-node cluster returns immediately, because the other members may not be
@@ -189,7 +189,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err = errors.Join(err, n.Close(end)); err != nil {
 		return nil, err
 	}
-	n.config.Logger.Info("this node had run alone and has nothing of its own: it joins the others", "address", to)
+	n.config.Logger.Info("discarding empty standalone cluster to join an existing cluster", "address", to)
 	if err := Forget(c.DataDir); err != nil {
 		return nil, err
 	}

@@ -113,7 +113,7 @@ func TestRanAloneWaitsForOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	other.port = nil
-	if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "none of the nodes") {
+	if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "could not find the nodes") {
 		t.Errorf("it serves alone: %v", err)
 	}
 	var wg sync.WaitGroup

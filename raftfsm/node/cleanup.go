@@ -12,7 +12,7 @@ import (
 // cleanUp removes incomplete and corrupt snapshots, and logs any corruption that caused no data loss.
 func (c *contents) cleanUp(d *dataDir, logger *slog.Logger) error {
 	for _, note := range c.notes {
-		logger.Warn("the data directory is damaged", "damage", note)
+		logger.Warn("found recoverable damage in the data directory", "damage", note)
 	}
 	entries, err := os.ReadDir(d.file(snapshotsDir))
 	if err != nil && !os.IsNotExist(err) {

@@ -137,11 +137,11 @@ func TestDamagedLogFile(t *testing.T) {
 		if err := os.Truncate(filepath.Join(c, logFile), size); err != nil {
 			t.Fatal(err)
 		}
-		wantRefusal(t, Config{DataDir: c}, "raft.db can't be used")
+		wantRefusal(t, Config{DataDir: c}, "raft.db: the file is damaged")
 	}
 	c := copyFolder(t, dir)
 	put(t, filepath.Join(c, logFile), string(bytes.Repeat([]byte("garbage!"), 8192)))
-	wantRefusal(t, Config{DataDir: c}, "raft.db can't be used: the file is damaged: meta page 0 is not one of bolt's; nothing was changed")
+	wantRefusal(t, Config{DataDir: c}, "raft.db: the file is damaged: meta page 0 has an invalid magic number; nothing was changed")
 }
 
 func TestDamagedSnapshot(t *testing.T) {
@@ -168,7 +168,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(c, snapshotsDir, name)); err != nil {
 		t.Fatal(err)
 	}
-	wantRefusal(t, Config{DataDir: c}, "the log begins at entry")
+	wantRefusal(t, Config{DataDir: c}, "the Raft log begins at entry")
 }
 
 func TestMetaPageOfTheNewestWrite(t *testing.T) {

@@ -94,10 +94,10 @@ func (d *dataDir) inspect() error {
 		}
 	}
 	if _, err := os.Stat(d.file(recoveredDir)); err == nil {
-		return fmt.Errorf("data directory %s: a recovery was broken off; run `seqd cluster recover` again", d.path)
+		return fmt.Errorf("data directory %s: a recovery was interrupted; run `seqd cluster recover` again", d.path)
 	}
 	if foreign != "" {
-		return fmt.Errorf("data directory %s is not empty and was not made by seqd (it holds %q, but no %s); name another one",
+		return fmt.Errorf("data directory %s is not empty and was not created by seqd (it contains %q but no %s); choose a different directory",
 			d.path, foreign, identityFile)
 	}
 	return nil
@@ -111,7 +111,7 @@ func (d *dataDir) takeLock() error {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		defer f.Close()
 		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return fmt.Errorf("data directory %s can't be locked: %w", d.path, err)
+			return fmt.Errorf("could not lock data directory %s: %w", d.path, err)
 		}
 		var holder [32]byte
 		n, _ := f.ReadAt(holder[:], 0) // The PID is only for the error message, so it may be empty.
@@ -140,12 +140,12 @@ func (d *dataDir) identify(node string) error {
 	}
 	id := &d.identity
 	if err := json.Unmarshal(b, id); err != nil || id.Format < 1 || id.Cluster == "" || id.Node == "" {
-		return fmt.Errorf(`%s is damaged; the log may well be whole. Write the file anew: {"format": %d, "cluster": "…", "node": "…"}. `+
-			"`seqd cluster status` on another node names both, and any earlier copy of the file has them", d.file(identityFile), FolderVersion)
+		return fmt.Errorf(`%s is damaged, but the Raft log is probably intact. Recreate the file with this content: {"format": %d, "cluster": "…", "node": "…"}. `+
+			"To find the two IDs, run `seqd cluster status` on another node, or use any earlier copy of the file", d.file(identityFile), FolderVersion)
 	}
 	switch {
 	case id.Format > FolderVersion:
-		return fmt.Errorf("data directory %s has format %d, this seqd knows up to %d; run the newer version that wrote it",
+		return fmt.Errorf("data directory %s has format %d, but this release supports only formats up to %d; run the newer release that wrote it",
 			d.path, id.Format, FolderVersion)
 	case node != "" && node != id.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass it to seqd restore as well", d.path, id.Node, node)

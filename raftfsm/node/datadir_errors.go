@@ -42,8 +42,8 @@ var errNewer = errors.New("a newer version of seqd wrote it")
 var errOtherCluster = errors.New("it belongs to another cluster")
 
 // replaceAdvice is the advice for a data directory that cannot be repaired.
-const replaceAdvice = "If the node is one of several that work, remove it from the cluster (seqd cluster remove) " +
-	"and let it join again with an empty directory; else restore the data directory from a backup"
+const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove) " +
+	"and rejoin it with an empty data directory. Otherwise, restore the data directory from a backup"
 
 // unusableFile returns the error, with advice, for a file in the data directory that cannot be used. It advises
 // replacing the directory only if the file is corrupt, because all other causes can be fixed.
@@ -52,28 +52,28 @@ func unusableFile(path string, err error) error {
 	advice := replaceAdvice
 	switch {
 	case hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS):
-		advice = "The data may well be whole: " + ownershipAdvice()
+		advice = "The data is probably intact: " + ownershipAdvice()
 	case errors.Is(err, errNewer) || errors.As(err, &newer):
-		advice = "The data is whole: run the version of seqd that wrote it, or a later one"
+		advice = "The data is intact: run the version of seqd that wrote it, or a later one"
 	case errors.Is(err, errOtherCluster):
-		advice = "Files of several folders have been mixed: put those together that belong together"
+		advice = "Files from different data directories have been mixed up: put each file back in its original directory"
 	case outOfSpace(err):
-		advice = "The data may well be whole: make room on its file system"
+		advice = "The data is probably intact: free some space on its file system"
 	case errors.Is(err, bolterrors.ErrTimeout):
-		advice = "The data may well be whole: another program has the file open"
+		advice = "The data is probably intact: stop the other process that has the file locked"
 	case isAccessError(err):
-		advice = "The data may well be whole: see why the system can't read the file, and start the node again"
+		advice = "The data is probably intact: fix the operating system error, and restart the node"
 	}
-	return fmt.Errorf("%s can't be used: %w; nothing was changed. %s", path, err, advice)
+	return fmt.Errorf("cannot use %s: %w; nothing was changed. %s", path, err, advice)
 }
 
 // ownershipAdvice returns advice on which user must own the data directory.
 func ownershipAdvice() string {
 	name := "the user that seqd runs as"
 	if u, err := user.Current(); err == nil {
-		name = fmt.Sprintf("user %q, as whom seqd runs", u.Username)
+		name = fmt.Sprintf("the user that seqd runs as (%q)", u.Username)
 	}
-	return "the data directory and everything in it must belong to " + name + ", who must be able to read and write it (chown -R, chmod -R u+rwX)"
+	return "the data directory and everything in it must be owned by " + name + ", with read and write permission (chown -R, chmod -R u+rwX)"
 }
 
 // withPermissionAdvice appends ownershipAdvice to err if err is a permission error.

@@ -77,13 +77,13 @@ func TestForeignFolders(t *testing.T) {
 	}{
 		{"empty", nil, ""},
 		{"file system root", map[string]string{"lost+found": ""}, ""},
-		{"somebody's files", map[string]string{"thesis.txt": "x"}, `was not made by seqd (it holds "thesis.txt"`},
-		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not made by seqd"},
-		{"only a log", map[string]string{"raft.db": "x"}, "was not made by seqd"},
+		{"somebody's files", map[string]string{"thesis.txt": "x"}, `was not created by seqd (it contains "thesis.txt"`},
+		{"PostgreSQL's", map[string]string{"PG_VERSION": "15"}, "was not created by seqd"},
+		{"only a log", map[string]string{"raft.db": "x"}, "was not created by seqd"},
 		{"begun, not finished", map[string]string{initFile: "", logFile: "half a"}, ""},
-		{"newer", map[string]string{identityFile: `{"format": 2, "cluster": "c", "node": "n"}`}, "has format 2, this seqd knows up to 1"},
+		{"newer", map[string]string{identityFile: `{"format": 2, "cluster": "c", "node": "n"}`}, "has format 2, but this release supports only formats up to 1"},
 		{"damaged identity", map[string]string{identityFile: `{"format": 1, "clus`}, "identity.json is damaged"},
-		{"without a log", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "n"}`}, "lacks raft.db"},
+		{"without a log", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "n"}`}, "has no raft.db"},
 		{"other node", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "other"}`}, `belongs to node "other", not "mine"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -66,6 +66,6 @@ func (g *diskGuard) check() error {
 }
 
 func errDiskFull() *sqlstate.Error {
-	return sqlstate.New(sqlstate.DiskFull, "could not write to the log: No space left on device").
-		WithHint("Free some space on the file system of the data directory. Values already reserved are still handed out.")
+	return sqlstate.New(sqlstate.DiskFull, "could not write to the Raft log: No space left on device").
+		WithHint("Free some space on the file system of the data directory. Until then, nextval can return only values that are already reserved.")
 }

@@ -183,7 +183,7 @@ func TestGuard(t *testing.T) {
 	if !n.Status().DiskFull {
 		t.Error("the status says nothing of the full disk")
 	}
-	eventually(t, "a line in the log", func() bool { return strings.Contains(log.String(), "the disk is full") })
+	eventually(t, "a line in the log", func() bool { return strings.Contains(log.String(), "disk is almost full") })
 	for range 32 {
 		next(t, s)
 	}
@@ -195,7 +195,7 @@ func TestGuard(t *testing.T) {
 		t.Errorf("value %d: what was refused must not have happened", got)
 	}
 	eventually(t, "the end of it", func() bool {
-		return !n.Status().DiskFull && strings.Contains(log.String(), "there is disk space again")
+		return !n.Status().DiskFull && strings.Contains(log.String(), "disk space is available again")
 	})
 }
 

@@ -30,12 +30,12 @@ func (e *events) observe(o raft.Observation) {
 	case raft.FailedHeartbeatObservation:
 		if _, known := e.silent[x.PeerID]; !known {
 			e.silent[x.PeerID] = time.Now()
-			e.log.Warn("a node does not answer", "node", x.PeerID, "last heard", time.Since(x.LastContact).Round(time.Millisecond))
+			e.log.Warn("node is unreachable", "node", x.PeerID, "last_contact", time.Since(x.LastContact).Round(time.Millisecond))
 		}
 	case raft.ResumedHeartbeatObservation:
 		if since, known := e.silent[x.PeerID]; known {
 			delete(e.silent, x.PeerID)
-			e.log.Info("a node answers again", "node", x.PeerID, "after", time.Since(since).Round(time.Millisecond))
+			e.log.Info("node is reachable again", "node", x.PeerID, "after", time.Since(since).Round(time.Millisecond))
 		}
 	}
 }
@@ -44,10 +44,10 @@ func (e *events) leads(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()
-		e.log.Warn("there is no leader", "before", e.leader)
+		e.log.Warn("leader lost", "previous_leader", e.leader)
 		clear(e.silent) // The next leader tracks unreachable followers from scratch.
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
-		e.log.Info("there is a leader again", "node", leader, "after", time.Since(e.lost).Round(time.Millisecond))
+		e.log.Info("leader elected", "node", leader, "after", time.Since(e.lost).Round(time.Millisecond))
 	}
 	if leader != "" {
 		e.lost = time.Time{}

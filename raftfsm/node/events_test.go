@@ -30,7 +30,7 @@ func TestEventsAreToldOnce(t *testing.T) {
 		msg, _, _ = strings.Cut(msg, `"`)
 		told = append(told, msg)
 	}
-	want := "a node does not answer|a node answers again|there is no leader|there is a leader again"
+	want := "node is unreachable|node is reachable again|leader lost|leader elected"
 	if got := strings.Join(told, "|"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}

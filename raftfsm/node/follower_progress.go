@@ -37,7 +37,8 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 		r.term, r.nodes = a.Term, map[raft.ServerID]progress{}
 	}
 	x := r.nodes[id]
-	if x.heard = time.Now(); x.since.IsZero() {
+	x.heard = time.Now()
+	if x.since.IsZero() {
 		x.since = x.heard
 	}
 	if x.rtt == 0 || rtt < x.rtt {

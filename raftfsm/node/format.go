@@ -53,13 +53,13 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		cancel()
 		switch {
 		case failed != nil:
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q does not say which version it has: %w", x.ID, failed)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the format version of node %q: %w", x.ID, failed)
 		case status.Node != string(x.ID):
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "at %s answers node %q, not %q", x.Address, status.Node, x.ID)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", x.Address, status.Node, x.ID)
 		}
 		if version := uint64(status.Version); version < common {
 			common = version
-			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %q runs version %d", x.ID, version)
+			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %q supports only formats up to %d", x.ID, version)
 		}
 	}
 	return common, err

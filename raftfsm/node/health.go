@@ -55,12 +55,12 @@ func (n *Node) monitorHealth() {
 		switch why, before := w.check(), n.Trouble(); {
 		case why == "" && before != "":
 			n.health.why.Store(nil)
-			n.config.Logger.Info("the cluster gets on again", "after", time.Since(since).Round(time.Millisecond))
+			n.config.Logger.Info("cluster available again", "after", time.Since(since).Round(time.Millisecond))
 		case why != "":
 			n.health.why.Store(&why)
 			if before == "" {
 				since = time.Now()
-				n.config.Logger.Warn("the cluster gets nothing done", "why", why)
+				n.config.Logger.Warn("cluster unavailable", "reason", why)
 			}
 		}
 	}
@@ -81,9 +81,9 @@ func (w *healthMonitor) logDiskState() {
 	full := w.n.disk.check() != nil
 	switch logger := w.n.config.Logger; {
 	case full && !w.full:
-		logger.Error("the disk is full: nothing more is written to the log; reserved values are still handed out")
+		logger.Error("disk is almost full: rejecting writes and serving only reserved values")
 	case !full && w.full:
-		logger.Info("there is disk space again: the log is written")
+		logger.Info("disk space is available again: accepting writes")
 	}
 	w.full = full
 }
@@ -92,7 +92,7 @@ func (w *healthMonitor) check() string {
 	n := w.n
 	if n.store != nil {
 		if d := n.store.busyFor(); d > unavailableAfter*n.timing.Election {
-			return fmt.Sprintf("a write to the log of node %q has not ended for %v", n.identity.Node, d.Round(time.Second))
+			return fmt.Sprintf("a write to the Raft log of node %q has been blocked for %v", n.identity.Node, d.Round(time.Second))
 		}
 	}
 	if n.raft.State() == raft.Leader {
@@ -122,10 +122,10 @@ func (w *healthMonitor) checkLeader() string {
 	}
 	stands := now.Sub(w.moved)
 	if stands > resignAfter*n.timing.Election && !n.onlyVoter() {
-		n.resign(term, "nothing gets committed")
+		n.resign(term, "log entries are not being committed")
 	}
 	if stands > unavailableAfter*n.timing.Election {
-		return fmt.Sprintf("node %q leads, and has committed nothing for %v", n.identity.Node, stands.Round(time.Second))
+		return fmt.Sprintf("node %q is the leader but has not committed any entry for %v", n.identity.Node, stands.Round(time.Second))
 	}
 	return ""
 }
@@ -134,7 +134,7 @@ func (w *healthMonitor) checkLeader() string {
 // AppendEntries requests, so Raft steps down and the other nodes elect a new leader.
 func (n *Node) resign(term uint64, why string) {
 	if n.trans.resigned.Swap(term) != term {
-		n.config.Logger.Warn("this node gives its leadership up", "term", term, "why", why)
+		n.config.Logger.Warn("stepping down as leader", "term", term, "reason", why)
 	}
 }
 
@@ -156,7 +156,7 @@ func (n *Node) askLeaderHealth(addr string) string {
 // Trouble implements peer.Admin.
 func (a admin) Trouble(context.Context) (string, error) {
 	if !a.n.started.Load() {
-		return "", errors.New("the node has not found its cluster yet")
+		return "", errors.New("the node has not joined a cluster yet")
 	}
 	return a.n.Trouble(), nil
 }
@@ -165,9 +165,13 @@ func (a admin) Trouble(context.Context) (string, error) {
 func (n *Node) noLeaderReason() string {
 	missing, voters := n.unreachableVoters()
 	if len(missing) == 0 {
-		return "there is no leader"
+		return "no leader has been elected"
 	}
-	return fmt.Sprintf("there is no leader: of %d voters %s can't be reached", voters, strings.Join(missing, ", "))
+	problem := "no leader"
+	if voters-len(missing) <= voters/2 {
+		problem = "no quorum"
+	}
+	return fmt.Sprintf("%s: %d of %d voters unreachable (%s)", problem, len(missing), voters, strings.Join(missing, ", "))
 }
 
 // unreachableVoters returns the IDs of the voters that do not respond, and the total number of voters.
@@ -179,7 +183,8 @@ func (n *Node) unreachableVoters() (missing []string, voters int) {
 		if x.Suffrage != raft.Voter {
 			continue
 		}
-		if voters++; string(x.ID) == n.identity.Node || n.config.Peer == nil {
+		voters++
+		if string(x.ID) == n.identity.Node || n.config.Peer == nil {
 			continue
 		}
 		answered := make(chan bool, 1)

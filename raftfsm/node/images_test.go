@@ -253,7 +253,7 @@ func (a *album) judge(cluster string) {
 		halve(t, dir, rng)
 		state, last, err := read(t, dir)
 		if err != nil {
-			if !strings.Contains(err.Error(), "received nothing yet") {
+			if !strings.Contains(err.Error(), "never received any data") {
 				t.Errorf("%s: %v", filepath.Base(dir), err)
 			}
 			continue

@@ -96,7 +96,7 @@ func (s *installable) StoreLogs(logs []*raft.Log) error {
 	hasPlaceholders, next := s.lastPlaceholder > 0, s.end.Index+1
 	s.mu.Unlock()
 	if hasPlaceholders && logs[0].Index != next {
-		return fmt.Errorf("entry %d does not go on from the snapshot of entry %d", logs[0].Index, next-1)
+		return fmt.Errorf("log entry %d does not directly follow the snapshot at index %d", logs[0].Index, next-1)
 	}
 	err := s.LogStore.StoreLogs(logs)
 	if hasPlaceholders && err == nil {

@@ -30,9 +30,9 @@ func retryDelay(err error, last time.Duration) time.Duration {
 // BootstrapExpect, the nodes wait until the expected number are running. The node with the lowest ID then
 // bootstraps the cluster, and the others join it.
 func (n *Node) joinOrBootstrap(ctx context.Context) error {
-	what := "this node looks for a cluster to join at " + strings.Join(n.config.Join, ", ")
+	what := "looking for a cluster to join at " + strings.Join(n.config.Join, ", ")
 	if n.config.BootstrapExpect > 0 {
-		what = fmt.Sprintf("%s, or for %d nodes to begin one", what, n.config.BootstrapExpect)
+		what = fmt.Sprintf("%s, or for %d nodes to form a new cluster", what, n.config.BootstrapExpect)
 	}
 	search := n.beginWait(what)
 	defer search.end()
@@ -51,7 +51,7 @@ func (n *Node) joinOrBootstrap(ctx context.Context) error {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return fmt.Errorf("no cluster could be joined at %v: %w", n.config.Join, errors.Join(context.Cause(ctx), err))
+			return fmt.Errorf("could not join a cluster at %v: %w", n.config.Join, errors.Join(context.Cause(ctx), err))
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 		failed = errors.Join(failed, err)
 	}
 	if failed == nil {
-		failed = errors.New("none of these is another node")
+		failed = errors.New("the join list contains no other node")
 	}
 	return false, failed
 }
@@ -113,7 +113,7 @@ func (n *Node) publishIdentity() {
 // awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks it
 // ready.
 func (n *Node) awaitInitialState(ctx context.Context) {
-	defer n.beginWait("this node has joined its cluster, and waits for what the cluster has").end()
+	defer n.beginWait("joined the cluster and waiting to receive its data").end()
 	for ctx.Err() == nil {
 		changed := time.After(5 * time.Millisecond)
 		if id, _, _ := n.Leader(); id != "" && n.fsm.Applied() > 0 && n.fsm.Applied() >= n.raft.CommitIndex() {

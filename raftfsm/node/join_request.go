@@ -27,15 +27,15 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, errChoosingCluster
 	}
 	if n.config.Enter == nil {
-		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node can't leave its cluster")
+		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node cannot leave its cluster")
 	}
 	if others := len(n.servers()) - 1; others > 0 {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q belongs to a cluster with %d others already", reply.Node, others).
-			WithHint("Remove it there first, and start it with an empty data directory and --join.")
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already belongs to a cluster of %d nodes", reply.Node, others+1).
+			WithHint("Remove it from that cluster, then start it with an empty data directory and --join.")
 	}
 	if !n.Blank() {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q has objects of its own, or had some: they would be lost", reply.Node).
-			WithHint("Start it with an empty data directory and --join instead; or have the new nodes join this one.")
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q holds or has held data of its own, which joining would delete", reply.Node).
+			WithHint("Start it with an empty data directory and --join, or make the other nodes join this node instead.")
 	}
 	anonymous, err := n.config.Peer.Stranger()
 	if err != nil {
@@ -45,11 +45,11 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	status, err := anonymous.Admin(r.Addr).Status(ctx)
 	switch {
 	case err != nil:
-		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s can't be asked: %w", r.Addr, err)
+		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the status of the node at %s: %w", r.Addr, err)
 	case status.ClusterID == n.identity.Cluster:
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "at %s answers this very node", r.Addr)
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "address %s belongs to this node; specify a node of the cluster to join", r.Addr)
 	case status.ClusterID == "" || status.Leader == "":
-		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s has no cluster that works", r.Addr)
+		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s does not belong to a cluster that has a leader", r.Addr)
 	}
 	reply.Cluster = status.ClusterID
 	n.config.Enter(r)

@@ -120,8 +120,8 @@ func (n *Node) serve() {
 	n.markReady()
 	n.changes.notify()
 	if len(n.servers()) > 1 {
-		n.config.Logger.Info("this node leads and serves", "term", term, "log applied after", applied.Sub(elected).Round(time.Millisecond),
-			"waited for the last leader's lease", waited.Sub(applied).Round(time.Millisecond), "own lease after", time.Since(waited).Round(time.Millisecond))
+		n.config.Logger.Info("serving as leader", "term", term, "apply_wait", applied.Sub(elected).Round(time.Millisecond),
+			"previous_lease_wait", waited.Sub(applied).Round(time.Millisecond), "own_lease_wait", time.Since(waited).Round(time.Millisecond))
 	}
 }
 
@@ -273,14 +273,14 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 	go func() {
 		defer close(done)
 		if _, err := n.log(e, nil); err != nil {
-			n.config.Logger.Warn("the exact positions could not be committed: values reserved ahead are lost", "error", err)
+			n.config.Logger.Warn("could not commit the exact sequence positions: reserved values will be skipped", "error", err)
 		}
 	}()
 	stalled, _ := n.stall.state()
 	select {
 	case <-done:
 	case <-stalled:
-		n.config.Logger.Warn("the exact positions can't be committed for lack of disk space")
+		n.config.Logger.Warn("cannot commit the exact sequence positions: disk is full")
 	}
 	return done
 }

@@ -180,7 +180,8 @@ func (n *Node) boundLog() {
 	most := config.TrailingLogs
 	b.mu.Lock()
 	b.onChange = func(trailing uint64) {
-		if config.TrailingLogs = most; trailing > 0 {
+		config.TrailingLogs = most
+		if trailing > 0 {
 			config.TrailingLogs = min(most, trailing)
 		}
 		_ = n.raft.ReloadConfig(config) // Every value of TrailingLogs is valid.

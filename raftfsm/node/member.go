@@ -16,7 +16,7 @@ import (
 )
 
 // ErrRemoved is passed to Config.Fatal when this node has been removed from its cluster.
-var ErrRemoved = errors.New("this node was removed from its cluster; to use it again, empty its data directory and let it join")
+var ErrRemoved = errors.New("this node was removed from its cluster; to reuse it, empty its data directory and start it with --join")
 
 const (
 	// maxPromotionLag is the number of log entries by which a node may lag and still count as caught up.
@@ -85,7 +85,7 @@ func (n *Node) manageMembership(l *leadership) {
 			n.promoteNext(l)
 			if i%formatEvery == 0 {
 				if err := n.raiseFormat(l.term, l.stop); err != nil {
-					n.config.Logger.Debug("the cluster's format stays as it is", "error", err)
+					n.config.Logger.Debug("could not raise the cluster format", "error", err)
 				}
 			}
 		case <-l.stop:
@@ -125,7 +125,7 @@ func (n *Node) promoteNext(l *leadership) {
 			continue
 		}
 		if err := n.promote(l, x); err != nil {
-			n.config.Logger.Warn("a node could not be made a voter", "node", x.ID, "error", err)
+			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "error", err)
 		}
 		return
 	}
@@ -156,12 +156,12 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return peer.JoinReply{}, errChoosingCluster
 	}
 	if r.ID == "" || r.Addr == "" {
-		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a node that joins must have an ID and an address")
+		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a join request must contain a node ID and an address")
 	}
 	if f := n.fsm.Format(); uint64(r.Version) < f {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"node %q has version %d, the cluster has come to write format %d", r.ID, r.Version, f).
-			WithHint("Run the seqd that the other nodes run.")
+			"node %q supports only formats up to %d, but the cluster uses format %d", r.ID, r.Version, f).
+			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
 	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
@@ -174,7 +174,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
 	}, n.leave)
 	if err != nil {
-		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q could not be added: %w", r.ID, err)
+		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %q: %w", r.ID, err)
 	}
 	n.grants.Bar(false) // Allow cache leases only now that the node is a member; see openGrants.
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
@@ -187,11 +187,11 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 		switch {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
 			// The node may have voted before it lost its data, and could vote twice in one term.
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is a member already", r.ID).
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is already a member", r.ID).
 				WithHint("If it has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q has the address %s already", x.ID, r.Addr).
-				WithHint("If it is gone, remove it from the cluster first.")
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
+				WithHint("If that node no longer exists, remove it from the cluster first.")
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID:
 			if err := n.remove(ctx, string(x.ID)); err != nil {
 				return err
@@ -246,7 +246,7 @@ func (a admin) Remove(ctx context.Context, id string) error {
 		return n.remove(ctx, id)
 	}
 	if n.onlyVoter() {
-		return sqlstate.New(sqlstate.ObjectInUse, "the only voter can't be removed")
+		return sqlstate.New(sqlstate.ObjectInUse, "cannot remove the only voter")
 	}
 	// A leader does not remove itself. It transfers leadership, and the error redirects the caller to the new
 	// leader.
@@ -274,7 +274,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.leave)
 		if err != nil {
 			n.grants.Bar(false)
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q could not be removed: %w", id, err)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %q: %w", id, err)
 		}
 		if n.onlyVoter() {
 			n.holder.Exempt(true)
@@ -294,7 +294,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	case to == n.identity.Node:
 		return nil
 	case n.onlyVoter():
-		return sqlstate.New(sqlstate.ObjectInUse, "no other node may lead: this is the only voter")
+		return sqlstate.New(sqlstate.ObjectInUse, "cannot transfer leadership: this node is the only voter")
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}

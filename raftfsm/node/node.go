@@ -220,7 +220,7 @@ func openAsIs(ctx context.Context, c Config) (*Node, error) {
 	case <-ctx.Done():
 		end, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		return nil, errors.Join(fmt.Errorf("the node was not ready in time: %w", context.Cause(ctx)), n.Close(end))
+		return nil, errors.Join(fmt.Errorf("the node did not become ready in time: %w", context.Cause(ctx)), n.Close(end))
 	}
 }
 
@@ -230,7 +230,7 @@ func newNode(c Config) *Node {
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(err error) {
-			c.Logger.Error("can't go on", "error", err)
+			c.Logger.Error("fatal error, exiting", "error", err)
 			os.Exit(1)
 		}
 	}
@@ -258,10 +258,10 @@ func newNode(c Config) *Node {
 
 func (c *Config) check() error {
 	if c.Peer == nil && (len(c.Join) > 0 || c.BootstrapExpect > 0) {
-		return errors.New("a node without a cluster port can't join a cluster")
+		return errors.New("a node without a cluster port cannot join a cluster")
 	}
 	if c.BootstrapExpect > 0 && len(c.Join) == 0 {
-		return errors.New("a number of nodes to expect needs their addresses to join")
+		return errors.New("--bootstrap-expect requires --join")
 	}
 	return nil
 }
@@ -290,12 +290,12 @@ func (n *Node) findCluster(ctx context.Context) error {
 // wait ends.
 func (n *Node) stalled(err error) {
 	if err == nil {
-		n.config.Logger.Info("there is disk space again: the log goes on")
+		n.config.Logger.Info("disk space is available again: resuming writes to the Raft log")
 		n.stall.set(false)
 		n.allocator.Stalled(nil)
 		return
 	}
-	n.config.Logger.Error("the log can't be written: waiting for disk space; reserved values are still handed out", "error", err)
+	n.config.Logger.Error("cannot write to the Raft log: waiting for disk space and serving only reserved values", "error", err)
 	n.stall.set(true)
 	n.allocator.Stalled(errDiskFull())
 }
@@ -370,7 +370,7 @@ func (n *Node) compact() {
 		return
 	}
 	if err := n.snapshot(); err != nil {
-		n.config.Logger.Warn("no snapshot at the stop", "error", err)
+		n.config.Logger.Warn("could not take a snapshot at shutdown", "error", err)
 	}
 }
 

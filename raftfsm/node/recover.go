@@ -60,7 +60,7 @@ func OpenSurvivor(path string) (*Survivor, error) {
 	}
 	switch _, err := os.Stat(filepath.Join(path, identityFile)); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s is no data directory of seqd: %w", path, err)
+		return nil, fmt.Errorf("%s is not a seqd data directory: %w", path, err)
 	case err != nil: // For example, the directory may belong to another user.
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func OpenSurvivor(path string) (*Survivor, error) {
 		err = s.replay(found)
 	}
 	if err == nil && d.joining && s.Index == 0 {
-		err = fmt.Errorf("node %q had joined its cluster, but received nothing yet: there is nothing to recover", s.Node)
+		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover", s.Node)
 	}
 	if err != nil {
 		d.close()
@@ -193,10 +193,10 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 		err = syncDir(s.DataDir)
 	}
 	if err != nil {
-		return Founded{}, errors.Join(fmt.Errorf("nothing was changed: %w", err), os.RemoveAll(inner.path))
+		return Founded{}, errors.Join(fmt.Errorf("recovery failed, and nothing was changed: %w", err), os.RemoveAll(inner.path))
 	}
 	if err := swapInRecovered(s.DataDir, id.Cluster); err != nil {
-		return Founded{}, fmt.Errorf("the recovery has to be run again: %w", err)
+		return Founded{}, fmt.Errorf("recovery is incomplete and must be run again: %w", err)
 	}
 	return f.report(id, s.DataDir), nil
 }

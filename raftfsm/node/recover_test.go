@@ -289,13 +289,13 @@ func TestBackupOfAFollower(t *testing.T) {
 // looked at, by another user for instance.
 func TestSurvivorThatCannotBeRead(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	if _, err := OpenSurvivor(dir); err == nil || !strings.Contains(err.Error(), "is no data directory") {
+	if _, err := OpenSurvivor(dir); err == nil || !strings.Contains(err.Error(), "is not a seqd data directory") {
 		t.Error("a folder that is not there:", err)
 	}
 	if err := os.Symlink(dir, dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenSurvivor(dir); err == nil || strings.Contains(err.Error(), "is no data directory") {
+	if _, err := OpenSurvivor(dir); err == nil || strings.Contains(err.Error(), "is not a seqd data directory") {
 		t.Error("a folder that leads to itself:", err)
 	}
 }

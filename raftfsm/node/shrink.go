@@ -38,10 +38,10 @@ func (c *contents) shrink(d *dataDir, free func() (free, total uint64, err error
 		err = os.Rename(d.file(copiedFile), d.file(logFile))
 	}
 	if err != nil {
-		logger.Warn("the log file keeps its size", "bytes", info.Size(), "error", err)
+		logger.Warn("could not shrink the Raft log file", "bytes", info.Size(), "error", err)
 		return os.RemoveAll(d.file(copiedFile))
 	}
-	logger.Info("the log file was mostly empty, and has shrunk", "from", info.Size(), "to", size, "took", time.Since(began).Round(time.Millisecond).String())
+	logger.Info("shrank the Raft log file", "old_bytes", info.Size(), "new_bytes", size, "took", time.Since(began).Round(time.Millisecond).String())
 	return syncDir(d.path)
 }
 
@@ -68,7 +68,7 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	if again.bytes != c.bytes || again.sum != c.sum {
-		return 0, fmt.Errorf("the copy has %d bytes, the file %d", again.bytes, c.bytes)
+		return 0, fmt.Errorf("the copy differs from the original: its records total %d bytes, expected %d", again.bytes, c.bytes)
 	}
 	info, err := os.Stat(to)
 	if err != nil {

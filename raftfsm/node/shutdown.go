@@ -86,7 +86,7 @@ func (n *Node) requestShutdown(ctx context.Context) {
 		case <-changed:
 		case <-time.After(leaveRetry):
 		case <-ctx.Done():
-			n.config.Logger.Warn("this node stops without the leave of the leader: values reserved ahead may be lost", "leader", id)
+			n.config.Logger.Warn("shutting down without the leader's confirmation: reserved values may be skipped", "leader", id)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("a node stops without which the cluster has no majority: exact positions are committed before", "node", id)
+	n.config.Logger.Info("committing exact sequence positions before a shutdown that loses quorum", "node", id)
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)
@@ -236,7 +236,7 @@ func (n *Node) stopLeading(term uint64) {
 	hasSuccessor := !n.onlyVoter() && n.othersStay(term)
 	if hasSuccessor {
 		if err := n.transfer(term, ""); err != nil {
-			n.config.Logger.Warn("the others will elect a leader by themselves", "error", err)
+			n.config.Logger.Warn("leadership transfer failed: the remaining nodes will hold an election", "error", err)
 		}
 	}
 	n.departures.end(hasSuccessor)

@@ -30,8 +30,8 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	}
 	_, store, _ := n.fsm.State()
 	reply.Sequences, reply.AtLimits, reply.AtLimit = AtLimit(store)
-	n.config.Logger.Info("all sequences were set ahead, as seqd cluster skip asked",
-		"values", reply.Steps, "sequences", reply.Sequences, "at their limit", reply.AtLimits)
+	n.config.Logger.Info("advanced all sequences (seqd cluster skip)",
+		"values", reply.Steps, "sequences", reply.Sequences, "exhausted", reply.AtLimits)
 	return reply, nil
 }
 

@@ -23,7 +23,7 @@ func (t *transport) receive(rpc raft.RPC, request *raft.InstallSnapshotRequest) 
 	whole, err := t.collect(rpc.Reader)
 	if err != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // Drain the snapshot before responding.
-		rpc.Respond(&raft.InstallSnapshotResponse{Term: request.Term}, fmt.Errorf("the snapshot did not arrive: %w", err))
+		rpc.Respond(&raft.InstallSnapshotResponse{Term: request.Term}, fmt.Errorf("could not receive the snapshot: %w", err))
 		return
 	}
 	defer whole.Close()

@@ -39,7 +39,7 @@ func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, er
 // errSuperseded rejects a snapshot that is older than the newest one. This happens when raft receives a snapshot
 // from the leader while writing its own, or when an old snapshot arrives late. If it were accepted, raft would
 // forget the newer snapshot, and the entries that only that snapshot covers are not in the log.
-var errSuperseded = errors.New("there is a newer snapshot")
+var errSuperseded = errors.New("a newer snapshot already exists")
 
 func (s snapshotStore) superseded(index uint64) error {
 	known, err := s.List()

@@ -79,7 +79,7 @@ func (n *Node) openStorage() (err error) {
 	}
 	b, err := openSafely(dir.file(logFile))
 	if err != nil {
-		return fmt.Errorf("%s can't be opened: %w", dir.file(logFile), err)
+		return fmt.Errorf("could not open %s: %w", dir.file(logFile), err)
 	}
 	var store bolt = b
 	if n.config.wrapBolt != nil {
@@ -154,14 +154,14 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	if err != nil {
 		_ = n.trans.Close() // raft closes the transport only if it started successfully.
-		return fmt.Errorf("the state in data directory %s can't be restored: %w", n.config.DataDir, err)
+		return fmt.Errorf("could not load the state from data directory %s: %w", n.config.DataDir, err)
 	}
 	n.raft = r
 	n.trans.raft.Store(r)
 	if n.config.Peer == nil && !n.onlyVoter() {
 		n.signalDown()
 		_ = r.Shutdown().Error()
-		return fmt.Errorf("data directory %s belongs to a cluster of the nodes %v: it needs a cluster port", n.config.DataDir, n.servers())
+		return fmt.Errorf("data directory %s belongs to a cluster with the members %v, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, n.servers())
 	}
 	n.observeRaft()
 	n.boundLog()

@@ -41,7 +41,8 @@ func (n *Node) openSimulated() error {
 	d := n.config.Seams.Disk
 	id := d.Identity()
 	n.storage = &simulated{disk: d, id: id}
-	if n.joining = id.Joining; n.storage.isFresh() {
+	n.joining = id.Joining
+	if n.storage.isFresh() {
 		n.identity = newIdentity(n.config.NodeID)
 	} else {
 		n.identity = identity{Format: FolderVersion, Cluster: id.Cluster, Node: id.Node}

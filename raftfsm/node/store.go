@@ -130,7 +130,7 @@ func (s *logStore) try(f func() error) error {
 	select {
 	case <-s.closing: // Writes to a closed store are expected to fail.
 	default:
-		s.onFatal(fmt.Errorf("the log can't be written: %w", err))
+		s.onFatal(fmt.Errorf("could not write to the Raft log: %w", err))
 	}
 	return err
 }
@@ -176,7 +176,8 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		return fmt.Errorf("log entry %d: %w", index, codec.ErrDamaged)
 	}
 	sum := binary.LittleEndian.Uint32(l.Extensions[n:])
-	if l.Extensions = l.Extensions[:n]; n == 0 {
+	l.Extensions = l.Extensions[:n]
+	if n == 0 {
 		l.Extensions = nil
 	}
 	if logSum(l) != sum || l.Index != index {

@@ -46,9 +46,9 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 // successor returns the target of a leadership transfer: the voter named to or, if to is empty, the reachable voter
 // with the longest log.
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
-	err = errors.New("no other node that may lead answers")
+	err = errors.New("no other voter is reachable")
 	if to != "" {
-		err = fmt.Errorf("node %q does not answer", to)
+		err = fmt.Errorf("node %q is unreachable", to)
 	}
 	farthest := uint64(0)
 	for _, x := range n.servers() {
@@ -72,7 +72,7 @@ func (n *Node) transfer(term uint64, to string) error {
 		err = n.electOther(term, s)
 	}
 	if err != nil {
-		return fmt.Errorf("leadership could not be transferred: %w", err)
+		return fmt.Errorf("could not transfer leadership: %w", err)
 	}
 	n.succession.successor.Store(&s.Address)
 	n.awaitSuccessor()

@@ -29,10 +29,10 @@ func (n *Node) transferOnDiskFull() {
 		if to == "" {
 			continue
 		}
-		n.config.Logger.Warn("the disk is full: another node is to lead", "node", to)
+		n.config.Logger.Warn("disk is almost full: transferring leadership", "node", to)
 		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
 		if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
-			n.config.Logger.Warn("the leadership could not be handed over", "to", to, "error", err)
+			n.config.Logger.Warn("leadership transfer failed", "to", to, "error", err)
 		}
 		cancel()
 	}

@@ -44,11 +44,11 @@ type transport struct {
 
 // errStuck is returned instead of sending AppendEntries while the leader's log store hangs. Otherwise raft would
 // keep sending heartbeats, which would prevent the other nodes from electing a leader that can write.
-var errStuck = errors.New("the log store of this node hangs")
+var errStuck = errors.New("a write to this node's Raft log is blocked")
 
 // errResigned is returned instead of sending AppendEntries after the leader has resigned for lack of progress.
 // Without heartbeats, the other nodes elect a new leader.
-var errResigned = errors.New("this node has given its leadership up")
+var errResigned = errors.New("this node has stepped down as leader")
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {

@@ -184,7 +184,7 @@ func TestForeignOwner(t *testing.T) {
 		must(t, os.Chmod(filepath.Join(dir, name), denied))
 		anonymous(func() {
 			_, err := Open(t.Context(), Config{DataDir: dir})
-			if err == nil || !strings.Contains(err.Error(), "must belong to") || strings.Contains(err.Error(), "remove it from the cluster") {
+			if err == nil || !strings.Contains(err.Error(), "must be owned by") || strings.Contains(err.Error(), "remove it from the cluster") {
 				t.Errorf("%s of another user: %v", name, err)
 			}
 		})

@@ -69,7 +69,7 @@ func (c *contents) base() (index, term uint64) {
 func verify(d *dataDir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("data directory %s lacks %s: without it values could come twice. %s", d.path, logFile, replaceAdvice)
+		return nil, fmt.Errorf("data directory %s has no %s, and starting without it could return duplicate values. %s", d.path, logFile, replaceAdvice)
 	}
 	c := &contents{}
 	if err := checkBolt(path, c.record); err != nil {
@@ -96,7 +96,7 @@ func checkRecord(bucket string, key, value []byte) error {
 		switch string(key) {
 		case "CurrentTerm", "LastVoteTerm", "LastVoteCand":
 		default:
-			return fmt.Errorf("%w: unknown variable %q", errDamagedFile, key)
+			return fmt.Errorf("%w: unknown Raft state key %q", errDamagedFile, key)
 		}
 	default:
 		return fmt.Errorf("%w: unknown bucket %q", errDamagedFile, bucket)
@@ -131,7 +131,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 	}
 	base, _ := c.base()
 	if (c.last == 0 && base == 0) || c.first > base+1 {
-		return c.missing(fmt.Errorf("%w: the log begins at entry %d, the last snapshot ends at %d", errDamagedFile, c.first, base))
+		return c.missing(fmt.Errorf("%w: the Raft log begins at entry %d, but the last snapshot ends at entry %d", errDamagedFile, c.first, base))
 	}
 	if err := verifyEntries(s, max(c.first, base+1), c.last, current); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 	if err == nil || !errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile) {
 		return err
 	}
-	c.notes = append(c.notes, fmt.Sprintf("%v; nothing is lost, since the snapshot has it", err))
+	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers this entry", err))
 	if c.first = base + 1; c.first > c.last {
 		c.first, c.last = 0, 0
 	}
@@ -225,7 +225,7 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 			return fmt.Errorf("log entry %d: %w", i, err)
 		}
 		if l.Term < term || l.Term > current {
-			return fmt.Errorf("%w: log entry %d has term %d between %d and %d", errDamagedFile, i, l.Term, term, current)
+			return fmt.Errorf("%w: log entry %d has term %d, expected a term between %d and %d", errDamagedFile, i, l.Term, term, current)
 		}
 		term = l.Term
 		if l.Type == raft.LogCommand {

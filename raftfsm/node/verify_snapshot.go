@@ -69,11 +69,11 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the snapshot is not corrupt.
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
-		return nil, fmt.Errorf("%w: its label says entry %d of term %d", errDamagedFile, meta.Index, meta.Term)
+		return nil, fmt.Errorf("%w: its name does not match its metadata (entry %d, term %d)", errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
-		return nil, fmt.Errorf("%w: to %s, not to %s, which %s names", errOtherCluster, h.Cluster, d.identity.Cluster, identityFile)
+		return nil, fmt.Errorf("%w: its cluster ID is %s, but %s has %s", errOtherCluster, h.Cluster, identityFile, d.identity.Cluster)
 	case h.Index > meta.Index:
-		return nil, fmt.Errorf("its content is of entry %d, its label says %d", h.Index, meta.Index)
+		return nil, fmt.Errorf("its contents end at entry %d, but its metadata specifies entry %d", h.Index, meta.Index)
 	}
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
@@ -99,13 +99,13 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
-			return c.missing(fmt.Errorf("%w: the log ends at entry %d", errDamagedFile, c.last))
+			return c.missing(fmt.Errorf("%w: the Raft log ends at entry %d", errDamagedFile, c.last))
 		}
 		var l raft.Log
 		if err := s.GetLog(b.index, &l); err != nil || l.Term != b.term {
-			return c.missing(errors.Join(fmt.Errorf("%w: entry %d of the log is another one", errDamagedFile, b.index), err))
+			return c.missing(errors.Join(fmt.Errorf("%w: log entry %d does not match the snapshot", errDamagedFile, b.index), err))
 		}
-		c.notes = append(c.notes, fmt.Sprintf("snapshot %s is damaged (%v); nothing is lost, since the log has it", b.name, b.err))
+		c.notes = append(c.notes, fmt.Sprintf("snapshot %s is damaged (%v); no data is lost, because the Raft log still has its entries", b.name, b.err))
 	}
 	return nil
 }

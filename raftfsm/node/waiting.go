@@ -42,7 +42,7 @@ func (n *Node) beginWait(what string) *waiting {
 				return
 			}
 			pause = next
-			args := []any{"waited", time.Since(began).Round(time.Second).String()}
+			args := []any{"reason", what, "waited", time.Since(began).Round(time.Second).String()}
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
@@ -50,7 +50,7 @@ func (n *Node) beginWait(what string) *waiting {
 			if refusal, remedy := w.rejection(); remedy != "" { // The operator has to intervene.
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
-			n.config.Logger.Log(context.Background(), level, "not ready yet: "+what, args...)
+			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)
 			if n.config.Waiting != nil {
 				n.config.Waiting(description)
 			}

@@ -23,7 +23,7 @@ func TestNobodyToJoin(t *testing.T) {
 	if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
 		t.Errorf("gave up with %v", err)
 	}
-	if what := <-told; !strings.Contains(what, "looks for a cluster to join at "+m.addr+", "+nobody) {
+	if what := <-told; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
 		t.Errorf("waits for %q", what)
 	}
 	if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
@@ -45,7 +45,7 @@ func TestRefusedNodeSaysWhatHelps(t *testing.T) {
 	if what := <-told; what != "it looks for a cluster, but it is a member already. Remove it." {
 		t.Error(what)
 	}
-	if !strings.Contains(log.String(), `level=WARN msg="not ready yet: it looks for a cluster"`) ||
+	if !strings.Contains(log.String(), `level=WARN msg="not ready yet" reason="it looks for a cluster"`) ||
 		!strings.Contains(log.String(), `remedy="Remove it."`) {
 		t.Error(log.String())
 	}

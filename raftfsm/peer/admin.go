@@ -260,7 +260,7 @@ func administer(ctx context.Context, a Admin, kind byte, body []byte) (any, erro
 		}
 		return nil, a.Leave(ctx, r.ID)
 	}
-	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not know administrative request %d", kind)
+	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "this node does not support administrative request %d", kind)
 }
 
 func decode(body []byte, into any) error {
@@ -387,7 +387,7 @@ func (c *AdminClient) call(ctx context.Context, kind byte, request, result any) 
 		}
 		var a answer
 		if err := json.Unmarshal(reply, &a); err != nil {
-			return fmt.Errorf("malformed answer of the node at %s: %w", addr, err)
+			return fmt.Errorf("malformed response from the node at %s: %w", addr, err)
 		}
 		if a.NotLeader == nil {
 			if result == nil {

@@ -231,7 +231,7 @@ func (c *clientConn) read() error {
 		case framePong:
 			continue
 		default:
-			return fmt.Errorf("%w: type %d from the side that answers", errFrame, byte(f.typ))
+			return fmt.Errorf("%w: unexpected type %d from the server", errFrame, byte(f.typ))
 		}
 		c.mu.Lock()
 		k := c.calls[f.id]

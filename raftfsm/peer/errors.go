@@ -21,19 +21,19 @@ func appendError(b []byte, err error) []byte {
 
 func decodeError(b []byte) (*sqlstate.Error, error) {
 	if len(b) < 4 {
-		return nil, fmt.Errorf("%w: error of %d bytes", errFrame, len(b))
+		return nil, fmt.Errorf("%w: encoded error is only %d bytes long", errFrame, len(b))
 	}
 	e := &sqlstate.Error{Position: int(binary.BigEndian.Uint32(b))}
 	b = b[4:]
 	for _, s := range []*string{(*string)(&e.Severity), (*string)(&e.Code), &e.Message, &e.Detail, &e.Hint, &e.Where} {
 		if len(b) < 4 || uint64(len(b)-4) < uint64(binary.BigEndian.Uint32(b)) {
-			return nil, fmt.Errorf("%w: error cut short", errFrame)
+			return nil, fmt.Errorf("%w: encoded error is truncated", errFrame)
 		}
 		n := int(binary.BigEndian.Uint32(b))
 		*s, b = string(b[4:4+n]), b[4+n:]
 	}
 	if len(b) != 0 {
-		return nil, fmt.Errorf("%w: %d bytes behind an error", errFrame, len(b))
+		return nil, fmt.Errorf("%w: %d extra bytes after an encoded error", errFrame, len(b))
 	}
 	return e, nil
 }

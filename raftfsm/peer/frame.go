@@ -72,10 +72,10 @@ func (f *frameReader) next() (fr frame, err error) {
 	n := binary.BigEndian.Uint32(h)
 	fr.typ, fr.kind, fr.id = frameType(h[4]), h[5], binary.BigEndian.Uint64(h[6:])
 	if n > MaxBody {
-		return fr, fmt.Errorf("%w: %d bytes", errFrame, n)
+		return fr, fmt.Errorf("%w: body of %d bytes is too large", errFrame, n)
 	}
 	if fr.typ < frameCall || fr.typ > frameRetracted {
-		return fr, fmt.Errorf("%w: type %d", errFrame, byte(fr.typ))
+		return fr, fmt.Errorf("%w: unknown type %d", errFrame, byte(fr.typ))
 	}
 	_, _ = f.r.Discard(headerSize) // Cannot fail, because the header is buffered.
 	fr.body, err = f.body(int(n))

@@ -60,7 +60,7 @@ func (l *link) reserve(done <-chan struct{}) error {
 	}
 }
 
-var errCanceled = errors.New("given up")
+var errCanceled = errors.New("canceled")
 
 // put queues a frame and returns its offset in the stream. The caller must hold mu.
 func (l *link) put(typ frameType, kind byte, id uint64, body []byte) (offset uint64) {
@@ -246,7 +246,7 @@ func (l *link) err() error {
 	return l.broken
 }
 
-var errSilent = errors.New("no sign of life from the peer")
+var errSilent = errors.New("heartbeat timeout: no data received from the peer")
 
 // heartbeat checks for activity at the interval every, and breaks the link if the peer has been silent for the
 // duration dead. The client side also sends a ping at each check, because a healthy connection is otherwise silent

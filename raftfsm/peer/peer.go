@@ -101,7 +101,7 @@ type handlers struct {
 var (
 	// ErrNoNode means that the peer closed the connection during the handshake, so it is probably not a seqd
 	// cluster port.
-	ErrNoNode = errors.New("no answer of a node")
+	ErrNoNode = errors.New("the peer closed the connection")
 	// ErrNotSent means that no part of the call reached the peer, so it is safe to retry.
 	ErrNotSent = errors.New("the request was not sent")
 	// ErrLost means that the peer may or may not have executed the call.

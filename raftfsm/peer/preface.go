@@ -49,7 +49,7 @@ var errNotSeqd = errors.New("not a seqd node")
 
 func appendIdentity(b []byte, id Identity) ([]byte, error) {
 	if len(id.ClusterID) > idMax || len(id.NodeID) > idMax {
-		return nil, fmt.Errorf("identity %+v does not fit into a preface", id)
+		return nil, fmt.Errorf("identity %+v is too long for the handshake", id)
 	}
 	b = binary.BigEndian.AppendUint16(b, prefaceVersion)
 	b = append(append(b, byte(len(id.ClusterID))), id.ClusterID...)
@@ -145,20 +145,20 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 func admit(s StreamType, own, other Identity) error {
 	if own.ClusterID != other.ClusterID && (s != StreamAdmin || (own.ClusterID != "" && other.ClusterID != "")) {
 		if other.ClusterID == "" || own.ClusterID == "" {
-			return tooEarly("%s connections are for members of the cluster, and one side has not joined it yet, or is still opening its data folder", s)
+			return tooEarly("%s connections require cluster membership, but one side has not joined yet or is still opening its data directory", s)
 		}
-		return refusef("node %q belongs to cluster %q, node %q to cluster %q", other.NodeID, other.ClusterID, own.NodeID, own.ClusterID)
+		return refusef("node %q belongs to cluster %q, but node %q belongs to cluster %q", other.NodeID, other.ClusterID, own.NodeID, own.ClusterID)
 	}
 	if s != StreamAdmin {
 		switch {
 		case own.ClusterID == "":
-			return refusef("%s connections are for members of a cluster", s)
+			return refusef("%s connections require cluster membership", s)
 		case other.NodeID == "" || own.NodeID == "":
-			return refusef("%s connections are for nodes with an id", s)
+			return refusef("%s connections require a node ID", s)
 		}
 	}
 	if s == StreamRaft && own.NodeID == other.NodeID {
-		return refusef("both sides are node %q: was a data directory copied?", own.NodeID)
+		return refusef("both sides have the node ID %q; check whether a data directory was copied", own.NodeID)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func TestAdmit(t *testing.T) {
 		{"a tool", member, Identity{"", ""}, map[StreamType]string{
 			StreamRaft: "members", StreamRPC: "members"}},
 		{"a member without a name", member, Identity{"c", ""}, map[StreamType]string{
-			StreamRaft: "id", StreamRPC: "id"}},
+			StreamRaft: "node ID", StreamRPC: "node ID"}},
 		{"itself", member, member, map[StreamType]string{StreamRaft: "copied"}},
 	} {
 		for _, s := range []StreamType{StreamRaft, StreamRPC, StreamAdmin} {

@@ -107,7 +107,7 @@ func (s *serverConn) read() error {
 			}
 		case frameRetracted:
 		default:
-			return fmt.Errorf("%w: type %d from the side that calls", errFrame, byte(f.typ))
+			return fmt.Errorf("%w: unexpected type %d from the client", errFrame, byte(f.typ))
 		}
 	}
 }
@@ -155,10 +155,10 @@ func (s *serverConn) start(f frame) error {
 	s.mu.Unlock()
 	switch {
 	case taken:
-		return fmt.Errorf("%w: call %d is running already", errFrame, f.id)
+		return fmt.Errorf("%w: call %d is already running", errFrame, f.id)
 	case n >= callsMax:
 		return s.send(frameError, f.kind, f.id, appendError(nil, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
-			"more than %d requests of node %q are being carried out", callsMax, s.from.NodeID)))
+			"too many concurrent requests from node %q (the limit is %d)", s.from.NodeID, callsMax)))
 	}
 	select {
 	case s.tasks <- f:

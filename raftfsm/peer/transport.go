@@ -56,10 +56,10 @@ func Listen(c Config) (*Transport, error) {
 	}
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("cluster address %q: want host:port", c.Listen)
+		return nil, fmt.Errorf("cluster address %q: expected host:port", c.Listen)
 	}
 	if t.tls == nil && !loopbackHost(host) {
-		return nil, fmt.Errorf("cluster address %q: refusing to talk unencrypted to other machines: give certificates, or listen on loopback", c.Listen)
+		return nil, fmt.Errorf("cluster address %q: connections to other machines require TLS; configure cluster certificates, or listen on a loopback address", c.Listen)
 	}
 	network := "tcp"
 	if net.ParseIP(host).To4() != nil {
@@ -67,7 +67,7 @@ func Listen(c Config) (*Transport, error) {
 	}
 	l, err := net.Listen(network, c.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("the cluster port: %w", err)
+		return nil, fmt.Errorf("could not open the cluster port: %w", err)
 	}
 	at, isTCP := l.Addr().(*net.TCPAddr)
 	if t.addr = c.Advertise; t.addr == "" && isTCP {
@@ -75,9 +75,9 @@ func Listen(c Config) (*Transport, error) {
 	}
 	switch {
 	case t.tls == nil && (!isTCP || !at.IP.IsLoopback()):
-		err = fmt.Errorf("cluster address %q is not on loopback: give certificates", c.Listen)
+		err = fmt.Errorf("cluster address %q is not a loopback address, so it requires cluster certificates", c.Listen)
 	case c.Advertise == "" && at.IP.IsUnspecified():
-		err = fmt.Errorf("cluster address %q: say under which address others reach this node", c.Listen)
+		err = fmt.Errorf("cluster address %q: a wildcard address requires --cluster-advertise", c.Listen)
 	}
 	if err != nil {
 		_ = l.Close()
@@ -90,7 +90,7 @@ func Listen(c Config) (*Transport, error) {
 
 func (t *Transport) listenOn(n Network) (err error) {
 	if t.listener, err = n.Listen(t.config.Listen); err != nil {
-		return fmt.Errorf("the cluster port: %w", err)
+		return fmt.Errorf("could not open the cluster port: %w", err)
 	}
 	t.addr = cmp.Or(t.config.Advertise, t.listener.Addr().String())
 	t.running.Go(t.accept)
@@ -124,7 +124,7 @@ func newTransport(c Config) (*Transport, error) {
 	if c.TLS != nil {
 		if c.TLS.RootCAs == nil || c.TLS.ClientCAs == nil || (len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil) {
 			// Falling back to the system's CAs would admit any publicly issued certificate.
-			return nil, errors.New("cluster certificates: the node's own and the authority's are both needed")
+			return nil, errors.New("cluster TLS requires both a node certificate and a CA certificate")
 		}
 		t.tls = c.TLS.Clone()
 		t.tls.ClientAuth = tls.RequireAndVerifyClientCert
@@ -281,6 +281,9 @@ func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.
 	_ = conn.SetDeadline(deadline)
 	if err := t.sendPreface(conn, addr, s); err != nil {
 		_ = conn.Close()
+		if errors.Is(err, ErrNoNode) {
+			return nil, err // The message already contains the address.
+		}
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	return conn, conn.SetDeadline(time.Time{})
@@ -298,7 +301,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 	}
 	if at, ok := raw.RemoteAddr().(*net.TCPAddr); t.tls == nil && (!ok || !at.IP.IsLoopback()) {
 		_ = raw.Close()
-		return nil, refusef("%s is on another machine, and there are no certificates for talking to it", addr)
+		return nil, refusef("%s is not a loopback address, so connecting to it requires cluster certificates", addr)
 	}
 	if err := t.checkListener(ctx, raw); err != nil {
 		_ = raw.Close()
@@ -328,14 +331,14 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) error 
 	}
 	other, err := readAnswer(conn)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		return fmt.Errorf("%w (is it the port for clients? That for nodes is another, by default 100 above; "+
-			"or are there certificates on one side only?): %w", ErrNoNode, err)
+		return fmt.Errorf("handshake with %s failed: %w (%w). If the cluster uses TLS, pass --config or --cluster-cert. "+
+			"Otherwise check that this is the cluster port (default: 5533), not the client port", addr, ErrNoNode, err)
 	}
 	if err != nil {
 		return err
 	}
 	if want := t.config.NodeAt(addr); s == StreamRaft && want != "" && want != other.NodeID {
-		return refusef("this is node %q, not %q", other.NodeID, want)
+		return refusef("the address belongs to node %q, not %q", other.NodeID, want)
 	}
 	return admit(s, own, other)
 }
@@ -350,7 +353,7 @@ func (t *Transport) accept() {
 		}
 		if err != nil {
 			// The process may be out of file descriptors, so back off until some are closed.
-			t.config.Logger.Warn("the cluster port can't accept", "error", err)
+			t.config.Logger.Warn("could not accept a connection on the cluster port", "error", err)
 			select {
 			case <-time.After(pause):
 				pause = min(2*pause, time.Second)
@@ -424,14 +427,14 @@ func (t *Transport) serve(conn, raw net.Conn) {
 	t.mu.Unlock()
 	defer t.serving.Done()
 	err = serveConn(t.ctx, conn, h, from)
-	t.config.Logger.Debug("a cluster connection ended", "node", from.NodeID, "stream", s.String(), "error", err)
+	t.config.Logger.Debug("cluster connection closed", "node", from.NodeID, "stream", s.String(), "error", err)
 }
 
 // logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one
 // left over after a recovery, may retry several times per second for days.
 func (t *Transport) logRefusal(from string, why error) {
 	if no := new(Refused); errors.As(why, &no) && no.early {
-		t.config.Logger.Debug("a connection to the cluster port came too early", "from", from, "error", why)
+		t.config.Logger.Debug("cluster connection arrived before the node was ready", "from", from, "error", why)
 		return
 	}
 	host, _, _ := net.SplitHostPort(from)
@@ -440,7 +443,7 @@ func (t *Transport) logRefusal(from string, why error) {
 		reason = op.Err.Error() // Omit the addresses, because the remote port differs on every attempt.
 	}
 	if times := t.refusals.Due([2]string{host, reason}, time.Now()); times > 0 {
-		t.config.Logger.Warn("a connection to the cluster port was refused", "from", from, "error", why, "times", times)
+		t.config.Logger.Warn("cluster connection refused", "from", from, "error", why, "times", times)
 	}
 }
 
@@ -478,7 +481,7 @@ func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error)
 	defer t.mu.Unlock()
 	h := t.handlers[s]
 	if (s == StreamRaft && t.raft == nil) || (s != StreamRaft && h.full == nil) {
-		return handlers{}, tooEarly("node %q does not serve %s connections yet", own.NodeID, s)
+		return handlers{}, tooEarly("node %q does not accept %s connections yet", own.NodeID, s)
 	}
 	return h, nil
 }

@@ -24,15 +24,15 @@ func TestListenRefuses(t *testing.T) {
 		config Config
 		want   string
 	}{
-		{"every address", Config{Listen: "0.0.0.0:0"}, "unencrypted"},
-		{"no host", Config{Listen: ":0"}, "unencrypted"},
-		{"IPv6, every address", Config{Listen: "[::]:0"}, "unencrypted"},
-		{"another host's", Config{Listen: "192.0.2.1:0"}, "unencrypted"},
+		{"every address", Config{Listen: "0.0.0.0:0"}, "require TLS"},
+		{"no host", Config{Listen: ":0"}, "require TLS"},
+		{"IPv6, every address", Config{Listen: "[::]:0"}, "require TLS"},
+		{"another host's", Config{Listen: "192.0.2.1:0"}, "require TLS"},
 		{"no port", Config{Listen: "127.0.0.1"}, "host:port"},
-		{"every address without --advertise", Config{Listen: "0.0.0.0:0", TLS: ca.config(t)}, "others reach"},
-		{"system roots for servers", Config{Listen: "127.0.0.1:0", TLS: noRoots}, "both needed"},
-		{"system roots for clients", Config{Listen: "127.0.0.1:0", TLS: noClients}, "both needed"},
-		{"no certificate", Config{Listen: "127.0.0.1:0", TLS: noCertificate}, "both needed"},
+		{"every address without --advertise", Config{Listen: "0.0.0.0:0", TLS: ca.config(t)}, "requires --cluster-advertise"},
+		{"system roots for servers", Config{Listen: "127.0.0.1:0", TLS: noRoots}, "requires both"},
+		{"system roots for clients", Config{Listen: "127.0.0.1:0", TLS: noClients}, "requires both"},
+		{"no certificate", Config{Listen: "127.0.0.1:0", TLS: noCertificate}, "requires both"},
 		{"port taken", Config{Listen: taken.Addr()}, "address already in use"},
 	} {
 		c.config.Identity = func() Identity { return node("a") }
@@ -57,7 +57,7 @@ func TestConnectionsAreRefused(t *testing.T) {
 		{"another cluster", Identity{"d", "b"}, node("a"), StreamRPC, `cluster "d"`},
 		{"another cluster's administrator", Identity{"d", "b"}, node("a"), StreamAdmin, `cluster "d"`},
 		{"not a member", Identity{"", "b"}, node("a"), StreamRPC, "members"},
-		{"nobody answers", node("b"), node("a"), StreamRaft, "does not serve raft"},
+		{"nobody answers", node("b"), node("a"), StreamRaft, "does not accept raft"},
 	} {
 		a, b := listen(t, c.to), listen(t, c.from)
 		a.Handle(StreamRPC, echo)
@@ -128,7 +128,7 @@ func TestCertificates(t *testing.T) {
 		{"a certificate not for clients", ca.config(t, serverOnly), "bad certificate"},
 		{"no certificate", none, "certificate required"},
 		{"a node that trusts another authority", other.config(t), "signed by unknown authority"},
-		{"no TLS", nil, "on one side only"},
+		{"no TLS", nil, "If the cluster uses TLS"},
 	} {
 		d, err := Dialer(Config{TLS: c.config, Identity: func() Identity { return node("b") }})
 		if err != nil {
@@ -299,7 +299,7 @@ func TestRaftLayer(t *testing.T) {
 	}
 	<-answered
 	err := left.RequestVote("b", raft.ServerAddress(impostor.Addr()), &raft.RequestVoteRequest{Term: 7}, &vote)
-	if err == nil || !strings.Contains(err.Error(), `this is node "c", not "b"`) {
+	if err == nil || !strings.Contains(err.Error(), `belongs to node "c", not "b"`) {
 		t.Error("another node's vote:", err)
 	}
 	// The end of raft leaves the rest of the port alone.

@@ -18,7 +18,7 @@ import (
 const maxRefusals = 16
 
 // certificateAdvice is appended to errors about a connection between different OS users.
-const certificateAdvice = "nodes and commands of other users need certificates (--cluster-cert, --cluster-key, --cluster-ca)"
+const certificateAdvice = "connections between different OS users require certificates (--cluster-cert, --cluster-key, --cluster-ca)"
 
 // skipsUserCheck reports whether the peer's OS user is irrelevant, because the Transport uses TLS or a custom
 // Network.
@@ -67,7 +67,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 	case errors.Is(err, loopback.ErrEnded):
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("no answer: the node hangs, or the system does not tell whose it is (then %s): %w", certificateAdvice, ctx.Err())
+		return fmt.Errorf("no response: either the node is hung, or its OS user cannot be determined (%s): %w", certificateAdvice, ctx.Err())
 	case err != nil:
 		return refusef("%v; %s", err, certificateAdvice)
 	case u == loopback.Self() || u == loopback.Root:
@@ -76,5 +76,5 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 		t.config.Met(u)
 		return nil
 	}
-	return refusef("user %s answers there, and user %s asks; %s", u, loopback.Self(), certificateAdvice)
+	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), certificateAdvice)
 }

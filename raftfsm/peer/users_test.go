@@ -101,7 +101,7 @@ func TestTakenPort(t *testing.T) {
 		return string(b), err
 	}
 	b := listen(t, node("b"))
-	if told, err := answered(b); told != "" || err == nil || !strings.Contains(err.Error(), "user "+otheruser.Nobody.String()+" answers there") {
+	if told, err := answered(b); told != "" || err == nil || !strings.Contains(err.Error(), "the node runs as user "+otheruser.Nobody.String()) {
 		t.Errorf("a node tells %q: %v", told, err)
 	}
 	var met []loopback.User
@@ -130,7 +130,7 @@ func TestNobodyAccepts(t *testing.T) {
 	}
 	defer raw.Close()
 	cancel()
-	if err := b.checkListener(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node hangs") {
+	if err := b.checkListener(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node is hung") {
 		t.Error(err)
 	}
 	_ = l.Close()

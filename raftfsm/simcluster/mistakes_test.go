@@ -121,7 +121,8 @@ func TestNoMistake(t *testing.T) {
 	for i, x := range trials {
 		for seed := uint64(1); seed <= 2; seed++ {
 			s := simulate(t, seed+uint64(2*i), options{faults: x.faults, adjust: x.adjust})
-			if late += s.late; len(s.failures) > 0 {
+			late += s.late
+			if len(s.failures) > 0 {
 				s.record(t)
 			}
 		}

@@ -304,7 +304,8 @@ func (c *cluster) endChange(s *session, x *change, err error) {
 	s.life.sessions.wait()
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
-	if x.err = err; s.life.over.Load() {
+	x.err = err
+	if s.life.over.Load() {
 		return
 	}
 	c.history.clock++

@@ -203,7 +203,8 @@ func (s *session) set(ctx context.Context, q *seq) {
 	o := s.c.begin(s, set, q)
 	o.state = sequence.State{LastValue: s.c.unique(s.rng), IsCalled: s.rng.IntN(2) == 0}
 	epoch, err := h.SetVal(ctx, s.owner, o.state)
-	if o.epoch = epoch; err == nil {
+	o.epoch = epoch
+	if err == nil {
 		delete(s.rest, q)
 	}
 	s.c.end(s, o, err)
