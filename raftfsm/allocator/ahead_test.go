@@ -10,7 +10,7 @@ import (
 
 func perNode(def *engine.Sequence) { def.Order = engine.OrderNode }
 
-// TestAheadIsOneFetch: what a node takes ahead shows as one fetch with CACHE does.
+// TestAheadIsOneFetch checks that a node cache refill changes the position in the same way as one fetch with CACHE.
 func TestAheadIsOneFetch(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	cached := l.create("cached", func(p *sequence.Params) { p.Cache = 100 })
@@ -33,7 +33,8 @@ func TestAheadIsOneFetch(t *testing.T) {
 	}
 }
 
-// TestNothingAhead: where values that a node keeps would break a promise it gets none.
+// TestNothingAhead checks that a node gets no values for its cache if that would violate the sequence's order or
+// the limit on skipped values.
 func TestNothingAhead(t *testing.T) {
 	none := func(name string, s *Sequence) {
 		t.Helper()

@@ -18,8 +18,8 @@ func batch(ctx context.Context, s *Sequence, owners ...uint64) []Fetch {
 	return out
 }
 
-// TestBatchEqualsSingles: n fetches at once leave what n fetches one by one leave,
-// at the caller and in SELECT * FROM the sequence.
+// TestBatchEqualsSingles checks that a batch of n fetches returns the same values, and leaves the same position, as
+// n single fetches.
 func TestBatchEqualsSingles(t *testing.T) {
 	tried := 0
 	for _, cache := range []int64{1, 7, 40} {
@@ -58,7 +58,7 @@ func TestBatchEqualsSingles(t *testing.T) {
 	}
 }
 
-// TestBatchReservesOnce: all that a batch lacks is reserved with one entry.
+// TestBatchReservesOnce checks that one log entry reserves all the values that a batch needs.
 func TestBatchReservesOnce(t *testing.T) {
 	l := newFakeLog(t, 0, nil)
 	s := l.create("s", nil)
@@ -97,7 +97,7 @@ func TestBatchEndsPartly(t *testing.T) {
 	}
 }
 
-// TestBatchUnderLock: only the holder of the lock is served, nobody waits.
+// TestBatchUnderLock checks that a batch on a locked sequence serves only the lock holder, and does not wait.
 func TestBatchUnderLock(t *testing.T) {
 	l := newFakeLog(t, 32, nil)
 	s := l.create("s", nil)
@@ -122,8 +122,8 @@ func TestBatchUnderLock(t *testing.T) {
 	wantCode(t, err, sqlstate.NumericValueOutOfRange, "")
 }
 
-// TestBatchWaitsBeforeLock: a lock that is wanted while a batch waits for its
-// reservation comes after it, and a batch that comes later is not begun.
+// TestBatchWaitsBeforeLock checks that a lock request queues behind a batch that is waiting for a reservation, and
+// that later batches get ErrBlocked.
 func TestBatchWaitsBeforeLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 0, func() time.Duration { return time.Second })
@@ -152,7 +152,7 @@ func TestBatchWaitsBeforeLock(t *testing.T) {
 	})
 }
 
-// TestBatchCanceled: what was not reserved when the context ended is refused.
+// TestBatchCanceled checks that fetches fail if the context is canceled before their values are reserved.
 func TestBatchCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 0, func() time.Duration { return time.Second })

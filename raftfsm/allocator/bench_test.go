@@ -24,7 +24,7 @@ func BenchmarkNextParallel(b *testing.B) {
 	s := l.create("s", nil)
 	ctx := context.Background()
 	b.ReportAllocs()
-	b.SetParallelism(4) // 8 goroutines on two cores
+	b.SetParallelism(4) // 8 goroutines on two cores.
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			if _, _, err := s.Next(ctx, 1); err != nil {

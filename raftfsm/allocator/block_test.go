@@ -8,8 +8,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestRunEqualsSingles: a run leaves what as many fetches one by one leave, at the
-// caller and in SELECT * FROM the sequence.
+// TestBlockEqualsSingles checks that NextBlock returns the same values, and leaves the same position, as the
+// equivalent single fetches.
 func TestRunEqualsSingles(t *testing.T) {
 	for _, cache := range []int64{1, 2, 7, 40} {
 		for _, most := range []int64{1000, 1 << 40} {

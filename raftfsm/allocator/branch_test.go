@@ -12,7 +12,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// branch makes a database called name from postgres.
+// branch creates a database with the given name, using postgres as the template.
 func (l *fakeLog) branch(oid engine.OID, name string) error {
 	r, err := l.a.Branch(context.Background(), &engine.CreateDatabase{
 		Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser}, Template: engine.PostgresDatabase,
@@ -23,8 +23,8 @@ func (l *fakeLog) branch(oid engine.OID, name string) error {
 	return err
 }
 
-// TestBranchIsExact: the branch goes on where the template stands, not where its
-// reservation ends, and neither is moved by the other.
+// TestBranchIsExact checks that a branch continues from the template's exact position, not its replicated position,
+// and that the two are then independent.
 func TestBranchIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
@@ -50,8 +50,8 @@ func TestBranchIsExact(t *testing.T) {
 	})
 }
 
-// TestBranchUnderLoad: values are drawn, set and reserved all the time; a branch
-// stands at a moment between its call and its return.
+// TestBranchUnderLoad creates branches while values are being allocated. Each branch must start at a position that
+// the template had during the call.
 func TestBranchUnderLoad(t *testing.T) {
 	l := newFakeLog(t, 1<<12, nil)
 	s := l.create("s", nil)
@@ -84,7 +84,8 @@ func TestBranchUnderLoad(t *testing.T) {
 	l.stop()
 }
 
-// TestSetValDuringBranch: what is set after the positions were read counts.
+// TestSetValDuringBranch checks that a branch reflects a setval that is committed after the exact positions were
+// read.
 func TestSetValDuringBranch(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	s := l.create("s", nil)

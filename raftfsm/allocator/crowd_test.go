@@ -10,15 +10,15 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// crowd has n owners wait for a key that another has, and passes it on to all. It returns
-// how many blockers were looked at in search of circles.
+// crowd makes n sessions wait for one lock, and then passes the lock to each in turn. It returns the number of
+// blockers that deadlock searches examined.
 func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 	t.Helper()
 	a := startedForKeys()
 	defer a.Stop()
 	var done []chan error
 	for owner := range uint64(n + 1) {
-		if holding { // something that somebody else wants
+		if holding { // Each session also holds a lock that another one is waiting for.
 			ended(t, lockAsync(t.Context(), a, owner, 1000+owner, true), "own key")
 			if owner > 0 {
 				lockAsync(t.Context(), a, uint64(n)+owner, 1000+owner, true)
@@ -35,9 +35,9 @@ func crowd(t *testing.T, n int, exclusive, holding bool) uint64 {
 	return a.locks.visited
 }
 
-// TestCrowdAtOneLock: thousands of sessions wait for one lock, as copies of a service do
-// that migrate at their start. What a newcomer costs must not grow with the crowd; at the
-// most, if each has what others want, in line with it.
+// TestCrowdAtOneLock checks the cost of deadlock detection when many sessions wait for one lock, as when all
+// replicas of a service run migrations at startup. The cost of a new waiter must be constant, or at most linear in
+// the queue length if every waiter holds a contended lock.
 func TestCrowdAtOneLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 200
@@ -52,8 +52,8 @@ func TestCrowdAtOneLock(t *testing.T) {
 	})
 }
 
-// TestDeadlockInACrowd: the way back is found past all who only stand in line, and told
-// without them.
+// TestDeadlockInACrowd checks that a deadlock is detected in a long queue, and that the error lists only the
+// sessions in the cycle.
 func TestDeadlockInACrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startedForKeys()
@@ -73,8 +73,8 @@ func TestDeadlockInACrowd(t *testing.T) {
 	})
 }
 
-// TestDeadlocksAsByDefinition: on random waits for keys, a circle is found if and only if
-// there is one by the definition of who waits for whom.
+// TestDeadlocksAsByDefinition compares deadlock detection with a naive search of the wait-for graph, on random lock
+// requests.
 func TestDeadlocksAsByDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		found := 0
@@ -87,7 +87,7 @@ func TestDeadlocksAsByDefinition(t *testing.T) {
 	})
 }
 
-// randomWaits has eight owners take, want and give back five keys at random.
+// randomWaits makes eight sessions randomly request and release five locks. It returns the number of deadlocks.
 func randomWaits(t *testing.T, seed int64) (circles int) {
 	a := startedForKeys()
 	defer a.Stop()
@@ -113,8 +113,8 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 	return circles
 }
 
-// closesCircle tells by the definition, one wait after the other, whether owner would wait
-// for itself.
+// closesCycle reports whether a request would make owner wait for itself, using a naive search of the wait-for
+// graph.
 func closesCircle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bool {
 	k := l.keys[key]
 	if k == nil {

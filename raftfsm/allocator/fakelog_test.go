@@ -12,14 +12,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// fakeLog is raft reduced to what the allocator relies on: commands are applied
-// one after the other in the order in which they were proposed, some time later.
+// fakeLog is a minimal replacement for Raft. It applies commands asynchronously, one at a time, in the order in
+// which they were proposed.
 type fakeLog struct {
 	t     testing.TB
-	delay func() time.Duration // of one commit
+	delay func() time.Duration // Returns the latency of one commit.
 	fail  atomic.Pointer[sqlstate.Error]
 
-	mu    sync.RWMutex // raftfsm.FSM's lock
+	mu    sync.RWMutex // Stands in for the mutex of raftfsm.FSM.
 	store *engine.Store
 
 	term      uint64
@@ -28,7 +28,7 @@ type fakeLog struct {
 	done      chan struct{}
 	a         *Allocator
 
-	entries  atomic.Int64 // Reserve entries applied
+	entries  atomic.Int64 // Number of Reserve entries applied.
 	onCommit func(engine.Command)
 }
 
@@ -38,7 +38,7 @@ type proposal struct {
 	done chan struct{}
 }
 
-// newFakeLog returns a log on which a new allocator leads.
+// newFakeLog returns an empty log with a started allocator.
 func newFakeLog(t testing.TB, prelog uint64, delay func() time.Duration) *fakeLog {
 	l := &fakeLog{t: t, delay: delay, store: engine.NewStore(), index: 10}
 	l.lead(prelog)
@@ -46,7 +46,7 @@ func newFakeLog(t testing.TB, prelog uint64, delay func() time.Duration) *fakeLo
 	return l
 }
 
-// lead starts a new allocator over the log, as a new process would.
+// lead starts a new allocator on the log, as a restarted process would.
 func (l *fakeLog) lead(prelog uint64) {
 	start := time.Now()
 	l.term++
@@ -106,7 +106,7 @@ func (l *fakeLog) Sequence(id engine.SequenceID) (*engine.Sequence, engine.Posit
 	return seq, pos, ok
 }
 
-// position is the replicated position.
+// position returns the replicated position.
 func (l *fakeLog) position(id engine.SequenceID) engine.Position {
 	_, pos, ok := l.Sequence(id)
 	if !ok {
@@ -115,7 +115,7 @@ func (l *fakeLog) position(id engine.SequenceID) engine.Position {
 	return pos
 }
 
-// crash ends the allocator without a Release.
+// crash stops the allocator without releasing its reserved values.
 func (l *fakeLog) crash() {
 	if l.a == nil {
 		return
@@ -126,7 +126,7 @@ func (l *fakeLog) crash() {
 	l.a = nil
 }
 
-// stop ends the allocator cleanly.
+// stop shuts the allocator down cleanly.
 func (l *fakeLog) stop() {
 	l.a.Stop()
 	if c := l.a.Release(); c != nil {
@@ -147,7 +147,7 @@ func (l *fakeLog) commit(w engine.Write) engine.Result {
 	return r
 }
 
-// create makes a sequence; change alters the defaults.
+// create creates a sequence. If change is not nil, it modifies the default parameters.
 func (l *fakeLog) create(name string, change func(*sequence.Params)) *Sequence {
 	l.t.Helper()
 	d, err := engine.CreateOptions(nil)
@@ -191,7 +191,7 @@ func (l *fakeLog) drop(s *Sequence) {
 	}
 }
 
-// value takes one fetch and returns its first value.
+// value performs one fetch and returns its first value.
 func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	t.Helper()
 	b, _, err := s.Next(context.Background(), owner)

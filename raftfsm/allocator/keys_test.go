@@ -16,7 +16,7 @@ func key(n uint64) engine.LockKey {
 	return engine.LockKey{Class: engine.LockAdvisory, Database: 5, Number: n}
 }
 
-// lockAsync asks for a key in the background and returns what came of it.
+// lockAsync requests a lock in the background, and returns a channel that receives the result.
 func lockAsync(ctx context.Context, a *Allocator, owner, n uint64, exclusive bool) chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -114,7 +114,7 @@ func TestKeysCancelAndStop(t *testing.T) {
 	})
 }
 
-// Circles over keys and sequences are found; who closes one is refused.
+// TestKeysDeadlock checks that a deadlock is detected, and that the request that closes the cycle fails.
 func TestKeysDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startedForKeys()
@@ -141,7 +141,8 @@ func TestKeysDeadlock(t *testing.T) {
 	})
 }
 
-// A new leader gives keys to those who had them, and to others when it is time.
+// TestKeysGrace checks that a new leader grants locks to their previous holders first, and to other sessions only
+// after the grace period.
 func TestKeysGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{Now: func() time.Duration { return 0 }})

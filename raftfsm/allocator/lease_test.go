@@ -10,8 +10,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// leased is an allocator over a fake log whose lease is switched by hand. Every
-// Reserve confirms, as one that carries a lease does.
+// leased is a fakeLog whose leader lease the test controls. Every Reserve entry confirms leadership, as it does in
+// a real cluster.
 type leased struct {
 	*fakeLog
 	holds atomic.Bool
@@ -46,8 +46,8 @@ func nextOf(t *testing.T, s *Sequence) int64 {
 	return b.First
 }
 
-// TestLapsedLease: without the lease every request costs an entry, and no value is
-// lost, neither from what was reserved nor at the limit.
+// TestLapsedLease checks that without the leader lease every request needs a log entry, and that no values are
+// skipped.
 func TestLapsedLease(t *testing.T) {
 	l, s := newLeased(t)
 	if got := nextOf(t, s); got != 1 {
@@ -99,7 +99,8 @@ func TestLapsedLease(t *testing.T) {
 	}
 }
 
-// TestLateWaiters: an entry proves nothing for who came after it was proposed.
+// TestLateWaiters checks that a log entry does not confirm leadership for a request that arrived after the entry
+// was proposed.
 func TestLateWaiters(t *testing.T) {
 	l, s := newLeased(t)
 	nextOf(t, s)
@@ -118,7 +119,7 @@ func TestLateWaiters(t *testing.T) {
 	for l.a.work.wakeable() || len(l.proposals) > 0 || !l.ownerID(s, 1) {
 		time.Sleep(time.Millisecond)
 	}
-	time.Sleep(20 * time.Millisecond) // the entry has been proposed
+	time.Sleep(20 * time.Millisecond) // Wait until the entry has been proposed.
 	go next()
 	for !l.ownerID(s, 2) {
 		time.Sleep(time.Millisecond)
@@ -147,8 +148,8 @@ func (l *leased) ownerID(s *Sequence, n int) bool {
 
 func (d *workQueue) wakeable() bool { return len(d.wake) > 0 }
 
-// TestNoLeaseToBeHad: when the log refuses, nobody waits for ever and nothing is
-// given out.
+// TestNoLeaseToBeHad checks that requests fail, instead of hanging or succeeding, if the lease has expired and the
+// log rejects proposals.
 func TestNoLeaseToBeHad(t *testing.T) {
 	l, s := newLeased(t)
 	nextOf(t, s)

@@ -23,7 +23,7 @@ func lock(t testing.TB, l *fakeLog, owner uint64, s *Sequence) engine.Position {
 	return pos
 }
 
-// later runs f and tells when it has returned.
+// later runs f in the background. *done becomes true when f has returned.
 func later(f func() error) (done *bool, err *error) {
 	done, err = new(bool), new(error)
 	go func() {
@@ -73,7 +73,7 @@ func TestLockKeepsOthersOff(t *testing.T) {
 	})
 }
 
-// TestLockDrains: Lock waits for what is under way, and the position stays put.
+// TestLockDrains checks that Lock waits for a reservation or setval in flight, and returns the position after it.
 func TestLockDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Second })
@@ -97,7 +97,7 @@ func TestLockDrains(t *testing.T) {
 	})
 }
 
-// TestLockDuringRefill: a reservation that nobody waits for is under way.
+// TestLockDuringRefill checks that Lock also waits for a background reservation that no request is waiting for.
 func TestLockDuringRefill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return 10 * time.Millisecond })
@@ -150,8 +150,8 @@ func TestLockAndAlter(t *testing.T) {
 	})
 }
 
-// TestCancelledBeforeUnlock: who has given up before the lock was given back gets no value,
-// even if it has not noticed yet.
+// TestCancelledBeforeUnlock checks that a request that is canceled before the lock is released gets no value, even
+// if its goroutine has not woken up yet.
 func TestCancelledBeforeUnlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
@@ -181,7 +181,7 @@ func TestCancelledLock(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		_, err := l.a.Lock(ctx, 1, s.id) // claimed, then given up
+		_, err := l.a.Lock(ctx, 1, s.id) // The request claims the lock and then times out.
 		wantCode(t, err, sqlstate.QueryCanceled, "")
 		if v := value(t, s, 3); v != 2 {
 			t.Errorf("value %d", v)
@@ -234,8 +234,8 @@ Process 2 waits for RowExclusiveLock on relation C of database 5; blocked by pro
 	})
 }
 
-// TestDeadlockThroughHandOver: the circle arises when a lock passes to another
-// waiter, not when a lock is asked for.
+// TestDeadlockThroughHandOver checks that a deadlock is detected if one of its waits began before the lock passed
+// to a new holder.
 func TestDeadlockThroughHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
@@ -244,7 +244,7 @@ func TestDeadlockThroughHandOver(t *testing.T) {
 		lock(t, l, 3, b)
 		second, _ := later(func() error { _, err := l.a.Lock(t.Context(), 2, a.id); return err })
 		third, _ := later(func() error { _, err := l.a.Lock(t.Context(), 3, a.id); return err })
-		l.a.Unlock(1) // now 3 waits for 2
+		l.a.Unlock(1) // Now session 3 waits for session 2.
 		synctest.Wait()
 		if !*second || *third {
 			t.Fatal("the lock should have passed to 2")
@@ -260,7 +260,7 @@ func TestDeadlockThroughHandOver(t *testing.T) {
 	})
 }
 
-// What is told of locks: who holds and who waits, for a sequence and for a key.
+// TestLocksAreListed checks that Locks reports the holders and waiters of both sequence locks and key locks.
 func TestLocksAreListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)

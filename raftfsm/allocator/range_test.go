@@ -9,13 +9,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestRanges: a range is one run of values, whatever CACHE says, and ends where the sequence does.
+// TestRanges checks that NextRange returns one contiguous block regardless of CACHE, and stops at the sequence's
+// limit.
 func TestRanges(t *testing.T) {
 	type taken struct{ first, last int64 }
 	for name, c := range map[string]struct {
 		params func(*sequence.Params)
 		ask    []uint64
-		want   []taken // where it is zero: 2200H
+		want   []taken // A zero element means error 2200H (sequence_generator_limit_exceeded).
 	}{
 		"plain":        {nil, []uint64{5, 1 << 40, 1}, []taken{{1, 5}, {6, 5 + 1<<40}, {6 + 1<<40, 6 + 1<<40}}},
 		"CACHE":        {func(p *sequence.Params) { p.Cache = 20 }, []uint64{3, 30}, []taken{{1, 3}, {4, 33}}},
@@ -41,8 +42,8 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// TestRangesAmongValues: nobody else gets a value of a range, and single values lose no more in a
-// crash because somebody took a large one.
+// TestRangesAmongValues checks that concurrent ranges do not overlap, and that a large range does not increase the
+// number of values that a crash skips.
 func TestRangesAmongValues(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	s := l.create("s", nil)

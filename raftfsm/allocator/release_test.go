@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// burst draws n values one after the other.
+// burst allocates n values, one at a time, and returns the last.
 func burst(t *testing.T, s *Sequence, n int) (last int64) {
 	t.Helper()
 	for range n {
@@ -19,9 +19,8 @@ func burst(t *testing.T, s *Sequence, n int) (last int64) {
 	return last
 }
 
-// TestQuietSequencesGiveBack: a crash in a quiet moment skips what it would skip in
-// PostgreSQL, whatever the burst before. It takes one log entry for all that fell quiet, and
-// none after that.
+// TestIdleSequencesRelease checks that a crash while sequences are idle skips no more values than in PostgreSQL,
+// even after a burst. A single log entry must release all idle sequences.
 func TestQuietSequencesGiveBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Millisecond })
@@ -63,7 +62,7 @@ func TestQuietSequencesGiveBack(t *testing.T) {
 	})
 }
 
-// TestRefusedGiveBack: where the log has not taken what was given back, it is there again.
+// TestRejectedRelease checks that the reserved values are restored if the log rejects their release.
 func TestRefusedGiveBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Millisecond })
@@ -72,7 +71,7 @@ func TestRefusedGiveBack(t *testing.T) {
 		l.fail.Store(sqlstate.New(sqlstate.DiskFull, "full"))
 		time.Sleep(3 * idleAfter)
 		synctest.Wait()
-		// What is reserved is handed out without the log.
+		// Reserved values can be allocated while the log is failing.
 		if v := burst(t, s, 500); v != last+500 {
 			t.Errorf("%d, 500 values after %d", v, last)
 		}

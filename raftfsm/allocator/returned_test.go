@@ -6,8 +6,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestReturnedValues: what several nodes had taken ahead and give back, in whatever order,
-// counts as never taken, down to the newest value that was handed out.
+// TestReturnedValues checks that blocks from node caches are reused, in whatever order they are returned, back to
+// the last value that a session received.
 func TestReturnedValues(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	s := l.create("s", nil)
@@ -27,7 +27,7 @@ func TestReturnedValues(t *testing.T) {
 		}
 	}
 	a, b, c := ahead(), ahead(), ahead()
-	s.Return(b) // c is still out
+	s.Return(b) // b cannot be reused until c is returned.
 	at(300, true)
 	s.Return(c)
 	at(100, true)
@@ -38,7 +38,7 @@ func TestReturnedValues(t *testing.T) {
 			t.Errorf("%d, want %d", v, want)
 		}
 	}
-	_, used, _ := ahead().Block.Cut(10) // 4 to 13 were handed out
+	_, used, _ := ahead().Block.Cut(10) // The node has used 4 to 13.
 	s.Return(Returned{ID: s.ID(), Epoch: s.Epoch(), Block: used})
 	if v := value(t, s, 1); v != 14 {
 		t.Errorf("%d behind what was handed out, want 14", v)

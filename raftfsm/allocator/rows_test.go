@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// emptyLog has no rows.
+// emptyLog is a Log without any rows.
 type emptyLog struct{}
 
 func (emptyLog) Applied() uint64            { return 5 }
@@ -21,7 +21,7 @@ func someRow(id uint64) engine.LockKey {
 	return engine.LockKey{Class: engine.LockRow, Database: engine.PostgresDatabase, Schema: 16400, Number: id}
 }
 
-// transaction asks for locks as a node does for one of its sessions.
+// transaction requests locks in the same way as a node does for one of its sessions.
 type transaction struct {
 	t           *testing.T
 	a           *Allocator
@@ -114,7 +114,7 @@ func TestLostAnswersAndLateRequests(t *testing.T) {
 		x.gets(someRow(1), engine.ForUpdate, true)
 		late := *x
 		x.gets(someRow(2), engine.ForUpdate, true)
-		x.top = late.top // the answer has not come
+		x.top = late.top // Simulate a lost reply.
 		x.gets(someRow(3), engine.ForUpdate, true)
 		y.gets(someRow(2), engine.ForUpdate, true)
 		_, _ = late.ask(RowsRelease, engine.LockKey{}, 0)
@@ -134,7 +134,8 @@ func TestCircleOfRows(t *testing.T) {
 	})
 }
 
-// Who only waits for its place in the queue of a table goes first, rather than that anybody fails.
+// TestCycleThroughAQueue checks that a request that is blocked only by its place in a table's queue is granted out
+// of order, instead of causing a deadlock error.
 func TestCircleThroughAQueue(t *testing.T) {
 	transactions(t, func(x, y, ddl *transaction) {
 		x.gets(someTable, engine.RowExclusive, true)

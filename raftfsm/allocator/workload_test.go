@@ -14,34 +14,33 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// auditor watches one sequence: what it hands out must be new within its epoch,
-// ahead of all that was handed out before the request, and below the replicated
-// bound.
+// auditor checks the values of one sequence. Each value must be unique within its epoch, greater than all values
+// returned before it was requested, and covered by the replicated position.
 type auditor struct {
 	t    *testing.T
 	log  *fakeLog
 	s    *Sequence
 	mu   sync.Mutex
-	seen map[uint64]map[int64]bool // by epoch
-	last map[uint64]int64          // greatest value returned
+	seen map[uint64]map[int64]bool // Values returned, by epoch.
+	last map[uint64]int64          // Greatest value returned, by epoch.
 	took uint64
-	// began is where the log had the sequence when the round began: what a crash
-	// before that lost is not lost again.
+	// began is the replicated position at the start of the round, so that values skipped by an earlier crash are
+	// not counted again.
 	began engine.Position
-	// altered are epochs that ended by a change of the definition alone.
+	// altered lists the epochs that were ended by a change of the definition only.
 	altered []alteration
-	// setsBegun and setsEnded count the calls of SetVal, which ends an epoch, too.
+	// setsBegun and setsEnded count the SetVal calls, which also end an epoch.
 	setsBegun, setsEnded atomic.Int64
 }
 
-// alteration is an epoch that ended at a position, from which the next one goes on.
+// alteration records the position at which an epoch ended and from which the next epoch continues.
 type alteration struct {
 	epoch uint64
 	at    int64
 }
 
-// goesOn checks that no value of an epoch lies behind the position at which it ended:
-// it would come again.
+// checkAlterations checks that no epoch returned a value after the position at which it ended. The next epoch would
+// repeat such a value.
 func (a *auditor) goesOn() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,7 +55,7 @@ func newAuditor(t *testing.T, l *fakeLog, s *Sequence) *auditor {
 	return &auditor{t: t, log: l, s: s, seen: map[uint64]map[int64]bool{}, last: map[uint64]int64{}}
 }
 
-// next draws once and checks.
+// next performs one allocation and checks the result.
 func (a *auditor) next(ctx context.Context, owner uint64) error {
 	a.mu.Lock()
 	before := make(map[uint64]int64, 1)
@@ -69,7 +68,7 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 		return err
 	}
 	if _, pos, ok := a.log.Sequence(a.s.id); ok && pos.Epoch == epoch {
-		// The bound only moves forward within an epoch.
+		// The replicated position must cover every value returned in its epoch.
 		if b.Last > pos.State.LastValue || !pos.State.IsCalled {
 			a.t.Errorf("handed out %+v above the replicated bound %+v", b, pos)
 		}
@@ -100,8 +99,7 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 
 const aheadMost = 50
 
-// draw asks alone or, as a node does for its sessions, in a batch, or takes values as a
-// node does that hands them out by itself.
+// allocate gets values in a randomly chosen way: directly, in a batch, or as a node cache refill.
 func (a *auditor) draw(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
 	switch rand.IntN(8) {
 	case 0:
@@ -117,8 +115,8 @@ func (a *auditor) draw(ctx context.Context, owner uint64) (sequence.Block, uint6
 	return a.s.NextRun(ctx, owner, 1+rand.Uint64N(aheadMost))
 }
 
-// greatest is the greatest value handed out in the current epoch, or where the round
-// began if none has been since.
+// greatest returns the greatest value returned in the current epoch, or the position at the start of the round if
+// that is greater.
 func (a *auditor) greatest() (int64, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -130,8 +128,8 @@ func (a *auditor) greatest() (int64, bool) {
 	return v, ok
 }
 
-// TestWorkload lets sessions draw, set, alter, lock, cancel and give up at random,
-// while the process is killed and stopped cleanly in between.
+// TestWorkload runs random allocations, setvals, alterations, locks and cancellations, with crashes and clean
+// shutdowns between the rounds.
 func TestWorkload(t *testing.T) {
 	rounds, sessions := 12, 8
 	if testing.Short() {
@@ -169,16 +167,16 @@ func TestWorkload(t *testing.T) {
 	}
 }
 
-// checkLoss compares the first value after a restart with the last before it.
+// checkLoss checks how many values a restart has skipped.
 func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool) {
 	t.Helper()
 	last, ok := a.greatest()
 	def, pos, _ := a.log.Sequence(a.s.id)
 	if !ok {
-		return // nothing was handed out since the last setval
+		return // No value was returned since the last setval.
 	}
 	lost := uint64(pos.State.LastValue-last) / uint64(def.Params.Increment)
-	// What was reserved ahead, and what the sessions waited for when it ended.
+	// A crash may skip the values reserved ahead, plus those that sessions were waiting for.
 	budget := max(prelog, min(prelog, sequence.LogVals)) + uint64(sessions)*max(aheadMost, uint64(def.Params.Cache))
 	if clean {
 		budget = 0
@@ -197,7 +195,7 @@ func runRound(t *testing.T, l *fakeLog, audits []*auditor, sessions int, clean b
 	}
 	time.Sleep(40 * time.Millisecond)
 	if clean {
-		stop.Store(true) // the server lets its sessions end first
+		stop.Store(true) // In a clean shutdown, the sessions close first.
 		wg.Wait()
 		l.stop()
 		return
@@ -221,7 +219,7 @@ func session(t *testing.T, l *fakeLog, audits []*auditor, owner uint64, stop *at
 	}
 }
 
-// step does one random thing.
+// step performs one random operation.
 func step(l *fakeLog, audits []*auditor, a *auditor, owner uint64) error {
 	ctx := context.Background()
 	switch n := rand.IntN(1000); {
@@ -232,7 +230,7 @@ func step(l *fakeLog, audits []*auditor, a *auditor, owner uint64) error {
 		return err
 	case n < 4:
 		return alter(ctx, l, a, owner)
-	case n < 6: // two locks in any order, and a value under them
+	case n < 6: // Lock two sequences in random order, and allocate a value.
 		defer l.a.Unlock(owner)
 		for _, i := range rand.Perm(len(audits))[:2] {
 			if _, err := l.a.Lock(ctx, owner, audits[i].s.id); err != nil {
@@ -252,8 +250,8 @@ func step(l *fakeLog, audits []*auditor, a *auditor, owner uint64) error {
 	}
 }
 
-// alter changes the definition in a transaction that may have drawn values by itself, and
-// may have lost its lock, so that others have drawn, too.
+// alter changes the definition in a transaction. At random, the transaction allocates a value itself, or loses its
+// lock so that other sessions can allocate too.
 func alter(ctx context.Context, l *fakeLog, a *auditor, owner uint64) error {
 	defer l.a.Unlock(owner)
 	sets := a.setsEnded.Load()
@@ -283,7 +281,7 @@ func alter(ctx context.Context, l *fakeLog, a *auditor, owner uint64) error {
 	case r.Err != nil:
 		return nil
 	case lost && sets != a.setsBegun.Load():
-		return nil // the epoch may have ended by a setval
+		return nil // A setval may have ended the epoch.
 	}
 	at := r.Effects[0].State.LastValue
 	if put.Move == engine.MoveOn {

@@ -9,8 +9,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// BenchmarkNext draws through the leader itself, and through a follower over a real
-// cluster port on loopback.
+// BenchmarkNext allocates values on the leader, and on a follower through a real cluster port on the loopback
+// interface.
 func BenchmarkNext(b *testing.B) {
 	for _, where := range []string{"leader", "follower"} {
 		for _, sessions := range []int{1, 64} {
@@ -31,7 +31,7 @@ func benchmarkNext(b *testing.B, leader bool, sessions int) {
 	value(b, s, 1)
 	before := n.backend.calls.Load()
 	b.ReportAllocs()
-	b.SetParallelism(max(1, sessions/2)) // two cores
+	b.SetParallelism(max(1, sessions/2)) // Assumes two cores.
 	var owner atomic.Uint64
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
@@ -46,7 +46,7 @@ func benchmarkNext(b *testing.B, leader bool, sessions int) {
 	b.ReportMetric(float64(n.backend.calls.Load()-before)/float64(b.N), "requests/value")
 }
 
-// wire connects the nodes by cluster ports.
+// wire connects the nodes through real cluster ports.
 func (c *fakeCluster) wire(t testing.TB) {
 	addrs := make([]string, len(c.nodes))
 	transports := make([]*peer.Transport, len(c.nodes))

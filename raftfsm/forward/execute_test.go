@@ -14,8 +14,8 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// lockKinds has a function for each kind of lock, which takes the lock through a node and returns a
-// function that releases it. s is a sequence that exists.
+// lockKinds has a function for each kind of lock. It acquires the lock through a node, and returns a function that
+// releases it. s is an existing sequence.
 var lockKinds = map[string]func(ctx context.Context, n *fakeNode, owner uint64, s *Sequence) (release func(), err error){
 	"advisory": func(ctx context.Context, n *fakeNode, owner uint64, _ *Sequence) (func(), error) {
 		_, err := n.backend.LockKey(ctx, owner, advisory(1), true, false, func() {})
@@ -36,7 +36,7 @@ func stackLock(key engine.LockKey) func(context.Context, *fakeNode, uint64, *Seq
 	}
 }
 
-// endings has the ways in which a session relies on its locks. s is a sequence that it has not locked.
+// endings lists the operations that verify a session's locks. s is a sequence that the session has not locked.
 var endings = map[string]func(ctx context.Context, b *Backend, owner uint64, s *Sequence) error{
 	"commit without changes": func(ctx context.Context, b *Backend, owner uint64, _ *Sequence) error {
 		_, err := b.Commit(ctx, owner, nil)
@@ -90,7 +90,7 @@ func eachLockAndEnding(t *testing.T, between func(t *testing.T, c *fakeCluster, 
 	}
 }
 
-// Another session holds the lock for a moment and leaves no trace in the log.
+// Another session briefly holds the lock, and writes nothing to the Raft log.
 func TestCommitFailsAfterAnotherSessionHeldTheLock(t *testing.T) {
 	eachLockAndEnding(t, func(t *testing.T, c *fakeCluster, useLock func()) {
 		c.nodes[1].isolated.Store(true)
@@ -109,7 +109,7 @@ func TestLocksSurviveALeaderChange(t *testing.T) {
 	}
 }
 
-// The leader's answer arrives after the leader has freed the lock and given it to another session.
+// The leader's reply arrives after the lock has expired and been granted to another session.
 func TestOutdatedGrantIsNotTrusted(t *testing.T) {
 	for _, kind := range []string{"advisory", "table without rows"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -180,7 +180,8 @@ func TestCommitFailsAfterALockedSequenceWasUsed(t *testing.T) {
 	})
 }
 
-// The fake leader never finds a lease. That proves nothing if an earlier attempt may have released it.
+// The fake leader always reports that the lease does not exist. The outcome must still be unknown if an earlier
+// attempt may have released the lease.
 func TestReleaseOfAWorkerIDAfterALostAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)

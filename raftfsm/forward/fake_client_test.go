@@ -9,7 +9,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// fakeClient is the connection of one node to another.
+// fakeClient is a simulated connection from one node to another.
 type fakeClient struct{ from, to *fakeNode }
 
 func (c *fakeCluster) dial(from *fakeNode, addr string) Client {
@@ -20,7 +20,7 @@ func (c *fakeCluster) dial(from *fakeNode, addr string) Client {
 	return &fakeClient{from, c.nodes[i]}
 }
 
-// Call implements Client. Requests overtake each other.
+// Call implements Client. Requests may be reordered.
 func (x *fakeClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	f := x.from.c.faults
 	f.sleep()

@@ -19,10 +19,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// fakeCluster is raft reduced to its guarantees: one log, which the leader of the
-// newest term alone appends to, and which every node applies in its own time. A new
-// leader serves after the old one has stopped, as the lease sees to. Who the leader
-// is the nodes learn late.
+// fakeCluster is a minimal replacement for Raft. There is one log, to which only the current leader appends, and
+// each node applies it at its own pace. A new leader serves only after the old one has stopped, as the leader lease
+// guarantees. Nodes learn of a new leader after a delay.
 type fakeCluster struct {
 	t      testing.TB
 	faults *faults
@@ -30,25 +29,25 @@ type fakeCluster struct {
 	start  time.Time
 	ctx    context.Context
 	oid    atomic.Uint32
-	// connect replaces the fake connections.
+	// connect, if set, replaces the simulated connections.
 	connect func(from *fakeNode, addr string) Client
-	// executed hears of every command once, also of refused ones.
+	// executed is called once for every command, including rejected ones.
 	executed func(engine.Command, engine.Result)
 
 	mu     sync.Mutex
 	log    []*raft.Log
-	grown  chan struct{} // closed when the log grows
-	leader int           // -1: none
+	grown  chan struct{} // Closed when an entry is appended.
+	leader int           // Index of the leader; -1 if there is none.
 	term   uint64
 	tasks  sync.WaitGroup
 }
 
-// faults are what goes wrong, as shares of 1000; nil: nothing, and at once.
+// faults configures fault injection. Rates are per thousand. A nil *faults means no failures and no delays.
 type faults struct {
-	delay   time.Duration // at most, of everything
-	notSent int           // calls that do not arrive
-	lost    int           // answers that do not arrive
-	unknown int           // proposals whose outcome the leader does not learn
+	delay   time.Duration // Maximum random delay of each step.
+	notSent int           // Rate of dropped requests.
+	lost    int           // Rate of dropped replies.
+	unknown int           // Rate of proposals with an unknown outcome.
 }
 
 func (f *faults) hits(share func(*faults) int) bool { return f != nil && rand.IntN(1000) < share(f) }
@@ -59,7 +58,7 @@ func (f *faults) sleep() {
 	}
 }
 
-// fakeNode is one node: state machine, allocator, and what it knows of the leader.
+// fakeNode is one node of a fakeCluster, with its own state machine and allocator.
 type fakeNode struct {
 	c         *fakeCluster
 	i         int
@@ -67,19 +66,19 @@ type fakeNode struct {
 	allocator *allocator.Allocator
 	server    *Server
 	backend   *Backend
-	lingers   atomic.Int64 // for how long it keeps the answer to the next request for a lock to itself
-	isolated  atomic.Bool  // its calls do not arrive
-	freeze    atomic.Int64 // for how long it is isolated, and does not read the answer, after its next call
+	lingers   atomic.Int64 // Duration by which the reply to the next lock request is delayed.
+	isolated  atomic.Bool  // The node's outgoing requests are dropped.
+	freeze    atomic.Int64 // Duration for which the node is isolated and reads no reply, after its next request.
 
-	workersUnknown atomic.Bool // the outcome of its next request for worker IDs is unknown
+	workersUnknown atomic.Bool // The next worker ID request has an unknown outcome.
 
 	mu        sync.Mutex
-	knows     int // the leader
+	knows     int // Index of the node that this one believes to be the leader.
 	serving   uint64
 	changed   chan struct{}
-	responses map[uint64]chan raftfsm.Response // by log index
+	responses map[uint64]chan raftfsm.Response // Keyed by log index.
 	snapshots int
-	paused    chan struct{} // not nil: no call arrives until it is closed
+	paused    chan struct{} // If not nil, incoming requests block until it is closed.
 }
 
 func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
@@ -126,7 +125,7 @@ func (o fakeObserver) Applied(index, term uint64, c engine.Command, r engine.Res
 
 func (fakeObserver) Leased(_, _ uint64, _ codec.Lease) {}
 
-// lead makes a node the leader, -1: none.
+// lead makes node i the leader. If i is -1, the cluster has no leader.
 func (c *fakeCluster) lead(i int) {
 	c.mu.Lock()
 	old := c.leader
@@ -176,7 +175,7 @@ func (n *fakeNode) serve(term uint64) {
 	n.changed = make(chan struct{})
 }
 
-// learn has the node hear of a leader, unless that is old news.
+// learn notifies the node of a new leader, unless a later term has already begun.
 func (n *fakeNode) learn(leader int, term uint64) {
 	n.c.mu.Lock()
 	old := n.c.term != term
@@ -216,7 +215,7 @@ func (n *fakeNode) apply() {
 	}
 }
 
-// propose logs a command if the session holds its locks.
+// propose appends a command to the log if the session still holds its locks.
 func (n *fakeNode) propose(id codec.Request, h allocator.Held, cmd engine.Command) (engine.Result, error) {
 	unpin, err := n.allocator.Pin(h, cmd)
 	if err == allocator.ErrLocksLost {
@@ -377,7 +376,7 @@ func (n *fakeNode) Checkpoint(context.Context) error {
 	return nil
 }
 
-// pause keeps calls from arriving.
+// pause blocks incoming requests for the duration d.
 func (n *fakeNode) pause(d time.Duration) {
 	paused := make(chan struct{})
 	n.mu.Lock()
@@ -390,7 +389,7 @@ func (n *fakeNode) pause(d time.Duration) {
 	close(paused)
 }
 
-// create makes a sequence by way of a node.
+// create creates a sequence through this node.
 func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Params)) *Sequence {
 	t.Helper()
 	d, err := engine.CreateOptions(nil)
@@ -416,7 +415,7 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 	return s
 }
 
-// order changes the order of a sequence.
+// order changes the sequence's order setting.
 func (s *Sequence) order(t testing.TB, order engine.Order) {
 	t.Helper()
 	def, _, _ := s.b.node.(*fakeNode).fsm.Sequence(s.id)
@@ -428,7 +427,7 @@ func (s *Sequence) order(t testing.TB, order engine.Order) {
 	}
 }
 
-// at is the handle of the same sequence on another node.
+// at returns the handle of the same sequence on another node.
 func (s *Sequence) at(t testing.TB, n *fakeNode) *Sequence {
 	t.Helper()
 	if err := n.backend.CatchUp(t.Context()); err != nil {

@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// oldFormatNode is a node of a cluster that has an older format.
+// oldFormatNode is a Node whose cluster has an older format version.
 type oldFormatNode struct {
 	Node
 	format uint64

@@ -14,7 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestFollower does on a follower all that a session can ask for.
+// TestFollower runs every kind of session request on a follower.
 func TestFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 5 * time.Millisecond})
@@ -89,7 +89,7 @@ func TestFollower(t *testing.T) {
 	})
 }
 
-// TestCommitRefused: the log's refusal reaches the session with all its fields.
+// TestCommitRejected checks that the state machine's error reaches a session on a follower unchanged.
 func TestCommitRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -103,8 +103,8 @@ func TestCommitRefused(t *testing.T) {
 	})
 }
 
-// TestNoLeader: who finds nobody waits, and goes on with whoever comes; without
-// one, it ends in time with 57P03, and a canceled session at once.
+// TestNoLeader checks that requests wait for a new leader. If none is elected, they fail with 57P03
+// (cannot_connect_now) after MaxWait, or immediately when they are canceled.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 2 * time.Millisecond})
@@ -156,8 +156,8 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// TestLocks: a lock that a session of one node holds keeps off those of all others,
-// and is free again with its end, however that comes.
+// TestLocks checks that a sequence lock blocks the other sessions on all nodes until it is released, even if
+// messages are lost.
 func TestLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 2 * time.Millisecond, notSent: 50, lost: 50})
@@ -187,22 +187,22 @@ func TestLocks(t *testing.T) {
 					})
 				}
 			}
-			time.Sleep(20 * time.Second) // longer than any bound
+			time.Sleep(20 * time.Second) // Longer than any timeout.
 			if n := waiting.Load(); n != 10 {
 				t.Errorf("node %d has the lock, and %d of 10 sessions wait", at, n)
 			}
 			if again, err := holder.Lock(t.Context(), 7, s1.id); err != nil || again.State.LastValue != p.State.LastValue {
 				t.Error("the position moved under the lock", p, again, err)
 			}
-			value(t, handles[at], 7) // what the holder asks for stands behind nobody
+			value(t, handles[at], 7) // The lock holder's own request is not blocked.
 			holder.Unlock(7)
 			wg.Wait()
 		}
-		time.Sleep(time.Minute) // the last Unlock may have to be sent again
+		time.Sleep(time.Minute) // The last Unlock may need to be retried.
 	})
 }
 
-// TestDeadlock: a circle over two nodes is found, and told with process IDs.
+// TestDeadlock checks that a deadlock between sessions on two nodes is detected.
 func TestDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
@@ -233,8 +233,8 @@ func TestDeadlock(t *testing.T) {
 
 func lockErr(_ engine.Position, err error) error { return err }
 
-// TestLostGateway: the locks of a node that is gone, says goodbye, or gave up
-// waiting are free.
+// TestLostGateway checks that locks are released if their node shuts down or never attaches, or if the request
+// times out.
 func TestLostGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
@@ -251,7 +251,7 @@ func TestLostGateway(t *testing.T) {
 		if v := value(t, s.at(t, c.nodes[0]), 1); v != 1 {
 			t.Error(v)
 		}
-		// A lock by a node that never attached.
+		// Request a lock from a gateway that never attaches.
 		q := &request{gateway: 999, owner: 5, id: s.id}
 		if _, err := c.nodes[0].server.Handle(t.Context(), kindLock, q.encode(kindLock)); err != nil {
 			t.Fatal(err)
@@ -264,8 +264,8 @@ func TestLostGateway(t *testing.T) {
 	})
 }
 
-// TestRouteFlaps: a lock is free again though the way to the leader changed, and
-// changed back, before it was given back.
+// TestRouteFlaps checks that a lock is released even if the route to the leader changes and changes back before the
+// unlock.
 func TestRouteFlaps(t *testing.T) {
 	for _, unlockBetween := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -283,7 +283,7 @@ func TestRouteFlaps(t *testing.T) {
 			}
 			n.backend.setRoute(nil, "0", false)
 			if _, err := n.backend.Lock(t.Context(), 6, n.create(t, "another", nil).id); err != nil {
-				t.Fatal(err) // so that it attaches again
+				t.Fatal(err) // The Lock call above makes the node attach again.
 			}
 			n.backend.Unlock(5)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -295,7 +295,7 @@ func TestRouteFlaps(t *testing.T) {
 	}
 }
 
-// TestMerge: a thousand sessions that wait cost a few requests.
+// TestMerge checks that the calls of a thousand sessions are batched into few requests.
 func TestMerge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, &faults{delay: time.Millisecond})
@@ -322,7 +322,8 @@ func TestMerge(t *testing.T) {
 	})
 }
 
-// TestSetValWindow: old requests that wait for a lock do not hold up new ones.
+// TestSetValWindow checks that a setval that waits for a lock does not block newer requests through the request ID
+// window.
 func TestSetValWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)

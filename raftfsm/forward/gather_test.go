@@ -11,8 +11,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestGather: sessions that ask again as soon as they are answered are soon all in one
-// request; one alone waits for nobody.
+// TestGather checks that sessions that call nextval in a loop are soon batched together, and that a single session
+// is not delayed.
 func TestGather(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, &faults{delay: 100 * time.Microsecond})
@@ -27,7 +27,7 @@ func TestGather(t *testing.T) {
 			wg.Go(func() {
 				for range draws {
 					value(t, s, uint64(i+1))
-					time.Sleep(time.Duration(10+i) * time.Microsecond) // the client
+					time.Sleep(time.Duration(10+i) * time.Microsecond) // Simulate the client's latency.
 				}
 			})
 		}
@@ -41,7 +41,7 @@ func TestGather(t *testing.T) {
 		for range 10 {
 			began := time.Now()
 			value(t, s, 1)
-			took += time.Since(began) // the delays of messages are drawn: one may be long
+			took += time.Since(began) // Sum the latencies, because any single random delay may be long.
 			time.Sleep(time.Millisecond)
 		}
 		if took > 10*300*time.Microsecond {
@@ -53,7 +53,8 @@ func TestGather(t *testing.T) {
 	})
 }
 
-// TestRun: a run is one request, of one epoch; at the end of a sequence it is what is left.
+// TestNextBlock checks that NextBlock takes one request, and returns only the remaining values at the sequence's
+// limit.
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -73,7 +74,7 @@ func TestRun(t *testing.T) {
 		}
 		_, _, err = s.NextRun(context.Background(), 1, 100)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded)
-		// Whoever holds the lock is served; others wait.
+		// The lock holder is served, and other sessions wait.
 		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"seqd/engine"
 )
 
-// giveUp makes a request for a lock that the leader grants at once, but does not answer in time.
+// giveUp makes a lock request that times out, because the leader grants the lock but delays its reply.
 func giveUp(t *testing.T, leader *fakeNode, ask func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -20,8 +20,8 @@ func giveUp(t *testing.T, leader *fakeNode, ask func(context.Context) error) {
 	}
 }
 
-// A request that was given up takes no other lock of its session with it: neither one of the next
-// transaction, nor one from before a savepoint.
+// TestGivenUpLock checks that the cleanup of a canceled lock request does not release the session's other locks,
+// whether they belong to the next transaction or were acquired before a savepoint.
 func TestGivenUpLock(t *testing.T) {
 	for _, when := range []string{"later", "earlier"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -29,7 +29,7 @@ func TestKeysOfTheWholeCluster(t *testing.T) {
 		if !c.nodes[1].tryKey(t, 1, 7, nil) || c.nodes[0].tryKey(t, 1, 7, nil) || c.nodes[2].tryKey(t, 1, 7, nil) {
 			t.Error("sessions with the same number on different nodes are not told apart")
 		}
-		time.Sleep(time.Minute) // it is kept without being asked for again by the session
+		time.Sleep(time.Minute) // The node renews the lock in the background.
 		if c.nodes[2].tryKey(t, 1, 7, nil) {
 			t.Error("forgotten after a minute")
 		}
@@ -46,7 +46,7 @@ func TestKeysOfTheWholeCluster(t *testing.T) {
 	})
 }
 
-// A key outlives the leader that gave it.
+// TestKeysAcrossLeaders checks that advisory locks survive leader changes.
 func TestKeysAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 5 * time.Millisecond})
@@ -72,8 +72,8 @@ func TestKeysAcrossLeaders(t *testing.T) {
 	})
 }
 
-// A session whose node can't ask any more hears of it before anybody else can have
-// the key.
+// TestKeysLost checks that a session on a partitioned node is notified of a lost lock before another session can
+// acquire it.
 func TestKeysLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
@@ -83,7 +83,7 @@ func TestKeysLost(t *testing.T) {
 		if !n.tryKey(t, 1, 7, func() { lostAt.Store(time.Now().UnixNano()) }) {
 			t.Fatal("not free")
 		}
-		go c.nodes[0].pause(time.Minute) // calls from other nodes do not arrive
+		go c.nodes[0].pause(time.Minute) // Block requests from other nodes.
 		synctest.Wait()
 		for !c.nodes[0].tryKey(t, 1, 7, nil) {
 			time.Sleep(100 * time.Millisecond)

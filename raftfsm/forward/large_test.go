@@ -49,7 +49,7 @@ func TestCompressibleCommitGetsTime(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
 		b := c.nodes[1].backend
-		s := c.nodes[1].create(t, "s", nil) // Afterwards the route to the leader is known.
+		s := c.nodes[1].create(t, "s", nil) // This also establishes the route to the leader.
 		r := b.route.Load()
 		slow := &route{addr: r.addr, superseded: r.superseded, ctx: r.ctx, end: r.end}
 		slow.client = clientFunc(func(ctx context.Context, kind byte, body []byte) ([]byte, error) {

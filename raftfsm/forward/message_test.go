@@ -106,7 +106,7 @@ func TestFetchesRoundTrip(t *testing.T) {
 	}
 }
 
-// TestRunsAreShort: values in a row are one run, however many.
+// TestRunsAreShort checks that any number of consecutive values is encoded as one run.
 func TestRunsAreShort(t *testing.T) {
 	var list []allocator.Fetch
 	for i := range int64(maxBatch) {
@@ -117,7 +117,7 @@ func TestRunsAreShort(t *testing.T) {
 	}
 }
 
-// TestResultRoundTrip sends what random logs result in.
+// TestResultRoundTrip encodes and decodes the results of random commands.
 func TestResultRoundTrip(t *testing.T) {
 	store := engine.NewStore()
 	g := logtest.New(1)
@@ -134,8 +134,8 @@ func TestResultRoundTrip(t *testing.T) {
 	}
 }
 
-// The fuzz targets hold: what can be read can be written and read again, and is the
-// same. (Numbers may have longer forms than those written here.)
+// The fuzz targets check that any message that can be decoded survives another round trip unchanged. They compare
+// decoded values, because a varint can have several encodings.
 
 func FuzzRequest(f *testing.F) {
 	for kind, q := range someRequests() {
@@ -209,7 +209,7 @@ func FuzzResult(f *testing.F) {
 	})
 }
 
-// FuzzServer: no request of another node makes the leader fall over.
+// FuzzServer checks that no request from another node can crash the leader.
 func FuzzServer(f *testing.F) {
 	for kind, q := range someRequests() {
 		f.Add(kind, q.encode(kind))

@@ -9,8 +9,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestPerNode: with order "node" a follower asks the leader a few times for many values,
-// in the background, and what it hands out no other node does.
+// TestPerNode checks that with order=node a follower refills its cache in the background with few requests, and
+// that values are unique across nodes.
 func TestPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, &faults{delay: 10 * time.Millisecond})
@@ -37,7 +37,7 @@ func TestPerNode(t *testing.T) {
 					slow++
 				}
 			}
-			time.Sleep(100 * time.Microsecond) // 10,000 a second
+			time.Sleep(100 * time.Microsecond) // 10,000 values per second on each node.
 		}
 		if calls := c.nodes[1].backend.calls.Load() - asked; calls > rounds/100 {
 			t.Errorf("%d calls for %d values", calls, rounds)
@@ -53,15 +53,15 @@ func TestPerNode(t *testing.T) {
 		if err != nil || p.State.LastValue < greatest {
 			t.Errorf("last_value is %d, %d was handed out: %v", p.State.LastValue, greatest, err)
 		}
-		// What is in stock lasts for some 250 ms.
+		// Each node cache should hold about 250 ms worth of values.
 		if most := int64(len(seen)) + 2*3*10_000; p.State.LastValue > most {
 			t.Errorf("last_value is %d after %d values", p.State.LastValue, len(seen))
 		}
 	})
 }
 
-// TestStockAndEpochs: a change voids the stock, values that belong to a change which
-// this node has not applied wait for it, and a strict sequence has no stock.
+// TestNodeCacheAndEpochs checks that a new epoch invalidates the node cache, that values from an epoch that the
+// node has not applied are not used, and that a sequence with strict order has no node cache.
 func TestStockAndEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -93,7 +93,7 @@ func TestStockAndEpochs(t *testing.T) {
 		if v := value(t, s, 1); v >= 5000 {
 			t.Errorf("%d of a change that is not known", v)
 		}
-		synctest.Wait() // a reservation under way would be a concurrent update
+		synctest.Wait() // A reservation in flight would conflict with the change below.
 		first.order(t, engine.OrderStrict)
 		if err := s.b.CatchUp(t.Context()); err != nil {
 			t.Fatal(err)
@@ -105,8 +105,8 @@ func TestStockAndEpochs(t *testing.T) {
 	})
 }
 
-// TestOrderChangesMeanwhile: a value that was asked for in strict order, and arrives after
-// the order has changed, voids what the node took before: it is smaller.
+// TestOrderChangesMeanwhile checks that a value that was requested under strict order, and arrives after a change
+// to order=node, invalidates the smaller values in the node cache.
 func TestOrderChangesMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -131,7 +131,7 @@ func TestOrderChangesMeanwhile(t *testing.T) {
 	})
 }
 
-// TestNewLeaderUsesItsStock: and asks nobody for more.
+// TestNewLeaderUsesItsNodeCache checks that a new leader uses up its node cache and requests no refill.
 func TestNewLeaderUsesItsStock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
@@ -162,8 +162,8 @@ func TestNewLeaderUsesItsStock(t *testing.T) {
 	})
 }
 
-// TestStocksComeBack: nodes that stop give back what they have in stock, so that only what
-// was handed out counts.
+// TestNodeCachesAreReturned checks that nodes return their cached values at shutdown, so that the position is the
+// last value that a session received.
 func TestStocksComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)

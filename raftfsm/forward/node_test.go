@@ -16,15 +16,15 @@ import (
 
 var _ Node = (*node.Node)(nil)
 
-// realNode is a member of a real cluster in this process.
+// realNode is a member of a real cluster that runs in this process.
 type realNode struct {
 	node    *node.Node
 	backend *Backend
 }
 
-// realCluster starts nodes with raft and cluster ports; the first one leads.
+// realCluster starts nodes with real Raft and cluster ports. The first node is the leader.
 func realCluster(t *testing.T, size int) []*realNode {
-	// On a busy machine a leader that is given up sooner is deposed, and statements fail.
+	// With a shorter election timeout, a busy machine causes spurious elections and statements fail.
 	timing := node.Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
 	var members []*realNode
 	var join []string
@@ -51,14 +51,14 @@ func realCluster(t *testing.T, size int) []*realNode {
 			m.backend.Close()
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
-			_ = n.Close(ctx) // the last ones have no quorum to hand over to
+			_ = n.Close(ctx) // The last nodes have no quorum for a leadership transfer.
 		})
 	}
 	return members
 }
 
-// TestRealCluster draws, sets and creates on three nodes while leadership moves by
-// hand: no error, no value twice, all in order.
+// TestRealCluster runs nextval, setval and CREATE SEQUENCE on three nodes during leadership transfers. There must
+// be no errors, no duplicates and no values out of order.
 func TestRealCluster(t *testing.T) {
 	members := realCluster(t, 3)
 	ctx := t.Context()
@@ -131,7 +131,7 @@ func TestRealCluster(t *testing.T) {
 	if moved == 0 || a.took < 100 {
 		t.Error("that was too little to prove anything")
 	}
-	// Cached values of another node are void as soon as it has heard of a setval.
+	// Another node's cached values become invalid as soon as it has applied a setval.
 	s, other := members[0].backend.Sequence(first.id), members[1].backend.Sequence(first.id)
 	epoch, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1})
 	if err != nil {

@@ -15,22 +15,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// auditor watches one sequence over all nodes: within an epoch every value is new,
-// and greater than all that had been returned before it was asked for (CACHE 1);
-// after a setval has returned nothing comes from before it; a setval is executed
-// once, or, if the session was told so, once or never.
+// auditor checks one sequence across all nodes. Within an epoch, every value must be unique and, with CACHE 1,
+// greater than all values returned before it was requested. After a setval has returned, no value from an earlier
+// epoch may be returned. A successful setval must be executed exactly once, and one with an unknown outcome at most
+// once.
 type auditor struct {
-	t       *testing.T
-	perNode bool // no order across nodes, and this log knows nothing of lease.Grants
+	t *testing.T
+	// Order is checked per node only, and epochs not at all, because the fake cluster does not enforce cache
+	// leases.
+	perNode bool
 
 	mu       sync.Mutex
-	seen     map[uint64]map[int64]bool // by epoch
-	last     map[[2]uint64]int64       // greatest value returned, by epoch
-	epoch    uint64                    // of the newest setval that has returned
-	executed map[int64]int             // how often the setval to a value was executed
-	told     map[int64]error           // what its session was told
+	seen     map[uint64]map[int64]bool // Values returned, by epoch.
+	last     map[[2]uint64]int64       // Greatest value returned, by epoch and node.
+	epoch    uint64                    // Epoch of the latest setval that has returned.
+	executed map[int64]int             // Number of executions of each setval, keyed by its value.
+	told     map[int64]error           // Result that each setval's session received.
 	took     int
-	runs     int // draws of several values
+	runs     int // Number of allocations that returned several values.
 	unknown  int
 }
 
@@ -50,7 +52,7 @@ func (a *auditor) next(ctx context.Context, s *Sequence, owner uint64) error {
 	return a.draw(ctx, s.NextRun, owner, 1)
 }
 
-// draw draws up to n values at once.
+// allocate allocates up to n values at once, and checks them.
 func (a *auditor) draw(ctx context.Context, take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error), owner uint64, n int) error {
 	a.mu.Lock()
 	epochBefore := a.epoch
@@ -65,7 +67,7 @@ func (a *auditor) draw(ctx context.Context, take func(ctx context.Context, owner
 	}
 	key := [2]uint64{epoch}
 	if a.perNode {
-		key[1] = owner >> 8 // the node: each has its own order
+		key[1] = owner >> 8 // The node number, since each node has its own order.
 	}
 	if epoch < epochBefore && !a.perNode {
 		a.t.Errorf("node %d gave a value of epoch %d after setval of epoch %d had returned", owner>>8, epoch, epochBefore)
@@ -110,7 +112,7 @@ func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64
 	return err
 }
 
-// settle compares what sessions were told with what was executed.
+// checkSetVals compares the results that sessions received with the setvals that were executed.
 func (a *auditor) settle() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -131,8 +133,8 @@ func (a *auditor) settle() {
 	}
 }
 
-// TestWorkload has sessions on three nodes draw, set, commit, lock and give up at
-// random while leaders come and go, nodes hang, and answers get lost.
+// TestWorkload runs random allocations, setvals, commits, locks and cancellations on three nodes, while leaders
+// change, nodes hang and replies are lost.
 func TestWorkload(t *testing.T) {
 	rounds := 6
 	if testing.Short() {
@@ -188,7 +190,7 @@ func workload(t *testing.T, order engine.Order) {
 				c.lead(-1)
 				time.Sleep(rand.N(2 * time.Second))
 				c.lead(n.i)
-			case 2: // the node hangs, also longer than a call may take
+			case 2: // The node hangs, sometimes for longer than callTimeout.
 				n.pause(rand.N(7 * time.Second))
 			}
 		}
@@ -207,7 +209,7 @@ func workload(t *testing.T, order engine.Order) {
 	}
 }
 
-// step does one random thing.
+// step performs one random operation.
 func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, sets, commits *atomic.Int64) error {
 	ctx := context.Background()
 	switch n := rand.IntN(200); {
@@ -221,7 +223,7 @@ func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, s
 		short, cancel := context.WithTimeout(ctx, rand.N(10*time.Millisecond))
 		defer cancel()
 		return a.next(short, s, owner)
-	case n < 24: // a value under a lock
+	case n < 24: // Allocate a value while holding the lock.
 		defer s.b.Unlock(owner)
 		short, cancel := context.WithTimeout(ctx, rand.N(5*time.Second))
 		defer cancel()
@@ -236,7 +238,7 @@ func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, s
 		defer cancel()
 		return a.draw(short, s.NextRun, owner, 2+rand.IntN(50))
 	case n < 48:
-		// A commit that was executed twice would be refused the second time.
+		// If this commit were executed twice, the second execution would fail.
 		oid, err := s.b.AllocateOID(ctx)
 		if err != nil {
 			return err

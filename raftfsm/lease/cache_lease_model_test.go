@@ -8,18 +8,18 @@ import (
 	"testing"
 )
 
-// The protocol of Grants, explored exhaustively in small configurations: leader A, its
-// successor B, and a follower F; sessions with cached values at F and at A. Every step
-// may be delayed for as long as it likes. What the leader's own lease promises is taken
-// from the other model: A holds it until D, and B serves no earlier.
+// This file model-checks the cache lease protocol by exploring all states of small configurations. There are three
+// nodes: leader A, its successor B, and follower F. Sessions on F and A have cached values. Every step can be
+// delayed arbitrarily. The guarantee of the leader lease is assumed from the other model: A holds it until time D,
+// and B does not serve before then.
 //
-// Values belong to the epoch (the number of setvals) that the session's node has
-// applied when they are taken. A value of an older epoch than one whose setval was
-// acknowledged before the value was asked for is a violation: it may come twice.
+// A value belongs to the epoch (the number of setvals) that the session's node has applied when the value is
+// allocated. It is a violation to return a value from an epoch that had been replaced by an acknowledged setval
+// before the value was requested, because such a value may be a duplicate.
 
 const (
 	grantD        = 2
-	nodeF, nodeA  = 0, 1 // with sessions
+	nodeF, nodeA  = 0, 1 // The nodes that have sessions.
 	nodeB         = 2
 	grantHolders  = 2
 	leaderA       = 0
@@ -28,7 +28,7 @@ const (
 )
 
 type grantAsk struct {
-	phase            int8 // see the constants below
+	phase            int8 // One of the constants below.
 	node, to         int8
 	asked, applied   int8
 	index            int8
@@ -45,21 +45,21 @@ const (
 )
 
 type grantSession struct {
-	phase   int8 // 0: idle, 1: asked for a value, 2: has looked at the clock
-	atLeast int8 // acknowledged when it was asked for
+	phase   int8 // 0: idle; 1: a value was requested; 2: the clock was checked.
+	atLeast int8 // 1 + the acknowledged epoch at the time of the request.
 }
 
 type grantState struct {
 	now                      int8
-	deposed, noticed, serves bool // B is elected; A knows; B serves
+	deposed, noticed, serves bool // B is elected; A has noticed that; B is serving.
 	unknown                  int8
 	committed, acked         int8
 	applied                  [3]int8
 	until                    [grantHolders]int8
-	noted                    [2][grantHolders]struct{ until, applied int8 } // by leader
+	noted                    [2][grantHolders]struct{ until, applied int8 } // Each leader's table of cache leases.
 	asks                     [grantsAtATime]grantAsk
 	sessions                 [grantHolders]grantSession
-	setval                   struct{ by, phase, index int8 } // by leader+1, 0: none
+	setval                   struct{ by, phase, index int8 } // by is the leader's number + 1, or 0 if there is no setval.
 	waits                    [grantHolders]int8
 	waitUnknown              int8
 	asksMade, requestsMade   int8
@@ -72,7 +72,7 @@ type grantMistakes struct {
 type grantModel struct {
 	grantMistakes
 	ticks, sets, asks, requests int8
-	onlyF                       bool // has sessions
+	onlyF                       bool // Only F has sessions.
 	out                         []grantStep
 }
 
@@ -166,7 +166,7 @@ func (m *grantModel) setvals(s grantState) {
 			t.setval.by, t.setval.phase, t.setval.index = l+1, 1, t.committed
 			m.add(t, "setval %d is committed by %c", t.committed, "AB"[l])
 		}
-	case 1: // it looks at its table
+	case 1: // The leader checks its table of cache leases.
 		t := s
 		t.setval.phase = 2
 		for n, x := range s.noted[v.by-1] {
@@ -200,7 +200,7 @@ func (m *grantModel) setvals(s grantState) {
 	}
 }
 
-// grants are the steps of one request for a grant.
+// grants adds the possible next steps of one request for a cache lease.
 func (m *grantModel) grants(s grantState, i int) {
 	a := s.asks[i]
 	t := s
@@ -265,7 +265,7 @@ func (m *grantModel) grants(s grantState, i int) {
 	}
 }
 
-// values are the steps of a session's nextval.
+// values adds the possible next steps of a session's nextval.
 func (m *grantModel) values(s grantState, n int8) {
 	x := s.sessions[n]
 	may := s.now < s.until[n]
@@ -300,8 +300,8 @@ func (m *grantModel) values(s grantState, n int8) {
 	}
 }
 
-// explore visits every state, nearest first. It returns how many there are, and the
-// shortest way to a violation.
+// explore visits all reachable states, breadth first. It returns the number of states, and the shortest trace that
+// leads to a violation, if any.
 func (m *grantModel) explore(t *testing.T, limit int) (states int, trace []string) {
 	seed := maphash.MakeSeed()
 	var begin grantState
@@ -329,7 +329,7 @@ func (m *grantModel) explore(t *testing.T, limit int) (states int, trace []strin
 	return len(from), nil
 }
 
-// path describes the way from the beginning to a state.
+// path returns the steps from the initial state to the given state.
 func (m *grantModel) path(seed maphash.Seed, from map[uint64]uint64, to uint64) (trace []string) {
 	var way []uint64
 	for h := to; from[h] != 0; h = from[h] {

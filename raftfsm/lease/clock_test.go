@@ -11,7 +11,7 @@ func TestClockFollowsTheBootClock(t *testing.T) {
 	for _, step := range []struct {
 		name                  string
 		monotonic, wall, boot time.Duration
-		calls                 int // of the boot clock
+		calls                 int // Number of boot clock readings.
 	}{
 		{"start", 0, 0, 0, 1},
 		{"time passes", time.Minute, time.Minute, time.Minute, 0},

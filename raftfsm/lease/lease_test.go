@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// clock is set by hand.
+// clock is a manually set clock.
 type clock struct{ at time.Duration }
 
 func (c *clock) now() time.Duration { return c.at }
@@ -33,14 +33,14 @@ func TestHolderServesFromWhatItAskedFor(t *testing.T) {
 	wantHolds(t, h, c, 10_000*ms, false)
 	h.Open(7, false)
 	wantHolds(t, h, c, 10_000*ms, false)
-	c.at = 10_900 * ms // a slow commit
+	c.at = 10_900 * ms // The commit is slow.
 	if !h.Applied(grant("a", 7), 10_000*ms) {
 		t.Error("its own lease was not recognized")
 	}
 	wantHolds(t, h, c, 11_199*ms, true)
 	wantHolds(t, h, c, 11_200*ms, false)
 	h.Applied(grant("a", 7), 10_500*ms)
-	h.Applied(grant("a", 7), 10_400*ms) // an older one changes nothing
+	h.Applied(grant("a", 7), 10_400*ms) // An older lease changes nothing.
 	wantHolds(t, h, c, 11_699*ms, true)
 	wantHolds(t, h, c, 11_700*ms, false)
 	if h.Applied(grant("a", 6), 11_700*ms) || h.Applied(Record{Holder: "a", Term: 7}, 11_700*ms) {
@@ -48,7 +48,7 @@ func TestHolderServesFromWhatItAskedFor(t *testing.T) {
 	}
 	wantHolds(t, h, c, 11_700*ms, false)
 	h.Close()
-	h.Applied(grant("a", 7), 11_700*ms) // behind the release in the log
+	h.Applied(grant("a", 7), 11_700*ms) // This entry is applied after the lease was released.
 	wantHolds(t, h, c, 11_701*ms, false)
 }
 
@@ -70,7 +70,7 @@ func TestTheOnlyVoterIsExempt(t *testing.T) {
 	wantHolds(t, h, c, 4, false)
 }
 
-// TestRenewal: a lease in use is renewed in time, an unused one lapses.
+// TestRenewal checks that a lease in use is renewed in time, and that an unused lease expires.
 func TestRenewal(t *testing.T) {
 	c := &clock{at: 100 * time.Second}
 	h := NewHolder(c.now)
@@ -86,7 +86,7 @@ func TestRenewal(t *testing.T) {
 		}
 		c.at += 100 * ms
 	}
-	for range 300 { // 30 s in use
+	for range 300 { // Use the lease for 30 s.
 		step(true)
 		if !h.Holds() {
 			t.Fatal("a lease in use lapsed")
@@ -119,7 +119,7 @@ func TestWaiter(t *testing.T) {
 	want("one received before the last one, and applied now", testD)
 	c.at += 600 * ms
 	want("after a while", testD-600*ms)
-	w.Applied(Record{Holder: "b", Boot: "boot", Term: 1, Millis: 100}, c.at) // D became smaller
+	w.Applied(Record{Holder: "b", Boot: "boot", Term: 1, Millis: 100}, c.at) // A renewal with a shorter duration.
 	want("the greatest D counts", testD-600*ms)
 	w.Applied(Record{Holder: "b", Boot: "boot", Term: 1}, c.at)
 	want("given back", 0)
@@ -135,17 +135,18 @@ func TestWaiter(t *testing.T) {
 	want("counted from its receipt", testD-200*ms)
 }
 
-// TestClocksThatDrift: holder and waiter run up to 10 % wrong in opposite directions.
+// TestClocksThatDrift checks that two leaders never serve at once if their clocks drift by 10% in opposite
+// directions.
 func TestClocksThatDrift(t *testing.T) {
 	for _, rates := range [][2]float64{{1, 1}, {0.9, 1.1}, {1.1, 0.9}} {
 		hc, wc := &clock{at: time.Hour}, &clock{at: 3 * time.Second}
 		h, w := NewHolder(hc.now), NewWaiter("b", "other", wc.now)
 		h.Open(1, false)
 		asked := hc.at
-		h.Applied(grant("a", 1), asked) // both at the very moment in which it was asked for
+		h.Applied(grant("a", 1), asked) // Worst case: both nodes apply the entry at the moment it was requested.
 		w.Applied(grant("a", 1), wc.at)
 		overlap := 0
-		for range 2000 { // ms of true time
+		for range 2000 { // Each iteration is 1 ms of real time.
 			hc.at += time.Duration(rates[0] * float64(ms))
 			wc.at += time.Duration(rates[1] * float64(ms))
 			if h.Holds() && w.Wait() == 0 {

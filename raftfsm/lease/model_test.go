@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// The exploration of the protocol that protocol_test.go describes.
+// This file explores the state space of the model in protocol_test.go.
 
-// explore visits every state that can be reached, nearest first. It returns how
-// many there are, and the shortest way to a violation.
+// explore visits all reachable states, breadth first. It returns the number of states, and the shortest trace that
+// leads to a violation, if any.
 func (m *model) explore(t *testing.T, limit int) (states int, trace []string) {
 	seed := maphash.MakeSeed()
 	begin := state{leader: -1}
@@ -42,7 +42,7 @@ func (m *model) explore(t *testing.T, limit int) (states int, trace []string) {
 	return len(from), nil
 }
 
-// path describes the way from the beginning to a violation.
+// path returns the steps from the initial state to a violation.
 func (m *model) path(seed maphash.Seed, begin state, from map[uint64]uint64, last state, end step) []string {
 	var way []uint64
 	first := maphash.Comparable(seed, begin)

@@ -2,31 +2,31 @@ package lease
 
 import "fmt"
 
-// The protocol, explored exhaustively in small configurations: two nodes that can
-// lead (a third would only vote), discrete time, and every step delayed for as long
-// as it likes, which is what a pause is. raft is reduced to what it promises: one
-// leader per term; what was committed stays; of what a deposed leader had proposed
-// any prefix may survive, and the rest may turn up in a later term of the same node;
-// a deposed leader is not told.
+// This file models the leader lease protocol, for exhaustive checking in small configurations. There are two nodes
+// that can become the leader (a third would only vote), time is discrete, and every step can be delayed
+// arbitrarily, which models pauses.
 //
-// Every value that comes later in a sequence is greater, setval included (it begins
-// a new generation). So the sequence is linearizable if no value comes twice and
-// none is smaller than one that was returned before it was asked for.
+// Raft is reduced to its guarantees: there is one leader per term, and committed entries are permanent. Any prefix
+// of a deposed leader's proposals may survive, and the rest may reappear in a later term of the same node. A
+// deposed leader is not notified.
 //
-// mistakes lists what the protocol must not do; each must lead to a violation, or
-// the model would prove nothing.
+// In the model, values always increase, even across a setval, which starts a new generation. The sequence is
+// therefore linearizable if there are no duplicates, and no value is less than one that was returned before it was
+// requested.
+//
+// The type mistakes lists bugs that can be injected. Each must cause a violation, or the model would prove nothing.
 
 const (
 	nodes    = 2
-	slots    = 2 // requests under way at a time
-	logLimit = 4 // entries not applied by both nodes yet
-	queueMax = 2 // entries that a node has proposed and that are not committed yet
-	block    = 2 // values in a reservation
+	slots    = 2 // Maximum number of concurrent requests.
+	logLimit = 4 // Maximum number of entries that some node has not applied.
+	queueMax = 2 // Maximum number of uncommitted proposals per node.
+	block    = 2 // Number of values in a reservation.
 )
 
-// Kinds of entries.
+// Kinds of log entry.
 const (
-	reserveEntry int8 = 1 + iota // with a lease
+	reserveEntry int8 = 1 + iota // A reservation, which also renews the lease.
 	setvalEntry
 	releaseEntry
 	leaseEntry
@@ -34,54 +34,54 @@ const (
 
 type modelEntry struct {
 	kind, node, asked int8
-	term              int8 // of the session that proposed it
-	void              bool // logged in another term: the fence refuses it
-	covers            int8 // bit set of requests that waited before it was proposed
+	term              int8 // Term in which the entry was proposed.
+	void              bool // The entry was logged in a different term, so term fencing rejects it.
+	covers            int8 // Bit set of the requests that were waiting when the entry was proposed.
 }
 
-// Phases of a session.
+// Phases of a node's leadership.
 const (
 	following int8 = iota
-	elected        // must apply everything first
-	waiting        // for the lease of another
+	elected        // Must first apply all earlier entries.
+	waiting        // Waits for another node's lease to expire.
 	serving
-	released // has stopped, and given the lease back
+	released // Has stopped serving and released the lease.
 )
 
 type modelSession struct {
 	term, phase, wait, until int8
-	gen, next, last          int8 // values in memory, of a generation; next > last: none
+	gen, next, last          int8 // Generation and range of the values in memory; empty if next > last.
 }
 
 // Phases of a request.
 const (
 	free    int8 = iota
-	asked        // at a node
-	covered      // waits for an entry that was proposed after it came
-	done         // has its result, and may be paused before it says so
+	asked        // Has arrived at a node.
+	covered      // Waits for an entry that was proposed after it arrived.
+	done         // Has its result, but may be paused before returning it.
 )
 
 type request struct {
 	phase, node int8
 	set         bool
-	atLeast     int8 // greatest value returned before it was asked
+	atLeast     int8 // Greatest value returned before this request was made.
 	value       int8
 }
 
-// record is what an FSM knows.
+// modelRecord is the state of a node's state machine.
 type modelRecord struct {
-	holder    int8 // node+1
+	holder    int8 // The lease holder's node number + 1.
 	released  bool
 	gen, last int8
 }
 
 type state struct {
-	now, term, leader int8 // leader -1: none yet
+	now, term, leader int8 // leader is -1 before the first election.
 	base              modelRecord
 	log               [logLimit]modelEntry
 	logged            int8
 	applied           [nodes]int8
-	seen              [nodes]int8 // when it received the last lease that it has applied
+	seen              [nodes]int8 // Time at which each node received its last applied lease entry.
 	queue             [nodes][queueMax]modelEntry
 	queued            [nodes]int8
 	sessions          [nodes]modelSession
@@ -89,7 +89,7 @@ type state struct {
 
 	requested, sets, releases, crashes int8
 	greatest                           int8
-	returned                           uint64 // values that were returned
+	returned                           uint64 // Bit set of the values returned so far.
 }
 
 type mistakes struct {
@@ -100,7 +100,7 @@ type mistakes struct {
 type model struct {
 	mistakes
 	duration, ticks, terms, requests, sets, releases, crashes int8
-	trace                                                     bool // describe the steps
+	trace                                                     bool // Record a description of each step.
 	out                                                       []step
 }
 
@@ -119,7 +119,7 @@ func (m *model) add(s state, what string, args ...any) {
 	m.out = append(m.out, x)
 }
 
-// apply is the FSM.
+// apply is the state machine's transition function.
 func (r modelRecord) apply(e modelEntry) modelRecord {
 	if e.void {
 		return r
@@ -146,7 +146,7 @@ func (s *state) record(n int8) modelRecord {
 	return r
 }
 
-// tidy forgets what makes no difference any more, so that more states are equal.
+// normalize clears details that no longer matter, so that more states compare equal.
 func (m *model) tidy(s *state) {
 	for s.logged > 0 && s.applied[0] > 0 && s.applied[1] > 0 {
 		s.base = s.base.apply(s.log[0])
@@ -193,14 +193,14 @@ func (s *state) takeProposal(n int8) modelEntry {
 	return e
 }
 
-// commit logs an entry in a term.
+// commit appends an entry to the log in the given term.
 func (m *model) commit(s *state, e modelEntry, term int8) {
 	e.void = e.term != term && !m.noFence
 	s.log[s.logged] = e
 	s.logged++
 }
 
-// next are all states that may come after s.
+// next returns all possible successors of s.
 func (m *model) next(s state) []step {
 	m.out = m.out[:0]
 	if s.now < m.ticks {
@@ -225,7 +225,7 @@ func (m *model) elections(s state) {
 	}
 	for n := range int8(nodes) {
 		if s.leader < 0 && n > 0 {
-			break // they are alike
+			break // The nodes are symmetric before the first election.
 		}
 		survive := int8(0)
 		if s.leader >= 0 {
@@ -244,7 +244,7 @@ func (m *model) elections(s state) {
 	}
 }
 
-// logSteps are what happens to the log at node n.
+// logSteps adds the possible Raft events at node n.
 func (m *model) logSteps(s state, n int8) {
 	x := s.sessions[n]
 	if s.leader == n && s.queued[n] > 0 && s.logged < logLimit {
@@ -294,7 +294,7 @@ func (m *model) applyAt(s state, n int8) {
 	}
 	mine := e.node == n && x.phase == serving && (x.term == e.term || m.noFence)
 	if e.kind == reserveEntry || e.kind == leaseEntry {
-		t.seen[n] = e.asked // at the earliest
+		t.seen[n] = e.asked // The earliest possible time of receipt, which is the worst case.
 		from := e.asked
 		if m.askedAtApply {
 			from = t.now
@@ -304,7 +304,7 @@ func (m *model) applyAt(s state, n int8) {
 		}
 	}
 	if e.kind == reserveEntry && mine {
-		x.gen, x.next, x.last = after.gen, before.last+1, after.last // what was left is given up
+		x.gen, x.next, x.last = after.gen, before.last+1, after.last // Any remaining values are discarded.
 	}
 	if e.kind == setvalEntry && !m.keepRange {
 		x.next, x.last = 1, 0
@@ -328,7 +328,7 @@ func (m *model) applyAt(s state, n int8) {
 
 func value(gen, n int8) int8 { return gen*8 + n }
 
-// sessionSteps are how a leader comes to serve, and ceases.
+// sessionSteps adds the steps by which a leader starts and stops serving.
 func (m *model) sessionSteps(s state, n int8) {
 	x := s.sessions[n]
 	room := s.leads(n) && s.queued[n] < queueMax
@@ -348,7 +348,7 @@ func (m *model) sessionSteps(s state, n int8) {
 			m.add(t, "%d has applied everything and waits until %d", n, wait)
 		}
 	case waiting:
-		// The record is looked at again: own entries end the wait.
+		// Check the record again, because applying one of its own leases ends a node's wait.
 		if s.now >= x.wait || s.record(n).holder == n+1 {
 			t := s
 			t.sessions[n].phase = serving
@@ -372,7 +372,7 @@ func (m *model) sessionSteps(s state, n int8) {
 	}
 }
 
-// requestSteps are what happens to one request.
+// requestSteps adds the possible next steps of one request.
 func (m *model) requestSteps(s state, i int) {
 	r := s.requests[i]
 	switch r.phase {
@@ -407,7 +407,7 @@ func (m *model) requestSteps(s state, i int) {
 			last.violation = fmt.Sprintf("value %d comes twice", r.value)
 		}
 		if m.prefetch && !r.set && s.requested < m.requests {
-			t := s // a follower keeps the value for a request that comes only now
+			t := s // Injected bug: a follower keeps the value for a request that arrives only now.
 			t.requested++
 			t.requests[i].atLeast = s.greatest
 			m.add(t, "value %d is kept for a later request", r.value)
@@ -415,7 +415,7 @@ func (m *model) requestSteps(s state, i int) {
 	}
 }
 
-// serve gives a request a value from memory, or proposes an entry for it.
+// serve answers a request from memory, or proposes an entry for it.
 func (m *model) serve(s state, i int) {
 	r := s.requests[i]
 	n := r.node
@@ -433,8 +433,8 @@ func (m *model) serve(s state, i int) {
 	if x.phase != serving {
 		return
 	}
-	// The clock is read under the lock under which the value is taken: one step. The
-	// pause may come before it, or before the answer.
+	// The clock is read and the value is allocated under one mutex, so they are one step. A pause can come before
+	// this step or before the reply.
 	if x.next <= x.last && (s.now < x.until || m.noLease) {
 		t := s
 		t.requests[i].phase, t.requests[i].value = done, value(x.gen, x.next)

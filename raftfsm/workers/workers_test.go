@@ -14,7 +14,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// cluster is a state, and the leader's Pools over it. It runs in a synctest bubble.
+// cluster is a replicated state together with the leader's Pools. It runs in a synctest bubble.
 type cluster struct {
 	*Pools
 	t     *testing.T
@@ -23,7 +23,7 @@ type cluster struct {
 	index uint64
 	date  time.Time
 	down  bool
-	// stalled makes commits end with an unknown outcome. They are collected in late.
+	// stalled makes commits fail with an unknown outcome. Those commits are collected in late.
 	stalled bool
 	late    []*engine.Commit
 }
@@ -69,7 +69,7 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-// database is that of initdb.
+// database is the OID of the initial database.
 const database = engine.OID(5)
 
 func (c *cluster) lease(pool string, ttl time.Duration) engine.LeasedID {
@@ -86,7 +86,7 @@ func (c *cluster) do(what engine.WorkerAction, id engine.LeasedID) ([]engine.Lea
 	return c.Do(c.t.Context(), database, engine.WorkerRequest{Do: what, ID: id.WorkerID})
 }
 
-// want compares the numbers of a pool that are leased.
+// want checks which worker IDs of a pool are leased.
 func (c *cluster) want(what, pool string, numbers ...int64) {
 	c.t.Helper()
 	all, err := c.do(engine.WorkerList, engine.LeasedID{})
@@ -140,8 +140,8 @@ func TestLeases(t *testing.T) {
 	})
 }
 
-// TestNewLeader: a leader knows nothing of the renewals of the one before, and gives each lease its time
-// anew. Tokens go on growing though all is released and the clock is wrong.
+// TestNewLeader checks that a new leader restarts every lease, since it does not know its predecessor's renewals.
+// It also checks that tokens keep increasing when the wall clock is wrong.
 func TestNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -161,7 +161,8 @@ func TestNewLeader(t *testing.T) {
 	})
 }
 
-// TestNobodyHasTheSameNumber: processes lease, renew, sleep for too long, release; the leader changes.
+// TestWorkerIDsAreUnique checks that no two clients hold the same ID while they randomly lease, renew, oversleep
+// and release, and the leader changes.
 func TestNobodyHasTheSameNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -185,7 +186,7 @@ func TestNobodyHasTheSameNumber(t *testing.T) {
 					over := false
 					for time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond); !over && rng.IntN(4) > 0; {
 						if time.Since(asked) >= ttl {
-							break // it knows that it must not go on
+							break // The client knows that its lease has expired.
 						}
 						again := time.Now()
 						if _, err := c.do(engine.WorkerRenew, x); err != nil {
@@ -244,7 +245,7 @@ func TestTooMany(t *testing.T) {
 			t.Errorf("%d were refused", failed)
 		}
 		time.Sleep(2 * time.Second)
-		c.lease("a job of its own", time.Second) // those that are over are in nobody's way
+		c.lease("a job of its own", time.Second) // Expired leases do not count toward the limit.
 		time.Sleep(2 * time.Second)
 		c.Sweep()
 		time.Sleep(time.Second)
@@ -253,14 +254,14 @@ func TestTooMany(t *testing.T) {
 		for range db.WorkerIDs {
 			left++
 		}
-		if left != 1 { // the last token
+		if left != 1 { // Only the record of the last token remains.
 			t.Errorf("%d are kept for ever", left)
 		}
 	})
 }
 
-// TestLeasesOfACopy: a database that is made as a copy of another has its leases for as long as they last,
-// however long the server has run.
+// TestLeasesOfACopy checks that the leases in a database created from a template last their full duration, however
+// long the leader has been serving.
 func TestLeasesOfACopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
