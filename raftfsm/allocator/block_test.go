@@ -10,7 +10,7 @@ import (
 
 // TestBlockEqualsSingles checks that NextBlock returns the same values, and leaves the same position, as the
 // equivalent single fetches.
-func TestRunEqualsSingles(t *testing.T) {
+func TestBlockEqualsSingles(t *testing.T) {
 	for _, cache := range []int64{1, 2, 7, 40} {
 		for _, most := range []int64{1000, 1 << 40} {
 			t.Run(fmt.Sprint(cache, most), func(t *testing.T) {

@@ -101,7 +101,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 			a.UnlockKey(owner, k, exclusive)
 			continue
 		}
-		want := closesCircle(l, owner, k, exclusive)
+		want := closesCycle(l, owner, k, exclusive)
 		_, _, err := l.acquireKey(a, owner, k, KeyRequest{Exclusive: exclusive})
 		if (err != nil) != want {
 			t.Fatalf("seed %d: owner %d for %v, exclusive %v: got %v, circle: %v", seed, owner, k, exclusive, err, want)
@@ -115,7 +115,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 
 // closesCycle reports whether a request would make owner wait for itself, using a naive search of the wait-for
 // graph.
-func closesCircle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bool {
+func closesCycle(l *locks, owner uint64, key engine.LockKey, exclusive bool) bool {
 	k := l.keys[key]
 	if k == nil {
 		return false

@@ -116,12 +116,12 @@ func TestLateWaiters(t *testing.T) {
 		done <- b.First
 	}
 	go next()
-	for l.a.work.wakeable() || len(l.proposals) > 0 || !l.ownerID(s, 1) {
+	for l.a.work.wakeable() || len(l.proposals) > 0 || !l.waiting(s, 1) {
 		time.Sleep(time.Millisecond)
 	}
 	time.Sleep(20 * time.Millisecond) // Wait until the entry has been proposed.
 	go next()
-	for !l.ownerID(s, 2) {
+	for !l.waiting(s, 2) {
 		time.Sleep(time.Millisecond)
 	}
 	before := l.entries.Load()
@@ -140,7 +140,7 @@ func TestLateWaiters(t *testing.T) {
 	}
 }
 
-func (l *leased) ownerID(s *Sequence, n int) bool {
+func (l *leased) waiting(s *Sequence, n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queue) == n

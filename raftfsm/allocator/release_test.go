@@ -21,7 +21,7 @@ func burst(t *testing.T, s *Sequence, n int) (last int64) {
 
 // TestIdleSequencesRelease checks that a crash while sequences are idle skips no more values than in PostgreSQL,
 // even after a burst. A single log entry must release all idle sequences.
-func TestQuietSequencesGiveBack(t *testing.T) {
+func TestIdleSequencesRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Millisecond })
 		releases := 0
@@ -63,7 +63,7 @@ func TestQuietSequencesGiveBack(t *testing.T) {
 }
 
 // TestRejectedRelease checks that the reserved values are restored if the log rejects their release.
-func TestRefusedGiveBack(t *testing.T) {
+func TestRejectedRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Millisecond })
 		s := l.create("s", nil)

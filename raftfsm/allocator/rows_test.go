@@ -136,7 +136,7 @@ func TestCircleOfRows(t *testing.T) {
 
 // TestCycleThroughAQueue checks that a request that is blocked only by its place in a table's queue is granted out
 // of order, instead of causing a deadlock error.
-func TestCircleThroughAQueue(t *testing.T) {
+func TestCycleThroughAQueue(t *testing.T) {
 	transactions(t, func(x, y, ddl *transaction) {
 		x.gets(someTable, engine.RowExclusive, true)
 		y.gets(someRow(1), engine.ForUpdate, true)

@@ -41,7 +41,7 @@ type alteration struct {
 
 // checkAlterations checks that no epoch returned a value after the position at which it ended. The next epoch would
 // repeat such a value.
-func (a *auditor) goesOn() {
+func (a *auditor) checkAlterations() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, x := range a.altered {
@@ -63,7 +63,7 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 		before[epoch] = v
 	}
 	a.mu.Unlock()
-	b, epoch, err := a.draw(ctx, owner)
+	b, epoch, err := a.allocate(ctx, owner)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (a *auditor) next(ctx context.Context, owner uint64) error {
 const aheadMost = 50
 
 // allocate gets values in a randomly chosen way: directly, in a batch, or as a node cache refill.
-func (a *auditor) draw(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
+func (a *auditor) allocate(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
 	switch rand.IntN(8) {
 	case 0:
 		f := a.s.NextAhead(ctx, 1+rand.Uint64N(aheadMost))
@@ -160,7 +160,7 @@ func TestWorkload(t *testing.T) {
 				}
 			}
 			for _, a := range audits {
-				a.goesOn()
+				a.checkAlterations()
 				t.Logf("%d values in %d epochs", a.took, len(a.seen))
 			}
 		})

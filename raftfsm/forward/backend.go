@@ -117,7 +117,7 @@ func (b *Backend) Catalog() *engine.Catalog { return b.node.Catalog() }
 // Contents returns the latest catalog and table rows that this node has applied.
 func (b *Backend) Contents() *engine.Contents { return b.node.Contents() }
 
-// Leads reports whether this node believes that it is the serving leader.
+// Leads reports whether this node is the serving leader, as far as it knows.
 func (b *Backend) Leads() bool { return b.route.Load().self }
 
 // Silence returns the time since this node last heard from the leader, or 0 if it is the leader.

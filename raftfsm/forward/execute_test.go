@@ -21,15 +21,15 @@ var lockKinds = map[string]func(ctx context.Context, n *fakeNode, owner uint64, 
 		_, err := n.backend.LockKey(ctx, owner, advisory(1), true, false, func() {})
 		return func() { n.backend.UnlockKey(owner, advisory(1), true) }, err
 	},
-	"table without rows": stackLock(engine.TableKey(engine.PostgresDatabase, 16400)),
-	"name":               stackLock(engine.LockKey{Class: engine.LockName, Database: engine.PostgresDatabase, Name: "t"}),
+	"table without rows": txLock(engine.TableKey(engine.PostgresDatabase, 16400)),
+	"name":               txLock(engine.LockKey{Class: engine.LockName, Database: engine.PostgresDatabase, Name: "t"}),
 	"sequence": func(ctx context.Context, n *fakeNode, owner uint64, s *Sequence) (func(), error) {
 		_, err := n.backend.Lock(ctx, owner, s.id)
 		return func() { n.backend.Unlock(owner) }, err
 	},
 }
 
-func stackLock(key engine.LockKey) func(context.Context, *fakeNode, uint64, *Sequence) (func(), error) {
+func txLock(key engine.LockKey) func(context.Context, *fakeNode, uint64, *Sequence) (func(), error) {
 	return func(ctx context.Context, n *fakeNode, owner uint64, _ *Sequence) (func(), error) {
 		_, err := n.backend.LockRows(ctx, owner, key, engine.Exclusive, false)
 		return func() { n.backend.UnlockRows(owner, 0) }, err

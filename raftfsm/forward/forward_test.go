@@ -90,7 +90,7 @@ func TestFollower(t *testing.T) {
 }
 
 // TestCommitRejected checks that the state machine's error reaches a session on a follower unchanged.
-func TestCommitRefused(t *testing.T) {
+func TestCommitRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)

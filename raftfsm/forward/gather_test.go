@@ -55,7 +55,7 @@ func TestGather(t *testing.T) {
 
 // TestNextBlock checks that NextBlock takes one request, and returns only the remaining values at the sequence's
 // limit.
-func TestRun(t *testing.T) {
+func TestNextBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)

@@ -62,7 +62,7 @@ func TestPerNode(t *testing.T) {
 
 // TestNodeCacheAndEpochs checks that a new epoch invalidates the node cache, that values from an epoch that the
 // node has not applied are not used, and that a sequence with strict order has no node cache.
-func TestStockAndEpochs(t *testing.T) {
+func TestNodeCacheAndEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
@@ -72,7 +72,7 @@ func TestStockAndEpochs(t *testing.T) {
 		value(t, s, 1)
 		synctest.Wait()
 		if s.cache.left == 0 {
-			t.Fatal("no stock")
+			t.Fatal("no node cache")
 		}
 		old := s.cache.epoch
 		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}); err != nil {
@@ -132,7 +132,7 @@ func TestOrderChangesMeanwhile(t *testing.T) {
 }
 
 // TestNewLeaderUsesItsNodeCache checks that a new leader uses up its node cache and requests no refill.
-func TestNewLeaderUsesItsStock(t *testing.T) {
+func TestNewLeaderUsesItsNodeCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
@@ -143,7 +143,7 @@ func TestNewLeaderUsesItsStock(t *testing.T) {
 		synctest.Wait()
 		had := s.cache.left
 		if had != sequence.LogVals-5 {
-			t.Fatalf("stock of %d", had)
+			t.Fatalf("node cache of %d", had)
 		}
 		c.lead(1)
 		synctest.Wait()
@@ -164,7 +164,7 @@ func TestNewLeaderUsesItsStock(t *testing.T) {
 
 // TestNodeCachesAreReturned checks that nodes return their cached values at shutdown, so that the position is the
 // last value that a session received.
-func TestStocksComeBack(t *testing.T) {
+func TestNodeCachesAreReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.lead(0)

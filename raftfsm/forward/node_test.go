@@ -67,7 +67,7 @@ func TestRealCluster(t *testing.T) {
 		return f.create(t, name, nil)
 	}
 	first := create(members[2], "s")
-	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, told: map[int64]error{}}
+	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, results: map[int64]error{}}
 	var stop atomic.Bool
 	var longest, created atomic.Int64
 	var wg sync.WaitGroup
@@ -94,7 +94,7 @@ func TestRealCluster(t *testing.T) {
 						}
 						m.backend.Unlock(owner)
 					case k%50 == 49 && j == 3:
-						err = a.draw(ctx, s.NextRange, owner, 500)
+						err = a.allocate(ctx, s.NextRange, owner, 500)
 					default:
 						err = a.next(ctx, s, owner)
 					}

@@ -30,14 +30,14 @@ type auditor struct {
 	last     map[[2]uint64]int64       // Greatest value returned, by epoch and node.
 	epoch    uint64                    // Epoch of the latest setval that has returned.
 	executed map[int64]int             // Number of executions of each setval, keyed by its value.
-	told     map[int64]error           // Result that each setval's session received.
+	results  map[int64]error           // Result that each setval's session received.
 	took     int
 	runs     int // Number of allocations that returned several values.
 	unknown  int
 }
 
 func newAuditor(t *testing.T, c *fakeCluster) *auditor {
-	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, told: map[int64]error{}}
+	a := &auditor{t: t, seen: map[uint64]map[int64]bool{}, last: map[[2]uint64]int64{}, executed: map[int64]int{}, results: map[int64]error{}}
 	c.executed = func(cmd engine.Command, r engine.Result) {
 		if set, ok := cmd.(*engine.SetVal); ok && r.Err == nil {
 			a.mu.Lock()
@@ -49,11 +49,11 @@ func newAuditor(t *testing.T, c *fakeCluster) *auditor {
 }
 
 func (a *auditor) next(ctx context.Context, s *Sequence, owner uint64) error {
-	return a.draw(ctx, s.NextRun, owner, 1)
+	return a.allocate(ctx, s.NextRun, owner, 1)
 }
 
 // allocate allocates up to n values at once, and checks them.
-func (a *auditor) draw(ctx context.Context, take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error), owner uint64, n int) error {
+func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error), owner uint64, n int) error {
 	a.mu.Lock()
 	epochBefore := a.epoch
 	before := map[[2]uint64]int64{}
@@ -105,7 +105,7 @@ func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64
 	epoch, err := s.SetVal(ctx, owner, sequence.State{LastValue: v, IsCalled: true})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.told[v] = err
+	a.results[v] = err
 	if err == nil {
 		a.epoch = max(a.epoch, epoch)
 	}
@@ -113,10 +113,10 @@ func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64
 }
 
 // checkSetVals compares the results that sessions received with the setvals that were executed.
-func (a *auditor) settle() {
+func (a *auditor) checkSetVals() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for v, err := range a.told {
+	for v, err := range a.results {
 		n := a.executed[v]
 		switch code := sqlstate.CodeOf(err); {
 		case code == sqlstate.StatementCompletionUnknown && n <= 1:
@@ -127,7 +127,7 @@ func (a *auditor) settle() {
 		}
 	}
 	for v, n := range a.executed {
-		if _, known := a.told[v]; n > 1 || !known {
+		if _, known := a.results[v]; n > 1 || !known {
 			a.t.Errorf("setval to %d was executed %d times", v, n)
 		}
 	}
@@ -201,10 +201,10 @@ func workload(t *testing.T, order engine.Order) {
 	troublemaker.Wait()
 	sessions.Wait()
 	time.Sleep(time.Second)
-	a.settle()
-	t.Logf("%d values in %d epochs, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took, len(a.seen), len(a.told),
+	a.checkSetVals()
+	t.Logf("%d values in %d epochs, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took, len(a.seen), len(a.results),
 		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(), c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
-	if a.took < 1000 || len(a.told) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs == 0 && !a.perNode) {
+	if a.took < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs == 0 && !a.perNode) {
 		t.Error("that was too little to prove anything")
 	}
 }
@@ -232,11 +232,11 @@ func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, s
 		}
 		return a.next(ctx, s, owner)
 	case n < 40:
-		return a.draw(ctx, s.NextRun, owner, 2+rand.IntN(50))
+		return a.allocate(ctx, s.NextRun, owner, 2+rand.IntN(50))
 	case n < 46:
 		short, cancel := context.WithTimeout(ctx, rand.N(10*time.Millisecond))
 		defer cancel()
-		return a.draw(short, s.NextRun, owner, 2+rand.IntN(50))
+		return a.allocate(short, s.NextRun, owner, 2+rand.IntN(50))
 	case n < 48:
 		// If this commit were executed twice, the second execution would fail.
 		oid, err := s.b.AllocateOID(ctx)

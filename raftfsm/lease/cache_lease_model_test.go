@@ -347,7 +347,7 @@ func (m *grantModel) path(seed maphash.Seed, from map[uint64]uint64, to uint64) 
 	return trace
 }
 
-func TestGrantsKeepVoidValuesBack(t *testing.T) {
+func TestCacheLeasesPreventStaleValues(t *testing.T) {
 	for name, m := range map[string]*grantModel{
 		"a change":       {ticks: 4, sets: 1, asks: 1, requests: 2},
 		"several grants": {ticks: 3, sets: 1, asks: 2, requests: 1, onlyF: true},

@@ -16,7 +16,7 @@ func (m *model) explore(t *testing.T, limit int) (states int, trace []string) {
 	for n := range begin.sessions {
 		begin.sessions[n].next, begin.seen[n] = 1, -m.duration
 	}
-	m.tidy(&begin)
+	m.normalize(&begin)
 	from := map[uint64]uint64{maphash.Comparable(seed, begin): 0}
 	for level := []state{begin}; len(level) > 0; {
 		var nextLevel []state

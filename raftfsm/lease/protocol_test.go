@@ -111,7 +111,7 @@ type step struct {
 }
 
 func (m *model) add(s state, what string, args ...any) {
-	m.tidy(&s)
+	m.normalize(&s)
 	x := step{state: s}
 	if m.trace {
 		x.what = fmt.Sprintf(what, args...)
@@ -147,7 +147,7 @@ func (s *state) record(n int8) modelRecord {
 }
 
 // normalize clears details that no longer matter, so that more states compare equal.
-func (m *model) tidy(s *state) {
+func (m *model) normalize(s *state) {
 	for s.logged > 0 && s.applied[0] > 0 && s.applied[1] > 0 {
 		s.base = s.base.apply(s.log[0])
 		copy(s.log[:], s.log[1:])

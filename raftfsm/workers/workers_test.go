@@ -163,7 +163,7 @@ func TestNewLeader(t *testing.T) {
 
 // TestWorkerIDsAreUnique checks that no two clients hold the same ID while they randomly lease, renew, oversleep
 // and release, and the leader changes.
-func TestNobodyHasTheSameNumber(t *testing.T) {
+func TestWorkerIDsAreUnique(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		var mu sync.Mutex
