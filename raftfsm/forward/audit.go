@@ -18,7 +18,7 @@ import (
 // This file implements the allocation audit, which records which session received which values of a sequence that
 // has the label audit=blocks.
 //
-// Each node buffers the allocation records (engine.Run) of its sessions, and reports them to the leader about once
+// Each node buffers the allocation records (engine.AllocationRecord) of its sessions, and reports them to the leader about once
 // per second. The leader commits them to the Raft log before it replies, and the node keeps them in its outbox
 // until then (see usage.Table.Queue). A node therefore loses records only if it crashes. Sequences without the
 // label have no overhead.

@@ -55,7 +55,7 @@ type Node interface {
 	LeaderChanged() <-chan struct{}
 	// Silence returns the time since this node last heard from a leader or was the leader itself.
 	Silence() time.Duration
-	// Trouble returns the reason why the cluster is unavailable, or "" if this node knows of none.
+	// UnavailableReason returns why the cluster is unavailable, or "" if this node knows of no reason.
 	Trouble() string
 	// Serving reports whether this node is the leader and its predecessor's lease has expired. LeaderChanged also
 	// signals when the result changes.
@@ -68,7 +68,7 @@ type Node interface {
 	//
 	// Holds reports whether this node holds the leader lease.
 	//
-	// Voided returns the log index of the last applied entry that changed the catalog or started a new epoch. next
+	// LastInvalidation returns the log index of the last applied entry that changed the catalog or started a new epoch. next
 	// is closed when another such entry is applied.
 	Now() time.Duration
 	Holds() bool
