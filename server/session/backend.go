@@ -67,8 +67,8 @@ type Backend interface {
 	// RowNumbers allocates n consecutive row numbers in a table that the transaction has locked, and returns the
 	// first.
 	RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error)
-	// UnlockRows releases the locks acquired with LockRows, except for the oldest kept locks. A transaction that
-	// has called LockRows must call UnlockRows with kept set to 0 when it ends.
+	// UnlockRows releases locks acquired with LockRows. kept is the number of locks to keep, counted from the
+	// oldest. A transaction that has called LockRows must call UnlockRows with kept set to 0 when it ends.
 	UnlockRows(owner uint64, kept int)
 	// Locks returns the held and awaited locks of the sessions on all nodes. Only the leader has this information;
 	// other nodes return an empty list. An owner that does not fit in 32 bits is a session on another node.

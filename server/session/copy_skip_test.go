@@ -2,7 +2,7 @@ package session
 
 import "testing"
 
-func TestHiddenEndOfCopy(t *testing.T) {
+func TestCorruptCopyEndMarker(t *testing.T) {
 	for _, c := range []struct {
 		messages []string
 		hidden   bool

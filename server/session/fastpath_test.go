@@ -6,8 +6,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// A script has messages and no bytes, so that everything goes the general way. SetOutput decodes
-// answers that the session writes as bytes.
+// A script provides decoded messages and no raw bytes, so every message takes the slow path. SetOutput decodes the
+// responses that the session writes as raw bytes.
 
 func (c *script) Ahead() []byte     { return nil }
 func (c *script) Skip(int)          {}

@@ -9,7 +9,7 @@ import (
 
 var errStop = sqlstate.New(sqlstate.QueryCanceled, "stop")
 
-// TestInterrupt: a cancel concerns the statement that runs when it comes, and no other.
+// TestInterrupt checks that a cancel request affects only the statement that is running when it arrives.
 func TestInterrupt(t *testing.T) {
 	i := new(interrupt)
 	expect := func(when string, want *sqlstate.Error) {
@@ -42,7 +42,7 @@ func TestInterrupt(t *testing.T) {
 	waiting := i.Done()
 	i.cancel(errStop)
 	<-waiting
-	i.begin() // a part of a message ends and the next begins
+	i.begin() // Start the next statement without calling end.
 	expect("the one after that", nil)
 	stop := i.after(0, errStop)
 	<-i.Done()
@@ -60,8 +60,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// TestInterruptRace: cancels that come at any time are for a statement that ran between
-// their call and their return.
+// TestInterruptRace checks that a concurrent cancel request affects only a statement that was running during the
+// call of cancel.
 func TestInterruptRace(t *testing.T) {
 	i := new(interrupt)
 	var canceling sync.WaitGroup
@@ -80,7 +80,7 @@ func TestInterruptRace(t *testing.T) {
 	for n := range 3000 {
 		i.begin()
 		if n%3 == 0 {
-			<-i.Done() // somebody cancels soon
+			<-i.Done() // The goroutine above cancels it.
 			if i.pending() == nil {
 				t.Fatal("done without a cause")
 			}

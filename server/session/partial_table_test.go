@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestRowsWithoutRoom: after a load that fits only partly no sequence is set by the table's greatest key,
-// and its values don't come again.
+// TestRowsWithoutRoom checks that after an import that only partly fits in table memory, a sequence cannot be set
+// from the table's largest key, which would cause duplicates.
 func TestRowsWithoutRoom(t *testing.T) {
 	const load = "insert into t select i, repeat('x', 1000) from generate_series(%, % + 9) i"
 	rows := func(from string) string { return strings.ReplaceAll(load, "%", from) }

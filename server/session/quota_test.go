@@ -11,12 +11,12 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// TestQuotaIsShared: sessions that wait get the same, whatever they want, and together no more than the
-// rate.
+// TestQuotaIsShared checks that waiting sessions get equal shares regardless of the size of their requests, and
+// that their total does not exceed the rate.
 func TestQuotaIsShared(t *testing.T) {
 	const rate = 2000
 	var q quota
-	if err := q.take(t.Context(), rate, rate); err != nil { // what there is at first
+	if err := q.take(t.Context(), rate, rate); err != nil { // Use up the initial burst.
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
@@ -55,8 +55,8 @@ func TestQuotaIsShared(t *testing.T) {
 	}
 }
 
-// TestMaxValuesPerSecond: all ways to draw count with all their values, the wait can be ended, and the
-// role can't help itself.
+// TestMaxValuesPerSecond checks that every way of allocating values is charged in full, that the wait can be
+// canceled, and that a role cannot raise its own limit.
 func TestMaxValuesPerSecond(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create sequence s; create sequence c cache 1000; set seqd.max_values_per_second = 0"))

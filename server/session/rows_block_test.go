@@ -12,8 +12,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestRunsOfRows: rows written as copies are those that are written one by one.
-func TestRunsOfRows(t *testing.T) {
+// TestRowsFromTemplate checks that rows copied from a template are identical to rows encoded individually.
+func TestRowsFromTemplate(t *testing.T) {
 	var pattern int8Pattern
 	check := func(first, increment int64, n int) {
 		t.Helper()
@@ -22,8 +22,8 @@ func TestRunsOfRows(t *testing.T) {
 		for i := range int64(n) {
 			rows = append(rows, appendInt8Row(nil, []int64{first + i*increment}, &portal{}))
 		}
-		joint := []byte("joint")
-		if got, want := pattern.appendJoined([]byte{0}, values, joint)[1:], bytes.Join(rows, joint); !bytes.Equal(got, want) {
+		separator := []byte("joint")
+		if got, want := pattern.appendJoined([]byte{0}, values, separator)[1:], bytes.Join(rows, separator); !bytes.Equal(got, want) {
 			t.Fatalf("%+v, joined:\n%q, one by one\n%q", values, got, want)
 		}
 		for _, format := range []int16{pgproto3.TextFormat, pgproto3.BinaryFormat} {
@@ -59,7 +59,7 @@ func TestRunsOfRows(t *testing.T) {
 	}
 }
 
-func BenchmarkRunsOfRows(b *testing.B) {
+func BenchmarkRowsFromTemplate(b *testing.B) {
 	values := sequence.Block{First: 123456, Last: 123456 + seriesBatch - 1, Increment: 1}
 	for _, format := range []int16{pgproto3.TextFormat, pgproto3.BinaryFormat} {
 		b.Run(fmt.Sprint("format ", format), func(b *testing.B) {

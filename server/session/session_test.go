@@ -15,13 +15,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// script is a Conn that plays messages and notes the answers, one line a message.
+// script is a Conn that supplies a fixed list of messages, and records each response as one line of text.
 type script struct {
 	in      []pgproto3.FrontendMessage
 	answers []string
 	flushes int
-	onEnd   func() error // what Receive does when the script is over
-	waits   bool         // more may come after in
+	onEnd   func() error // Called by Receive when in is empty.
+	waits   bool         // The connection stays open when in is empty, so Run returns and waits.
 }
 
 func (c *script) Receive() (pgproto3.FrontendMessage, error) {
@@ -86,8 +86,7 @@ func open(t *testing.T, m Backend, c *script) *Session {
 	return s
 }
 
-// play runs messages through a fresh session over m and returns the answers after
-// the greeting.
+// play runs messages through a new session on m, and returns the responses that follow the startup messages.
 func play(t *testing.T, m *memory, in ...pgproto3.FrontendMessage) []string {
 	t.Helper()
 	c := &script{in: in}
@@ -122,7 +121,7 @@ func TestGreeting(t *testing.T) {
 	}
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestInvalidStartupIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		cfg  Config
 		want string
@@ -138,12 +137,12 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-func TestAnswersToAPipelineLeaveInOneWrite(t *testing.T) {
+func TestPipelineIsAnsweredInOneWrite(t *testing.T) {
 	c := &script{in: []pgproto3.FrontendMessage{simple("select 1"), simple("select 2"), simple("select 3")}}
 	if _, err := open(t, newMemory(), c).Run(); err != io.EOF {
 		t.Fatal(err)
 	}
-	// The greeting is flushed by itself, although more input waits. So there are two.
+	// The startup messages are flushed separately even though input is waiting, so there are two flushes.
 	if c.flushes != 2 {
 		t.Errorf("%d flushes for a greeting and a pipeline of three", c.flushes)
 	}
@@ -157,7 +156,7 @@ func TestImplicitTransactionOfSeveralStatements(t *testing.T) {
 		`ERROR 42P01 relation "s" does not exist`, "ReadyForQuery I")
 }
 
-func TestFailedTransactionHearsOnlyItsEnd(t *testing.T) {
+func TestFailedTransactionIgnoresCommands(t *testing.T) {
 	expect(t, play(t, newMemory(), simple("begin"), simple("create sequence s"), simple("nonsense"), simple("select 1"), simple("commit"), simple("select nextval('s')")),
 		"CommandComplete BEGIN", "ReadyForQuery T",
 		"CommandComplete CREATE SEQUENCE", "ReadyForQuery T",
@@ -167,8 +166,9 @@ func TestFailedTransactionHearsOnlyItsEnd(t *testing.T) {
 		`ERROR 42P01 relation "s" does not exist`, "ReadyForQuery I")
 }
 
-// A bug ends the statement that meets it, and its transaction, but not the session.
-func TestAPanicIsItsStatementsError(t *testing.T) {
+// TestPanicFailsOnlyItsStatement checks that a panic fails its statement and transaction, but does not close the
+// session.
+func TestPanicFailsOnlyItsStatement(t *testing.T) {
 	m := newMemory()
 	m.catchUp = func() { panic("a bug") }
 	expect(t, play(t, m, simple("begin; create sequence s"), simple("select nextval('nowhere')"), simple("rollback"), simple("select 1")),
@@ -195,9 +195,9 @@ func TestRowLimitSuspendsThePortal(t *testing.T) {
 		`DataRow "3"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
 
-// The short way for SELECT nextval('s') must suspend like any other query, and
-// not draw again when it goes on.
-func TestRowLimitOnTheShortWay(t *testing.T) {
+// TestRowLimitWithoutExecutor checks that SELECT nextval('s'), which bypasses the executor, suspends like any other
+// query and does not allocate another value when it is resumed.
+func TestRowLimitWithoutExecutor(t *testing.T) {
 	expect(t, play(t, newMemory(), simple("create sequence s"),
 		&pgproto3.Parse{Query: "select nextval('s')"}, &pgproto3.Bind{},
 		&pgproto3.Execute{MaxRows: 1}, &pgproto3.Execute{MaxRows: 1}, &pgproto3.Sync{}, simple("select nextval('s')")),
@@ -206,8 +206,8 @@ func TestRowLimitOnTheShortWay(t *testing.T) {
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
 
-// A block cached from a sequence that its own transaction created goes on after
-// the commit.
+// TestCachedBlockOutlivesItsCommit checks that values cached by the transaction that created the sequence are still
+// used after the commit.
 func TestCachedBlockOutlivesItsCommit(t *testing.T) {
 	expect(t, play(t, newMemory(), simple("begin; create sequence s cache 10; select nextval('s'); commit"), simple("select nextval('s')")),
 		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "RowDescription", `DataRow "1"`, "CommandComplete SELECT 1",
@@ -215,9 +215,9 @@ func TestCachedBlockOutlivesItsCommit(t *testing.T) {
 		"RowDescription", `DataRow "2"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 }
 
-// A follower that is behind asks the leader before it says that a name does not
-// exist, wherever names are looked up.
-func TestNamesMadeElsewhereAreFound(t *testing.T) {
+// TestNamesCreatedOnOtherNodesAreFound checks that in every kind of name lookup, a lagging follower catches up with
+// the leader before it reports that a name does not exist.
+func TestNamesCreatedOnOtherNodesAreFound(t *testing.T) {
 	for _, message := range [][]pgproto3.FrontendMessage{
 		{simple("select nextval('s')")},
 		{simple("select last_value from s")},
@@ -241,8 +241,9 @@ func TestNamesMadeElsewhereAreFound(t *testing.T) {
 	}
 }
 
-// However many names a statement misses, it asks the leader once.
-func TestOneLookAgainPerStatement(t *testing.T) {
+// TestOneCatchUpPerStatement checks that a statement catches up with the leader only once, however many of its
+// lookups fail.
+func TestOneCatchUpPerStatement(t *testing.T) {
 	m := newMemory()
 	expect(t, play(t, m, simple("select count(to_regclass('s' || n)) from generate_series(1, 100) n; select to_regclass('s')")),
 		"RowDescription", `DataRow "0"`, "CommandComplete SELECT 1",
@@ -252,8 +253,8 @@ func TestOneLookAgainPerStatement(t *testing.T) {
 	}
 }
 
-// A standby does not call itself one in the greeting, which libpq would take for
-// read-only; what changes afterwards is told as PostgreSQL tells of a promotion.
+// TestRoleOfTheNode checks that a follower does not report in_hot_standby at startup, because libpq would treat it
+// as read-only. Later changes of leadership are reported like a promotion in PostgreSQL.
 func TestRoleOfTheNode(t *testing.T) {
 	m := newMemory()
 	m.follows = true
@@ -272,19 +273,19 @@ func TestRoleOfTheNode(t *testing.T) {
 	if _, err := open(t, m, c).Run(); err != io.EOF {
 		t.Fatal(err)
 	}
-	var told []string
+	var reported []string
 	for _, a := range c.answers {
 		if strings.HasPrefix(a, "DataRow") || strings.Contains(a, "in_hot_standby") {
-			told = append(told, a)
+			reported = append(reported, a)
 		}
 	}
-	expect(t, told, `DataRow "on"`, `DataRow "t"`,
+	expect(t, reported, `DataRow "on"`, `DataRow "t"`,
 		"ParameterStatus in_hot_standby=off", `DataRow "f"`,
 		"ParameterStatus in_hot_standby=on", `DataRow "t"`)
 }
 
-// A node that is cut off answers from its catalog and says so once; or asks the leader
-// first, and refuses if it can't, where seqd.max_staleness says so.
+// TestStaleness checks that a node that cannot reach the leader answers from its own catalog and warns once. If the
+// catalog is older than seqd.max_staleness, the node must contact the leader first, and fail if it cannot.
 func TestStaleness(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create sequence s"))
@@ -309,7 +310,7 @@ func TestStaleness(t *testing.T) {
 		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I")
 	m.silence, m.lost, m.asked = 0, nil, 0
 	m.catchUp = func() {
-		m.catchUp, m.follows = nil, false // it happens on the leader
+		m.catchUp, m.follows = nil, false // Run the DDL as the leader.
 		play(t, m, simple("drop sequence s; create sequence s start 9"))
 		m.follows = true
 	}
@@ -329,9 +330,9 @@ func TestStatementTimeoutAndCancel(t *testing.T) {
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
 	c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
 	s := open(t, m, c)
-	s.Cancel() // nothing runs: forgotten
+	s.Cancel() // Ignored, because no statement is running.
 	go func() {
-		for s.interrupt.pending() == nil { // the statement may not have begun yet
+		for s.interrupt.pending() == nil { // Retry, because the statement may not have started yet.
 			s.Cancel()
 			time.Sleep(time.Millisecond)
 		}
@@ -397,8 +398,9 @@ func TestUnexpectedMessageEndsTheSession(t *testing.T) {
 	}
 }
 
-// TestLeaderAsksBeforeItReadsRows: it may have been deposed, and not know that others have newer rows.
-func TestLeaderAsksBeforeItReadsRows(t *testing.T) {
+// TestLeaderCatchesUpBeforeReadingRows checks that even the leader calls CatchUp before it reads rows. It may have
+// been deposed without knowing it, and the new leader may have newer rows.
+func TestLeaderCatchesUpBeforeReadingRows(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create table t (a int)"))
 	asked := m.asked
@@ -409,9 +411,9 @@ func TestLeaderAsksBeforeItReadsRows(t *testing.T) {
 	expect(t, play(t, m, simple("select a from t")), "ERROR 57P03 there is no leader", "ReadyForQuery I")
 }
 
-// TestFollowersChangeWhatThereIs: DDL on a follower is about the object that has the name now, not about
-// one that was dropped on another node a moment ago.
-func TestFollowersChangeWhatThereIs(t *testing.T) {
+// TestFollowerDDLUsesCurrentObject checks that DDL on a follower applies to the object that currently has the name,
+// and not to one that was just dropped through another node.
+func TestFollowerDDLUsesCurrentObject(t *testing.T) {
 	for _, sql := range []string{
 		"alter table t add b int", "drop table t", "comment on table t is 'x'", "create index on t (a)", "truncate t",
 		"begin; alter table t add b int; alter table t add c int; commit",
@@ -428,7 +430,8 @@ func TestFollowersChangeWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestCachedValuesAreConfirmed: a session checks once for each statement that its cached values still hold.
+// TestCachedValuesAreConfirmed checks that a session verifies once per statement that its cached values are still
+// valid.
 func TestCachedValuesAreConfirmed(t *testing.T) {
 	m := newMemory()
 	c := &script{waits: true}

@@ -97,8 +97,8 @@ const staleWarningAfter = 4 * time.Second
 
 // checkStaleness rejects a query that reads the catalog if this node's catalog may be older than
 // seqd.max_staleness. It also warns the client once when the node loses contact with the leader. The catalog's age
-// is taken to be the time since the last message from the leader. nextval, setval and sequence positions never come
-// from a stale catalog.
+// is taken to be the time since the last message from the leader. nextval, setval and sequence positions need no
+// such check, because they always depend on the leader.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.cachedSettings().maxStaleness
 	if p.plan == nil || !p.readsCatalog || p.plan.Nextvals() != nil {

@@ -5,19 +5,20 @@ import (
 	"testing"
 )
 
-// waysOut lists the fields by which a view gets at more than data, and says what stands behind
-// each: an interface or a function.
-var waysOut = map[string]string{
-	"state.session":        "what a view may ask of its session",
+// allowedIndirections lists the interface and function fields that are reachable from a state, each with a
+// description of what it gives access to.
+var allowedIndirections = map[string]string{
+	"state.session":        "the hooks into the session",
 	"state.backend":        "the replicated engine",
 	"state.audit":          "the audit log",
 	"sequenceEntry.handle": "a sequence of the backend",
-	"deferredCheck.run":    "the check of a constraint, which the query package made",
-	"interrupt.onWait":     "writes finished answers before a statement waits",
+	"deferredCheck.run":    "a constraint check built by package query",
+	"interrupt.onWait":     "flushes completed responses before a statement blocks",
 }
 
-// reach collects the types of this package that t leads to, and the fields that are interfaces
-// or functions. It looks into no other package: those below can't know the types of this one.
+// reach collects the types of this package that are reachable from t, and the reachable fields that are interfaces
+// or functions. It does not descend into other packages, because imported packages cannot refer to this package's
+// types.
 func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[string]bool) {
 	if t.Kind() == reflect.Interface || t.Kind() == reflect.Func {
 		out[field] = true
@@ -51,31 +52,31 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 	}
 }
 
-// DDL statements run on a view, so a view must not reach the client's connection, at portals,
-// plans and cursors, or at other sessions.
+// TestStateIsIsolated checks that a state gives no access to the client's connection, to portals, plans and
+// cursors, or to other sessions. DDL runs on a state and must not use any of these.
 func TestStateIsIsolated(t *testing.T) {
-	ofView, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}
-	reach(reflect.TypeFor[state](), "", ofView, out)
+	ofState, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}
+	reach(reflect.TypeFor[state](), "", ofState, out)
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
 	for _, closed := range []reflect.Type{
 		reflect.TypeFor[Session](), reflect.TypeFor[Conn](), reflect.TypeFor[Directory](), reflect.TypeFor[StatementCache](),
 		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[cursor](), reflect.TypeFor[fastEntry](),
 	} {
-		if ofView[closed] {
-			t.Errorf("a view leads to %s", closed)
+		if ofState[closed] {
+			t.Errorf("%s is reachable from state", closed)
 		}
 		if !ofSession[closed] {
-			t.Errorf("a Session does not lead to %s: this test looks for the wrong types", closed)
+			t.Errorf("%s is not reachable from Session; update the list of types in this test", closed)
 		}
 	}
 	for field := range out {
-		if waysOut[field] == "" {
-			t.Errorf("%s leads out of the view: say in waysOut what stands behind it, or hand over data", field)
+		if allowedIndirections[field] == "" {
+			t.Errorf("%s is an interface or function reachable from state; add it to allowedIndirections, or pass plain data", field)
 		}
 	}
-	for field := range waysOut {
+	for field := range allowedIndirections {
 		if !out[field] {
-			t.Errorf("%s, which waysOut lists, is no way out", field)
+			t.Errorf("%s is in allowedIndirections but is not reachable from state", field)
 		}
 	}
 }

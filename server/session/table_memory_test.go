@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestTableMemoryWarnsOnce: a warning comes before rows are refused, and again only after many are gone.
+// TestTableMemoryWarnsOnce checks that a warning is logged before rows are rejected, and that it is repeated only
+// after usage has fallen below warnAgainAt.
 func TestTableMemoryWarnsOnce(t *testing.T) {
 	m := newMemory()
 	var log bytes.Buffer
@@ -33,10 +34,10 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 	}{
 		{rows, 7, 0},
 		{rows, 2, 1},
-		{"delete from t where n <= 2", 1, 1}, // 75 % are left
+		{"delete from t where n <= 2", 1, 1}, // Usage falls to 75%.
 		{rows, 2, 1},
-		{"delete from t where n <= 5", 1, 1},       // 57 %
-		{"update t set n = 10 where n = 10", 1, 1}, // the next one that writes notices
+		{"delete from t where n <= 5", 1, 1},       // Usage falls to 57%.
+		{"update t set n = 10 where n = 10", 1, 1}, // The next write notices the decrease.
 		{rows, 4, 2},
 	} {
 		for range x.times {
@@ -53,7 +54,8 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 	}
 }
 
-// TestOpenTransactionsShareTableMemory: each of two has room, but not both.
+// TestOpenTransactionsShareTableMemory checks that uncommitted rows count toward the limit. Each of the two
+// transactions fits alone, but not together.
 func TestOpenTransactionsShareTableMemory(t *testing.T) {
 	m, bound := newMemory(), NewTableMemory(1000, slog.New(slog.DiscardHandler))
 	a, b := open(t, m, &script{}), open(t, m, &script{})

@@ -7,7 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestTransactionStatus: what pg_xact_status returns for a transaction, from its start until it is
+// TestTransactionStatus checks the result of pg_xact_status from the start of a transaction until its outcome is
 // forgotten.
 func TestTransactionStatus(t *testing.T) {
 	d := NewDirectory()
@@ -25,12 +25,12 @@ func TestTransactionStatus(t *testing.T) {
 	}
 	status(second, "in progress")
 	d.xids.end(second, sqlstate.NotCommitted)
-	d.xids.end(second, sqlstate.Committed) // too late
+	d.xids.end(second, sqlstate.Committed) // Ignored, because the transaction has already ended.
 	d.xids.end(third, sqlstate.Committed)
 	status(first, "in progress")
 	status(second, "aborted")
 	status(third, "committed")
-	status(999, "") // of an earlier run
+	status(999, "") // An ID from before the server restarted.
 	status(0, "")
 	status(1, "committed")
 	if _, err := d.TransactionStatus(1003); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
@@ -45,7 +45,7 @@ func TestTransactionStatus(t *testing.T) {
 	for range maxAborted {
 		d.xids.end(d.xids.assign(), sqlstate.NotCommitted)
 	}
-	status(second, "") // forgotten, and not taken for committed
+	status(second, "") // The outcome is forgotten, and must not be reported as committed.
 	if n := len(d.xids.failed); n != maxAborted || len(d.xids.order) != n {
 		t.Errorf("%d and %d are remembered", n, len(d.xids.order))
 	}

@@ -18,8 +18,8 @@ const (
 	items
 )
 
-// world is a catalog with a role joe, a sequence orders at 41 and a table items.
-func world(t *testing.T) *engine.Store {
+// newStore returns a store with two roles, a sequence orders at position 41, and a table items.
+func newStore(t *testing.T) *engine.Store {
 	t.Helper()
 	store := engine.NewStore()
 	tx := engine.Begin(store.Catalog(), engine.PostgresDatabase, nil)
@@ -46,7 +46,7 @@ func put(t *testing.T, tx *engine.Tx, o engine.Object) {
 	}
 }
 
-// TestOf: what a transaction did, in words.
+// TestOf checks the audit log entries for various transactions.
 func TestOf(t *testing.T) {
 	role := func(tx *engine.Tx, change func(*engine.Role)) *engine.Role {
 		r, _ := tx.Catalog().RoleByOID(joe)
@@ -68,7 +68,7 @@ func TestOf(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		do   func(*testing.T, *engine.Tx)
-		want []string // kind, action, object, old and new
+		want []string // Entries in the form kind|action|object|old|new.
 	}{
 		{"nothing", func(*testing.T, *engine.Tx) {}, nil},
 		{"a password", func(t *testing.T, tx *engine.Tx) {
@@ -124,7 +124,7 @@ func TestOf(t *testing.T) {
 		}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			tx := engine.Begin(world(t).Catalog(), engine.PostgresDatabase, nil)
+			tx := engine.Begin(newStore(t).Catalog(), engine.PostgresDatabase, nil)
 			tt.do(t, tx)
 			commit := tx.Commit()
 			if commit == nil {

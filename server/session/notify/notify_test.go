@@ -13,7 +13,7 @@ import (
 
 const database = engine.OID(5)
 
-// listener is a session that notes how often it was woken, and why it had to go.
+// listener stands in for a session. It records its wakeups and the reason for its eviction.
 type listener struct {
 	*Listener
 	woken chan struct{}
@@ -63,7 +63,7 @@ func TestListeners(t *testing.T) {
 	send(q, database, "c=5", "a=6")
 	one.Listen([]string{"c"})
 	send(q, database, "c=7")
-	expect(t, one, "a=6", "c=7") // nothing of c from before
+	expect(t, one, "a=6", "c=7") // c=5 was sent before the subscription.
 	send(q, database, "a=8", "c=9")
 	one.Unlisten([]string{"a", "unknown"})
 	expect(t, one, "c=9")
@@ -79,7 +79,7 @@ func TestListeners(t *testing.T) {
 	}
 }
 
-// TestWoken: who waits is woken once for all that comes until it reads.
+// TestWoken checks that a listener is woken only once until it reads, however many notifications arrive.
 func TestWoken(t *testing.T) {
 	q := New()
 	l := listen(q, database, "a")
@@ -95,7 +95,8 @@ func TestWoken(t *testing.T) {
 	}
 }
 
-// TestSlowListener: who does not read has to go when the queue is full. Others miss nothing.
+// TestSlowListener checks that a listener that does not read is evicted when the queue is full, and that other
+// listeners miss nothing.
 func TestSlowListener(t *testing.T) {
 	q := New()
 	slow, quick := listen(q, database, "a"), listen(q, database, "a")
@@ -121,10 +122,10 @@ func TestSlowListener(t *testing.T) {
 	}
 }
 
-// TestMissed: who may have missed something is told so.
+// TestMissed checks that a listener that may have missed notifications is evicted with an error.
 func TestMissed(t *testing.T) {
 	q := New()
-	q.Missed() // when nobody listens, nobody misses anything
+	q.Missed() // This has no effect while there are no listeners.
 	l := listen(q, database, "a")
 	if expect(t, l); len(l.ended) > 0 {
 		t.Error("nothing was missed")
@@ -140,8 +141,9 @@ func TestMissed(t *testing.T) {
 	}
 }
 
-// TestCrowd: many sessions read while others come and go.
-func TestCrowd(t *testing.T) {
+// TestConcurrentListeners checks that listeners receive every notification in order while other listeners subscribe
+// and close.
+func TestConcurrentListeners(t *testing.T) {
 	const senders, each, readers = 4, 500, 8
 	q := New()
 	var listeners []*listener
@@ -183,7 +185,8 @@ func TestCrowd(t *testing.T) {
 	wg.Wait()
 }
 
-// A session hears what it has sent itself before its ReadyForQuery, however far the queue's goroutine has got.
+// TestWaitingWhileDistributed checks that Waiting reports an unread notification at every stage of its
+// distribution. A session relies on this to receive its own notifications before ReadyForQuery.
 func TestWaitingWhileDistributed(t *testing.T) {
 	q := New()
 	l := q.Listener(database, func() {}, nil)

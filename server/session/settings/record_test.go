@@ -12,9 +12,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "record the tables from the PostgreSQL 15 at SEQD_PG_DSN: a new cluster of encoding UTF8 and locale C, connected to as its superuser")
 
-// recorded are the queries that make the tables, by file. What the command line or
-// the place of the recorded server decides is left at what PostgreSQL is built with,
-// or left out.
+// recorded maps each generated file to the query that produces it. Values that depend on the recorded server's
+// command line are replaced by PostgreSQL's compiled-in defaults, and paths are omitted.
 var recorded = map[string]string{
 	"parameters.tsv": `SELECT name, vartype, context, category, coalesce(unit, ''), short_desc, coalesce(extra_desc, ''),
  coalesce(min_val, ''), coalesce(max_val, ''), coalesce(array_to_string(enumvals, '|'), ''), coalesce(boot_val, ''),
@@ -39,8 +38,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// record writes the tables anew. Which parameters only privileged users may look at
-// shows in what another role sees.
+// record regenerates the files. It finds the restricted parameters by checking which ones an unprivileged role can
+// see.
 func record(ctx context.Context) error {
 	c, err := pgconn.Connect(ctx, os.Getenv("SEQD_PG_DSN"))
 	if err != nil {

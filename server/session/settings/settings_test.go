@@ -19,7 +19,8 @@ func get(t *testing.T, s *Set, name string) string {
 	return v
 }
 
-// What SHOW prints after SET, and what SET refuses, as observed on PostgreSQL 15.
+// TestAssign checks what SHOW prints after SET, and which values SET rejects. The expected results are from
+// PostgreSQL 15.
 func TestAssign(t *testing.T) {
 	for _, c := range []struct{ name, value, want, code, message string }{
 		{"application_name", "x", "x", "", ""},
@@ -152,19 +153,19 @@ func TestSetFollowsTransactions(t *testing.T) {
 	}
 }
 
-func TestReportTellsChangesOnce(t *testing.T) {
+func TestReportSendsChangesOnce(t *testing.T) {
 	s := New()
-	var told []string
+	var reported []string
 	report := func() []string {
-		told = nil
-		s.Report(func(name, value string) { told = append(told, name+"="+value) })
-		return told
+		reported = nil
+		s.Report(func(name, value string) { reported = append(reported, name+"="+value) })
+		return reported
 	}
 	if n := len(report()); n != 13 {
-		t.Errorf("%d parameters reported at the start, PostgreSQL 15 reports 13: %v", n, told)
+		t.Errorf("%d parameters reported at the start, PostgreSQL 15 reports 13: %v", n, reported)
 	}
 	if len(report()) != 0 {
-		t.Errorf("told again: %v", told)
+		t.Errorf("told again: %v", reported)
 	}
 	if _, err := s.Assign("timezone", "Europe/Berlin", false); err != nil {
 		t.Fatal(err)
@@ -191,14 +192,14 @@ func TestParseOptions(t *testing.T) {
 	}
 }
 
-// Every default must pass its own check and print as itself.
+// TestDefaultsAreCanonical checks that every default is a valid value in canonical form.
 func TestDefaultsAreCanonical(t *testing.T) {
 	for key, p := range parameters {
 		if p.Default == "" {
 			continue
 		}
 		if strings.HasPrefix(p.Default, "0") && p.kind == integer && len(p.Default) > 1 || p.key == "seed" || strings.HasPrefix(p.key, "tcp_keep") {
-			continue // a file mode, shown in octal; a value that is never shown; the kernel's numbers
+			continue // Skip file modes (shown in octal), seed (never shown) and the TCP keepalive parameters.
 		}
 		if got, err := p.check(p.Default, p.Default); err != nil || got != p.Default {
 			t.Errorf("%s: default %q prints as %q, %v", key, p.Default, got, err)
@@ -206,7 +207,7 @@ func TestDefaultsAreCanonical(t *testing.T) {
 	}
 }
 
-func TestWhatOnlySuperusersMay(t *testing.T) {
+func TestSuperuserOnlyParameters(t *testing.T) {
 	s := New()
 	s.SetInternal("is_superuser", "off")
 	if _, err := s.Assign("log_statement", "all", false); sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
@@ -222,7 +223,8 @@ func TestWhatOnlySuperusersMay(t *testing.T) {
 	}
 }
 
-// A placeholder outlives the transaction that named it, empty (as on PostgreSQL).
+// TestPlaceholders checks that a custom parameter remains defined, with an empty value, after its transaction
+// aborts, as in PostgreSQL.
 func TestPlaceholders(t *testing.T) {
 	s := New()
 	if _, _, err := s.Show("My.Own"); sqlstate.CodeOf(err) != sqlstate.UndefinedObject {
@@ -254,10 +256,10 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestShare: sets that share what is equal stay two.
+// TestShare checks that sets remain independent after they share their lists.
 func TestShare(t *testing.T) {
 	var common Shared
-	told := func(s *Set) (list []string) {
+	reported := func(s *Set) (list []string) {
 		s.Report(func(name, value string) { list = append(list, name+"="+value) })
 		return list
 	}
@@ -266,7 +268,7 @@ func TestShare(t *testing.T) {
 		if err := s.SetBase("application_name", "app"); err != nil {
 			t.Fatal(err)
 		}
-		told(s)
+		reported(s)
 		s.Share(&common)
 	}
 	if &a.base[0] != &b.base[0] || &a.reported[0] != &b.reported[0] {
@@ -275,14 +277,14 @@ func TestShare(t *testing.T) {
 	if err := a.SetBase("application_name", "other"); err != nil {
 		t.Fatal(err)
 	}
-	if got := told(a); !slices.Equal(got, []string{"application_name=other"}) {
+	if got := reported(a); !slices.Equal(got, []string{"application_name=other"}) {
 		t.Errorf("told %q", got)
 	}
-	if v, _ := b.Get("application_name"); v != "app" || len(told(b)) != 0 {
+	if v, _ := b.Get("application_name"); v != "app" || len(reported(b)) != 0 {
 		t.Errorf("the other set has %q", v)
 	}
 	b.version++
-	if got := told(b); len(got) != 0 {
+	if got := reported(b); len(got) != 0 {
 		t.Errorf("the other was told %q", got)
 	}
 	for range 3 * sharedMax {

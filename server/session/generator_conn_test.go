@@ -15,27 +15,26 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// asker is a Conn that sends one statement after the other. It notes what no statement may do:
-// answer with an internal error, panic, or end the session. If a session has ended, ask starts the
-// next.
-type asker struct {
+// generatorConn is a Conn that sends generated statements one at a time. It records a fault if a statement returns
+// an internal error, panics or closes the session. If the session closes, runAll starts a new one.
+type generatorConn struct {
 	script
-	next     func() (messages []pgproto3.FrontendMessage, sql string) // none at the end
-	argument func() []byte                                            // returns a parameter for Bind; nil: NULL
+	next     func() (messages []pgproto3.FrontendMessage, sql string) // Returns the next statement's messages, or none at the end.
+	argument func() []byte                                            // Returns a parameter value for Bind; nil means NULL.
 
 	mu      sync.Mutex
-	session *Session // that runs, to be cancelled by others
+	session *Session // The current session, for cancel.
 
 	sql        string
-	parameters int // that the last described statement has
+	parameters int // Number of parameters of the last described statement.
 	over       bool
-	answered   int // statements that did not fail
+	answered   int // Number of statements that succeeded.
 	log        bytes.Buffer
 	failed     bool
 	faults     []string
 }
 
-func (a *asker) Receive() (pgproto3.FrontendMessage, error) {
+func (a *generatorConn) Receive() (pgproto3.FrontendMessage, error) {
 	if len(a.in) == 0 {
 		if !a.failed {
 			a.answered++
@@ -56,9 +55,9 @@ func (a *asker) Receive() (pgproto3.FrontendMessage, error) {
 	return msg, nil
 }
 
-func (a *asker) InputWaiting() bool { return false }
+func (a *generatorConn) InputWaiting() bool { return false }
 
-func (a *asker) Send(msg pgproto3.BackendMessage) {
+func (a *generatorConn) Send(msg pgproto3.BackendMessage) {
 	switch m := msg.(type) {
 	case *pgproto3.ReadyForQuery:
 		if m.TxStatus == 'E' {
@@ -71,7 +70,7 @@ func (a *asker) Send(msg pgproto3.BackendMessage) {
 	}
 }
 
-func (a *asker) SendError(e *sqlstate.Error) error {
+func (a *generatorConn) SendError(e *sqlstate.Error) error {
 	if e.Severity == sqlstate.SeverityError {
 		a.failed = true
 	}
@@ -82,11 +81,11 @@ func (a *asker) SendError(e *sqlstate.Error) error {
 	return nil
 }
 
-func (a *asker) fault(format string, args ...any) {
+func (a *generatorConn) fault(format string, args ...any) {
 	a.faults = append(a.faults, a.sql+"\n  "+fmt.Sprintf(format, args...))
 }
 
-// alsoPostgres tells whether PostgreSQL 15 answers with the same internal error.
+// alsoPostgres reports whether PostgreSQL 15 returns the same internal error.
 func alsoPostgres(e *sqlstate.Error) bool {
 	for _, begin := range []string{
 		"cache lookup failed for ", "could not open relation with OID ", "unrecognized objtype abbreviation: ",
@@ -99,8 +98,8 @@ func alsoPostgres(e *sqlstate.Error) bool {
 	return false
 }
 
-// ask goes on until next has no more statements.
-func (a *asker) ask(t *testing.T, m *memory) {
+// runAll runs sessions until next returns no more statements.
+func (a *generatorConn) runAll(t *testing.T, m *memory) {
 	for !a.over {
 		a.in, a.parameters = nil, 0
 		s, err := New(Config{
@@ -117,8 +116,8 @@ func (a *asker) ask(t *testing.T, m *memory) {
 	}
 }
 
-// cancel stops the statement that runs.
-func (a *asker) cancel() {
+// cancel cancels the running statement.
+func (a *generatorConn) cancel() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.session != nil {
@@ -126,7 +125,7 @@ func (a *asker) cancel() {
 	}
 }
 
-func (a *asker) run(s *Session) {
+func (a *generatorConn) run(s *Session) {
 	defer func() {
 		if p := recover(); p != nil {
 			a.fault("panic: %v\n%s", p, where(string(debug.Stack())))
@@ -137,7 +136,7 @@ func (a *asker) run(s *Session) {
 	}
 }
 
-// where is the part of a stack that tells one panic from another.
+// where returns the part of a stack trace that identifies the source of a panic.
 func where(stack string) string {
 	stack = strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(stack)
 	_, stack, _ = strings.Cut(stack, "panic(")
