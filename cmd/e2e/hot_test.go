@@ -19,7 +19,7 @@ import (
 // answers everything the general way. Whatever the messages, whatever seqd's own settings say, and
 // however the bytes are cut into packets, the answers must be equal to the byte.
 //
-// If it fails with a new setting, plainDraw in server/session does not know of that yet.
+// If it fails with a new setting, fastPathAllowed in server/session does not know of that yet.
 func TestShortWay(t *testing.T) {
 	short, general := freshSeqd(t, seqdserver.Options{}), freshSeqd(t, seqdserver.Options{})
 	own := ownSettings(t, short)
