@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestMovedMembers: each node in turn comes back under another address, a voter, a
-// leader, and one that may not vote. All others find it, and it keeps its vote.
+// TestMovedMembers restarts each node in turn with a new address: a follower, the leader and a non-voter. All other
+// nodes must learn the address, and the node must keep its voting status.
 func TestMovedMembers(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	reader := x.add()

@@ -18,15 +18,15 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// cachers are sessions with CACHE 10 on all nodes of a team, and one that sets the
-// sequence back all the time.
+// cachers runs sessions with CACHE 10 on every node of a cluster, and sessions that keep resetting the sequence
+// with setval.
 type cachers struct {
 	team *team
 	id   engine.SequenceID
 
-	acknowledged atomic.Uint64 // newest epoch whose setval has returned
+	acknowledged atomic.Uint64 // The newest epoch whose setval has returned.
 	values, sets atomic.Int64
-	slowest      atomic.Int64 // setval
+	slowest      atomic.Int64 // Duration of the slowest setval.
 	stale        atomic.Pointer[string]
 	stop         context.CancelFunc
 	wg           sync.WaitGroup
@@ -46,7 +46,7 @@ func startCachers(x *team) *cachers {
 	return c
 }
 
-// serve makes a node answer the others, and sessions by way of its backend.
+// serve makes the node accept forwarded requests, and creates the backend that its sessions use.
 func (m *teammate) serve() {
 	n, port := m.node.Load(), m.port
 	m.backend = forward.New(forward.Config{Node: n, MaxWait: 3 * time.Second,
@@ -67,7 +67,7 @@ func (c *cachers) end() {
 	c.wg.Wait()
 }
 
-// draw does what a session does with CACHE.
+// allocate calls nextval repeatedly, caching values as a session does.
 func (c *cachers) draw(ctx context.Context, m *teammate, owner uint64) {
 	var block sequence.Block
 	var epoch uint64
@@ -140,7 +140,7 @@ func TestCachedValuesAreVoidWhenSetvalReturns(t *testing.T) {
 	if behind == leader {
 		behind = x.nodes[1]
 	}
-	x.cuts.Store("entries "+leader.name+">"+behind.name, true) // it applies nothing for a while
+	x.cuts.Store("entries "+leader.name+">"+behind.name, true) // The follower receives no entries for a while.
 	time.Sleep(time.Second)
 	x.cuts.Clear()
 	c.report("a follower is behind")
@@ -164,7 +164,8 @@ func TestCachedValuesAreVoidWhenSetvalReturns(t *testing.T) {
 	}
 }
 
-// TestCachedValuesWithoutGrants: the test above would see what the grants prevent.
+// TestCachedValuesWithoutCacheLeases verifies that the test above detects stale values when cache leases are
+// disabled.
 func TestCachedValuesWithoutGrants(t *testing.T) {
 	x := newTeam(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoGrants: true}}}).start(3)
 	c := startCachers(x)
@@ -173,8 +174,8 @@ func TestCachedValuesWithoutGrants(t *testing.T) {
 	c.report("without grants")
 }
 
-// TestTransferLosesNothingElsewhere: sessions on all nodes get every value, without an
-// error, while the leadership goes around.
+// TestTransferLosesNothingElsewhere checks that sessions on all nodes see no errors and no gaps during repeated
+// leadership transfers.
 func TestTransferLosesNothingElsewhere(t *testing.T) {
 	x := newTeam(t, Config{PrelogMax: 5000, Timing: patient}).start(3)
 	x.late = 20 * time.Millisecond

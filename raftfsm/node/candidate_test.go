@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestCandidateForgetsALostLeader: a node that stands for election gets a snapshot of a leader,
-// which is never heard of again. The node votes for another one.
+// TestCandidateForgetsALostLeader checks that a candidate that receives a snapshot from a leader, which then fails,
+// can still vote for another node.
 func TestCandidateForgetsALostLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, near := raft.NewInmemTransport("near")

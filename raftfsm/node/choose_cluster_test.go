@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// open starts a node as its owner does, again if that is what Open wants, and returns the error.
+// open starts a node as the server does, reopening it after ErrForgot, and returns the error.
 func (m *teammate) open(patience time.Duration) error {
 	if m.port == nil {
 		m.listen()
@@ -31,7 +31,7 @@ func (m *teammate) open(patience time.Duration) error {
 	return err
 }
 
-// ranAlone adds a node that has run alone once, with a sequence or without.
+// ranAlone adds a node that has previously run standalone. If objects is true, it holds a sequence.
 func (x *team) ranAlone(objects bool) *teammate {
 	m := x.add()
 	m.start()
@@ -42,7 +42,7 @@ func (x *team) ranAlone(objects bool) *teammate {
 	return m
 }
 
-// Two servers must not hand out the same values because one of them had been tried alone before.
+// A node that was first tried out standalone must not serve independently of the cluster that it is told to join.
 func TestJoinAfterRunningAlone(t *testing.T) {
 	x := newTeam(t, Config{}).start(1)
 	create(t, x.nodes[0].node.Load(), "s", nil)
@@ -54,7 +54,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		t.Errorf("a node with objects: %v", err)
 	}
 	full.config.Join = nil
-	full.start() // it has lost nothing
+	full.start() // The node still has its data.
 	if full.node.Load().Blank() {
 		t.Error("the node that could not join has nothing any more")
 	}
@@ -70,7 +70,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		t.Errorf("the node is %+v, the cluster is %s", got, want)
 	}
 
-	// A member goes on, whoever answers.
+	// An existing member starts even if the other nodes are down.
 	x.nodes[0].stop(true)
 	blank.stop(true)
 	blank.start()
@@ -78,7 +78,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 	x.leader()
 }
 
-// The same line starts all nodes, two of which had run alone.
+// All nodes start with the same options, and two of them have previously run standalone.
 func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 	x := newTeam(t, Config{})
 	var addresses []string
@@ -103,8 +103,8 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 	x.voters(3)
 }
 
-// A node that has something waits for those that it was told to join: they may have a cluster. If
-// they have none, they join it.
+// A node with data waits for the nodes in its join list, because they may have a cluster. If they have none, they
+// join its cluster.
 func TestRanAloneWaitsForOthers(t *testing.T) {
 	x := newTeam(t, Config{})
 	full, other := x.ranAlone(true), x.add()
@@ -131,7 +131,7 @@ func TestRanAloneWaitsForOthers(t *testing.T) {
 	}
 }
 
-// What is left of a cluster goes on alone, also after a recovery, with its old list of others.
+// The last member of a cluster starts alone, even after a recovery and with its old join list.
 func TestLastMemberGoesOnAlone(t *testing.T) {
 	x := newTeam(t, Config{}).start(2)
 	create(t, x.leader().node.Load(), "s", nil)
@@ -147,7 +147,7 @@ func TestLastMemberGoesOnAlone(t *testing.T) {
 	}
 	left.start()
 
-	// It was told to join, and the others have begun anew.
+	// The node still has its join list, but the other node has started a new cluster.
 	gone.config.DataDir += "-new"
 	gone.start()
 	left.stop(true)
@@ -168,7 +168,7 @@ func recoverFolder(t *testing.T, path string) {
 	}
 }
 
-// A copied folder has the identity of the original.
+// A copied data directory has the original's identity, so it must not start while the original runs.
 func TestCopyDoesNotStartBesideTheOriginal(t *testing.T) {
 	x := newTeam(t, Config{})
 	original, second := x.ranAlone(true), x.add()
@@ -180,7 +180,7 @@ func TestCopyDoesNotStartBesideTheOriginal(t *testing.T) {
 	if err := second.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "copy") {
 		t.Errorf("a copy beside its original: %v", err)
 	}
-	// The same node under another name is no copy.
+	// An alias of the node's own address is not mistaken for a copy.
 	original.stop(true)
 	original.config.Join = []string{strings.Replace(original.addr, "127.0.0.1", "localhost", 1)}
 	original.start()

@@ -9,8 +9,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A transaction of more changes than one log entry has is made real as a whole, and is there
-// after a restart.
+// A transaction with more changes than fit in one log entry is applied atomically and survives a restart.
 func TestLargeTransactionsGoInPieces(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, Config{DataDir: dir, maxChunkWrites: 10})
@@ -34,7 +33,7 @@ func TestLargeTransactionsGoInPieces(t *testing.T) {
 	if got := count(n); got != 95 {
 		t.Errorf("%d sequences", got)
 	}
-	// One that is refused changes nothing.
+	// A rejected transaction changes nothing.
 	if r, err := n.Propose(t.Context(), c); err != nil || r.Err == nil {
 		t.Errorf("%v, %v", err, r)
 	}
@@ -46,7 +45,7 @@ func TestLargeTransactionsGoInPieces(t *testing.T) {
 	}
 }
 
-// TestLongDefinitionsGoInPieces checks that a transaction with few but long objects is split, too.
+// TestLongDefinitionsGoInChunks checks that a transaction with few but large objects is also split.
 func TestLongDefinitionsGoInPieces(t *testing.T) {
 	const comments = 5
 	n := open(t, Config{Ephemeral: true})

@@ -18,25 +18,24 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// impatient nodes make short tests.
+// fastTiming uses short timeouts to keep tests short.
 var impatient = Timing{Election: 250 * time.Millisecond, Commit: 5 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
 
-// patient nodes have a leader as long as their process gets any time at all. Tests that count
-// every value need them: on a busy machine an impatient leader is deposed, and what it had
-// reserved is skipped, as it must be.
+// stableTiming uses timeouts long enough that the leader survives CPU starvation. Tests that check for gaps need
+// it, because with fastTiming a busy machine can depose the leader, which skips its reserved values.
 var patient = Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
 
-// team is several nodes in this process, talking over loopback.
+// testCluster is a cluster of nodes in this process, connected over loopback.
 type team struct {
 	t     *testing.T
 	cuts  cuts
 	nodes []*teammate
-	late  time.Duration // answers to backends come as late as that
-	// Defaults of the nodes' configuration.
+	late  time.Duration // Maximum random delay of replies to forwarded requests.
+	// config is the default configuration of the nodes.
 	config Config
 }
 
-// teammate is one node, running or not.
+// testNode is one node of a testCluster. It may be running or stopped.
 type teammate struct {
 	team     *team
 	name     string
@@ -44,12 +43,12 @@ type teammate struct {
 	addr     string
 	identity atomic.Pointer[peer.Identity]
 	port     *peer.Transport
-	node     atomic.Pointer[Node] // nil: not running
+	node     atomic.Pointer[Node] // Nil while the node is stopped.
 	disk     slowDisk
-	backend  *forward.Backend // for sessions, see cachers
+	backend  *forward.Backend // The backend for sessions; see cachers.
 }
 
-// slowDisk is a store whose writes can be held up, and raft's main loop with them.
+// slowDisk is a log store whose writes can be blocked, which also blocks raft's main loop.
 type slowDisk struct {
 	bolt
 	hold atomic.Pointer[chan struct{}]
@@ -69,7 +68,7 @@ func newTeam(t *testing.T, c Config) *team {
 	return &team{t: t, config: c}
 }
 
-// start begins a cluster of size nodes, the second and third joining the first.
+// start starts a cluster of size nodes, in which all later nodes join the first.
 func (x *team) start(size int) *team {
 	x.t.Helper()
 	for i := range size {
@@ -83,7 +82,7 @@ func (x *team) start(size int) *team {
 	return x
 }
 
-// add makes a node that is not started yet.
+// add creates a node without starting it.
 func (x *team) add() *teammate {
 	m := &teammate{team: x, name: string(rune('A' + len(x.nodes))), config: x.config}
 	m.config.NodeID = m.name
@@ -127,7 +126,7 @@ func (m *teammate) start() {
 	m.team.t.Cleanup(func() { m.stop(true) })
 }
 
-// stop ends a node, cleanly or as a crash does.
+// stop shuts a node down cleanly, or simulates a crash.
 func (m *teammate) stop(clean bool) {
 	n := m.node.Swap(nil)
 	if n == nil {
@@ -153,7 +152,7 @@ func (x *team) running() (list []*Node) {
 	return list
 }
 
-// leader waits for a node that serves, other than those.
+// leader waits for a serving leader that is not one of the given nodes.
 func (x *team) leader(but ...*teammate) *teammate {
 	x.t.Helper()
 	var found *teammate
@@ -169,8 +168,8 @@ func (x *team) leader(but ...*teammate) *teammate {
 	return found
 }
 
-// handOver has the leader hand over, and returns who did. raft gives a transfer up
-// after an election timeout, which passes quickly on a busy machine.
+// handOver transfers leadership and returns the previous leader. It retries, because a transfer can time out on a
+// busy machine.
 func (x *team) handOver() (from *teammate) {
 	x.t.Helper()
 	eventually(x.t, "a transfer", func() bool {
@@ -199,13 +198,13 @@ func (x *team) voters(want int) {
 	})
 }
 
-// draw is one nextval that gave a value.
+// allocation is one successful nextval call.
 type draw struct {
 	begun, ended time.Duration
 	value        int64
 }
 
-// draws is what clients saw.
+// allocations is the history of values that clients received.
 type draws struct {
 	mu    sync.Mutex
 	start time.Time
@@ -219,8 +218,8 @@ func (d *draws) add(begun time.Duration, value int64) {
 	d.mu.Unlock()
 }
 
-// violation is the first value that came twice, or smaller than one that was
-// returned before it was asked for; "" if there is none.
+// violation describes the first value that is a duplicate, or that is smaller than a value returned before it was
+// requested. It returns "" if there is none.
 func (d *draws) violation() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -247,7 +246,7 @@ func (d *draws) violation() string {
 	return ""
 }
 
-// longestGap is the longest time without a value.
+// longestGap returns the longest interval in which no value was returned.
 func (d *draws) longestGap() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -263,12 +262,12 @@ func (d *draws) longestGap() time.Duration {
 	return gap
 }
 
-// clients draw from a sequence, each from whatever node serves, until stop is called.
+// clients starts count clients that call nextval on whichever node is serving, until stop is called.
 func (x *team) clients(count int, id engine.SequenceID, d *draws) (stop func()) {
 	return drawFrom(x.running, count, id, d)
 }
 
-// drawUntilTheEnd is clients that draw from nodes also while those are stopped.
+// allocateDuringShutdown is like clients, but keeps using the given nodes while they shut down.
 func (x *team) drawUntilTheEnd(nodes []*Node, id engine.SequenceID, d *draws) (stop func()) {
 	return drawFrom(func() []*Node { return nodes }, 4, id, d)
 }
@@ -292,7 +291,7 @@ func drawFrom(nodes func() []*Node, count int, id engine.SequenceID, d *draws) (
 	return func() { cancel(); wg.Wait() }
 }
 
-// from draws one value from a node.
+// from allocates one value on node n, and reports whether it succeeded.
 func (d *draws) from(ctx context.Context, n *Node, id engine.SequenceID, owner uint64) bool {
 	s := n.Sequence(id)
 	if s == nil {

@@ -13,14 +13,14 @@ import (
 	"seqd/engine/sequence"
 )
 
-// sink is a raft.SnapshotSink in memory.
+// sink is an in-memory raft.SnapshotSink.
 type sink struct{ bytes.Buffer }
 
 func (*sink) ID() string    { return "test" }
 func (*sink) Close() error  { return nil }
 func (*sink) Cancel() error { return nil }
 
-// content is the whole replicated state of a node.
+// content returns a node's entire replicated state, encoded as a snapshot.
 func content(t testing.TB, n *Node) []byte {
 	t.Helper()
 	s, err := n.fsm.Snapshot()
@@ -34,8 +34,8 @@ func content(t testing.TB, n *Node) []byte {
 	return out.Bytes()
 }
 
-// usedFolder is the data folder of a node with a snapshot, a log behind it, free
-// pages and several levels of pages.
+// usedDataDir creates a data directory that has a snapshot and later log entries, in a bolt file with free pages
+// and a multi-level tree.
 func usedFolder(t testing.TB) (dir string, want []byte) {
 	t.Helper()
 	dir = t.TempDir()
@@ -59,7 +59,7 @@ func usedFolder(t testing.TB) (dir string, want []byte) {
 	return dir, want
 }
 
-// copyFolder returns a copy.
+// copyDataDir copies a data directory and returns the path of the copy.
 func copyFolder(t testing.TB, dir string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
@@ -69,8 +69,8 @@ func copyFolder(t testing.TB, dir string) string {
 	return to
 }
 
-// refusedOrWhole opens a folder with damage in it: that may go unnoticed only
-// where it means nothing.
+// rejectedOrIntact opens a damaged data directory. It must either be rejected and left unchanged, or open with the
+// correct state.
 func refusedOrWhole(t *testing.T, dir string, want []byte, what string) (refused bool) {
 	t.Helper()
 	before := fingerprint(t, dir)
@@ -117,7 +117,7 @@ func TestDamagedLogFile(t *testing.T) {
 	for i := range runs {
 		c := copyFolder(t, dir)
 		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)
-		if i < 160 { // the meta pages, bit by bit
+		if i < 160 { // Cover every byte of both meta pages.
 			at = int64(i%80) + int64(i/80)*4096
 		}
 		flip(t, filepath.Join(c, logFile), at, mask)
@@ -172,7 +172,7 @@ func TestDamagedSnapshot(t *testing.T) {
 }
 
 func TestMetaPageOfTheNewestWrite(t *testing.T) {
-	// bolt alone would take the older meta page and so forget the last entry.
+	// On its own, bolt would fall back to the older meta page and lose the last entry.
 	dir, _ := usedFolder(t)
 	for page := range int64(2) {
 		c := copyFolder(t, dir)
@@ -193,12 +193,12 @@ func FuzzCheckBolt(f *testing.F) {
 		copy(c[int(at)%len(c):], damage)
 		path := filepath.Join(t.TempDir(), logFile)
 		put(t, path, string(c))
-		_ = checkBolt(path, checkRecord) // must end, whatever it says
+		_ = checkBolt(path, checkRecord) // Any result is fine, as long as it terminates.
 	})
 }
 
-// A page whose count of elements is wrong has lost the log's newest entries, if it is the
-// last one, and looks well otherwise.
+// If the last page has a wrong element count, the newest log entries are lost although the file looks valid. That
+// must be detected.
 func TestPagesThatLostElements(t *testing.T) {
 	dir, want := usedFolder(t)
 	file := filepath.Join(dir, logFile)

@@ -13,7 +13,7 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// To throw a node away is the advice for damage, and for nothing else.
+// Errors advise replacing the node only if its data is corrupt.
 func TestAdvice(t *testing.T) {
 	for _, x := range []struct {
 		err    error

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// fingerprint is all names and contents below a folder.
+// fingerprint returns a hash of all file names and contents under dir.
 func fingerprint(t testing.TB, dir string) string {
 	t.Helper()
 	sum := sha256.New()
@@ -22,7 +22,7 @@ func fingerprint(t testing.TB, dir string) string {
 			return err
 		}
 		b, err := os.ReadFile(path)
-		if filepath.Base(path) != lockFile { // holds the last process's ID
+		if filepath.Base(path) != lockFile { // The lock file contains the PID of the last process.
 			fmt.Fprintf(sum, "%s %d\n%s\n", path, len(b), b)
 		}
 		return err
@@ -33,7 +33,7 @@ func fingerprint(t testing.TB, dir string) string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
-// wantRefusal opens a folder that must be refused, and left as it was.
+// wantRefusal checks that opening a data directory fails with the given message and leaves it unchanged.
 func wantRefusal(t testing.TB, c Config, message string) {
 	t.Helper()
 	before := fingerprint(t, c.DataDir)
@@ -64,7 +64,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(Open(t.Context(), c)), c.DataDir) {
 		t.Error("the folder is not named")
 	}
-	create(t, n, "s", nil) // the first one goes on
+	create(t, n, "s", nil) // The first node keeps working.
 	closeNode(t, n)
 	open(t, c)
 }
@@ -73,7 +73,7 @@ func TestForeignFolders(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		files   map[string]string
-		message string // "": accepted
+		message string // Expected error text; empty if the directory is accepted.
 	}{
 		{"empty", nil, ""},
 		{"file system root", map[string]string{"lost+found": ""}, ""},
@@ -99,7 +99,7 @@ func TestForeignFolders(t *testing.T) {
 				create(t, n, "s", nil)
 				return
 			}
-			// The lock file is all that may be added, to a folder of seqd's only.
+			// Open may add only the lock file, and only to a directory that seqd created.
 			if _, ours := tt.files[identityFile]; ours {
 				put(t, filepath.Join(c.DataDir, lockFile), "")
 			}
@@ -127,14 +127,14 @@ func TestFolderIsMade(t *testing.T) {
 	}
 }
 
-// TestFolderIsPrivate: whoever has made the data folder, and however open, other users
-// read nothing of what is in it.
+// TestDataDirIsPrivate checks that other users cannot read the files in the data directory, even if the directory
+// itself was created world-readable.
 func TestFolderIsPrivate(t *testing.T) {
 	dir := t.TempDir()
 	if err := errors.Join(os.Chmod(dir, 0o755), os.Mkdir(filepath.Join(dir, "lost+found"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // new, and with the open folder that earlier releases made
+	for range 2 { // First a new snapshots directory, then a world-readable one as older releases created.
 		n := open(t, Config{DataDir: dir})
 		if err := errors.Join(n.Admin().Snapshot(t.Context()), n.Close(t.Context())); err != nil {
 			t.Fatal(err)

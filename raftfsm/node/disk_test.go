@@ -58,7 +58,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	t.Fatal("never came about: " + what)
 }
 
-// faultyNode is a node on a faulty disk with a sequence that has values in stock.
+// faultyNode opens a node on a faulty store, with a sequence that has reserved values.
 func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 	t.Helper()
 	f := &faulty{}
@@ -76,10 +76,10 @@ func TestDiskFull(t *testing.T) {
 	s, other := n.Sequence(id), n.Sequence(create(t, n, "other", nil))
 	f.broken(fmt.Errorf("write raft.db: %w", syscall.ENOSPC))
 
-	// Under way when the disk fills up: a setval's end is unknown, a nextval's is not.
+	// A setval in flight when the disk fills up has an unknown outcome.
 	_, err := other.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
-	// After that nothing is begun.
+	// Later requests are rejected before they start.
 	_, _, err = other.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	_, err = other.SetVal(t.Context(), me, sequence.State{LastValue: 200, IsCalled: true})
@@ -87,7 +87,7 @@ func TestDiskFull(t *testing.T) {
 	if !n.Status().DiskFull || n.Status().Leader != n.identity.Node {
 		t.Errorf("status %+v", n.Status())
 	}
-	for want := range int64(32) { // what is reserved keeps coming
+	for want := range int64(32) { // Reserved values are still served.
 		if got := next(t, s); got != want+2 {
 			t.Fatalf("value %d, want %d", got, want+2)
 		}
@@ -108,7 +108,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// bolt puts some of the system's errors into its own as text.
+// A full disk is recognized even when bolt formats the system error into a string.
 func TestDiskFullWhileReserving(t *testing.T) {
 	for _, full := range []error{syscall.ENOSPC, fmt.Errorf("file resize error: %s", &os.PathError{Op: "truncate", Path: "raft.db", Err: syscall.ENOSPC}),
 		fmt.Errorf("file sync error: %s", syscall.EDQUOT)} {
@@ -276,13 +276,13 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 	closeNode(t, n)
 }
 
-// unsettable is a bolt store that has no room for variables.
+// unsettable is a bolt store whose Set fails with ENOSPC.
 type unsettable struct{ bolt }
 
 func (unsettable) Set([]byte, []byte) error { return syscall.ENOSPC }
 
-// TestVoteOnFullDiskAtTheStop: raft panics if a term or vote can't be saved. A node
-// that is being closed pretends that it was, and falls silent before.
+// TestVoteOnFullDiskAtShutdown checks that a closing node disconnects and then hides a failure to persist its term
+// or vote, which would make raft panic.
 func TestVoteOnFullDiskAtTheStop(t *testing.T) {
 	stalled := make(chan error, 2)
 	s := newLogStore(unsettable{}, func(err error) { stalled <- err }, func(err error) { t.Error("fatal:", err) })
@@ -299,13 +299,13 @@ func TestVoteOnFullDiskAtTheStop(t *testing.T) {
 	}
 }
 
-// unwritable is a bolt store that takes no entries, after a failure of the disk.
+// unwritable is a bolt store whose StoreLogs fails with an I/O error.
 type unwritable struct{ bolt }
 
 func (unwritable) StoreLogs([]*raft.Log) error { return syscall.EIO }
 
-// TestNothingArrivesAfterAFailedAppend: raft has cut its log by then, but believes that it has
-// the entries which were to follow. It panics when it hears that they are committed.
+// TestNothingArrivesAfterAFailedAppend checks that raft receives no requests after a failed append. It has already
+// truncated its log but assumes that the new entries exist, so it would panic on learning that they are committed.
 func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
 	w := wrapTransport(newLoopback("a"), nil, nil)
 	var failed error
@@ -313,7 +313,7 @@ func TestNothingArrivesAfterAFailedAppend(t *testing.T) {
 	s.disconnect = func() { _ = w.Close() }
 	waiting := make(chan struct{})
 	go func() {
-		w.deliver(raft.RPC{}) // while raft appends
+		w.deliver(raft.RPC{}) // This request arrives during the append.
 		close(waiting)
 	}()
 	if err := s.StoreLog(&raft.Log{Index: 7}); !errors.Is(err, syscall.EIO) || failed == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestEventsAreToldOnce: what raft says all the time is one line at its beginning and
-// one at its end.
+// TestEventsAreLoggedOnce checks that a condition that raft reports continually is logged once when it starts and
+// once when it ends.
 func TestEventsAreToldOnce(t *testing.T) {
 	var out notes
 	e := newEvents(out.logger(), "A")

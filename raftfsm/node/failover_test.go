@@ -45,8 +45,8 @@ func TestLeadersDie(t *testing.T) {
 	t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, impatient.Election, impatient.Lease)
 }
 
-// TestTransferLosesNothing: values are given out without a gap while the leadership
-// goes around, by command and because leaders are stopped.
+// TestTransferLosesNothing checks that no values are skipped when leadership moves, either on request or because
+// the leader shuts down.
 func TestTransferLosesNothing(t *testing.T) {
 	x := newTeam(t, Config{PrelogMax: 5000, Timing: patient}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
@@ -92,7 +92,7 @@ func TestTransferToANamedNode(t *testing.T) {
 		if to == old {
 			continue
 		}
-		// Asked of a follower, as an administrator may.
+		// An administrator may send the request to a follower.
 		if err := to.port.Admin(to.addr).Transfer(t.Context(), to.name); err != nil {
 			t.Fatal(err)
 		}
@@ -106,8 +106,8 @@ func TestTransferToANamedNode(t *testing.T) {
 	x.leader()
 }
 
-// pausedLeader holds up a leader's raft and cuts it off, while what serves its
-// sessions goes on; the others elect another one. It returns what was drawn.
+// pausedLeader blocks a leader's Raft loop and partitions it while it keeps serving sessions, so the other nodes
+// elect a new leader. It returns the allocated values.
 func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 	t.Helper()
 	x := newTeam(t, Config{PrelogMax: 1 << 20, Timing: timing, Seams: seams.Node{Mistakes: f}}).start(3)
@@ -115,7 +115,7 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 	n := old.node.Load()
 	id := create(t, n, "s", nil)
 	s := n.Sequence(id)
-	for range 20_000 { // so that much is reserved
+	for range 20_000 { // Grow the reservation.
 		next(t, s)
 	}
 	held := make(chan struct{})
@@ -126,7 +126,7 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	setval := make(chan error, 1)
-	go func() { // raft's main loop waits for the disk now
+	go func() { // This blocks raft's main loop on the disk.
 		_, err := n.Propose(context.Background(), &engine.SetVal{ID: engine.SequenceID{Database: 5, Sequence: 1}})
 		setval <- err
 	}()
@@ -169,14 +169,14 @@ func TestPausedLeaderHandsOutNothing(t *testing.T) {
 	}
 }
 
-// TestPausedLeaderIsNoticed is the counter-check: without the lease the same test
-// finds values out of order, and so it does if nobody waits for it.
+// TestPausedLeaderIsNoticed validates the scenario of pausedLeader: values must be out of order if there is no
+// leader lease, or if the new leader does not wait for it.
 func TestPausedLeaderIsNoticed(t *testing.T) {
 	if v := pausedLeader(t, impatient, seams.Mistakes{NoLease: true}).violation(); v == "" {
 		t.Error("without a lease nothing was out of order: the test tests nothing")
 	}
 	long := impatient
-	long.Lease = 5 * time.Second // elections are quicker
+	long.Lease = 5 * time.Second // Make the lease outlast an election.
 	if v := pausedLeader(t, long, seams.Mistakes{NoWait: true}).violation(); v == "" {
 		t.Error("although nobody waited for the lease nothing was out of order: the test tests nothing")
 	}
@@ -198,7 +198,7 @@ func TestAllStopAndStartAgain(t *testing.T) {
 		}
 		last.stop(clean)
 		for _, m := range x.nodes {
-			m.config.Join = nil // a restart needs no options
+			m.config.Join = nil // A restart needs no join list.
 			m.start()
 		}
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
@@ -215,8 +215,8 @@ func TestAllStopAndStartAgain(t *testing.T) {
 	}
 }
 
-// TestJoinFromSnapshot: what a new node lacks has left the log already. It asks a
-// follower, and becomes a voter.
+// TestJoinFromSnapshot checks that a new node can join through a follower and become a voter after the log has been
+// compacted.
 func TestJoinFromSnapshot(t *testing.T) {
 	x := newTeam(t, Config{Timing: patient, TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(2)
 	leader := x.leader()
@@ -249,7 +249,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 	if members := joined.fsm.Members(); len(members) != 3 || members[2].Address != late.addr {
 		t.Errorf("members %+v", members)
 	}
-	// The new node leads, and still knows which requests were executed.
+	// As leader, the new node still knows which requests have been executed.
 	if err := n.Admin().Transfer(t.Context(), late.name); err != nil {
 		t.Fatal(err)
 	}
@@ -301,11 +301,11 @@ func TestRemove(t *testing.T) {
 	s := n.Sequence(create(t, n, "s", nil))
 	others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *teammate) bool { return m == leader })
 	others[0].stop(false)
-	if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // asked of a follower
+	if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // Send the request to a follower.
 		t.Fatal(err)
 	}
 	x.voters(2)
-	late := x.add() // another takes its place
+	late := x.add() // A new node replaces the removed one.
 	late.config.Join = []string{others[1].addr}
 	late.start()
 	x.voters(3)
@@ -330,7 +330,7 @@ func TestRemove(t *testing.T) {
 	if err := n.Admin().Remove(t.Context(), "nobody"); err == nil {
 		t.Error("nobody was removed")
 	}
-	// With a second voter it needs a lease, and has it.
+	// With a second voter, the leader must hold a lease again.
 	again := x.add()
 	again.config.Join = []string{leader.addr}
 	again.start()
@@ -340,7 +340,7 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestRemovedNodesEnd: a node that is removed while it runs finds out, also the leader.
+// TestRemovedNodesExit checks that a running node detects its own removal, whether it is a follower or the leader.
 func TestRemovedNodesEnd(t *testing.T) {
 	x := newTeam(t, Config{})
 	ended := make(chan string, 6)
@@ -380,7 +380,7 @@ func TestRemovedNodesEnd(t *testing.T) {
 	x.voters(1)
 }
 
-// TestStuckDisk: a leader whose disk hangs doesn't keep the others from electing one.
+// TestStuckDisk checks that a leader whose disk hangs does not prevent the election of a new leader.
 func TestStuckDisk(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	old := x.leader()
@@ -389,7 +389,7 @@ func TestStuckDisk(t *testing.T) {
 	held := make(chan struct{})
 	old.disk.hold.Store(&held)
 	release := sync.OnceFunc(func() { old.disk.hold.Store(nil); close(held) })
-	t.Cleanup(release) // a failed test must end, too
+	t.Cleanup(release) // Unblock the disk even if the test fails.
 	hung := make(chan error, 1)
 	go func() {
 		_, _, err := n.Sequence(id).Next(context.Background(), me)

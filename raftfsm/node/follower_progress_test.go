@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestWhatANodeKnows: a message is spared only where a node that is far away has answered
-// lately, has all entries, and knows that they are committed.
+// TestRedundantRequests checks that a request is skipped only if the follower is distant, has responded recently,
+// has all entries, and knows that they are committed.
 func TestWhatANodeKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r followerProgress

@@ -12,18 +12,17 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// TestFormatOfALoneNode: what it starts with is what it knows.
+// TestFormatOfALoneNode checks that a standalone node starts with the newest format that it supports.
 func TestFormatOfALoneNode(t *testing.T) {
 	if f := open(t, Config{Ephemeral: true}).fsm.Format(); f != codec.EntryVersion {
 		t.Errorf("format %d", f)
 	}
 }
 
-// TestRollingUpgrade: nodes that say they know format 1 only are replaced one after
-// the other. Nobody is asked to understand what it can't, and the last one brings
-// the new format.
+// TestRollingUpgrade upgrades nodes that support only format 1, one at a time. Commands of the new format are
+// rejected until the last node has been upgraded.
 func TestRollingUpgrade(t *testing.T) {
-	const later = 2 // the first that knows how to skip
+	const later = 2 // The first format that supports skipping.
 	x := newTeam(t, Config{version: 1}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	skip := func() error {
@@ -58,7 +57,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if after := next(t, x.leader().node.Load().Sequence(id)); after < before+100 {
 		t.Errorf("value %d after %d and a hundred skipped", after, before)
 	}
-	// From now on nobody may come who does not know it.
+	// A node that does not support the new format can no longer join.
 	old := x.add()
 	old.config.version = 1
 	old.identity.Store(&peer.Identity{NodeID: old.name})
@@ -86,7 +85,8 @@ func TestDefaultSkipExhaustsNoSequence(t *testing.T) {
 	}
 }
 
-// TestSkipTellsOfSequencesAtTheirLimit: they give no value from then on.
+// TestSkipReportsExhaustedSequences checks that Skip lists the sequences that it exhausts, and that nextval then
+// fails on them.
 func TestSkipTellsOfSequencesAtTheirLimit(t *testing.T) {
 	n := open(t, Config{Ephemeral: true})
 	create(t, n, "large", nil)

@@ -22,11 +22,11 @@ import (
 	"seqd/raftfsm"
 )
 
-// camera is a bolt store that has the folder copied behind every write: what a crash at
-// that instant would leave. Snapshots are written and deleted meanwhile.
+// imagingStore is a bolt store that calls a hook after every write to copy the data directory. Each copy is a crash
+// image: the files that a crash at that instant would leave. Snapshots are written and deleted concurrently.
 type camera struct {
 	bolt
-	mu   sync.Mutex // no write while a copy is made
+	mu   sync.Mutex // Blocks writes while a copy is made.
 	shot func()
 }
 
@@ -46,14 +46,14 @@ func (c *camera) DeleteRange(first, last uint64) error {
 }
 func (c *camera) Set(k, v []byte) error { return c.after(func() error { return c.bolt.Set(k, v) }) }
 
-// album has the images of all nodes, and what the cluster agreed to.
+// crashImages holds the crash images of all nodes, and the log entries that the cluster committed.
 type album struct {
 	t       *testing.T
 	dir     string
 	mu      sync.Mutex
 	applied map[uint64]*raft.Log
 	images  []string
-	every   int // write
+	every   int // Number of writes between two images.
 	writes  int
 }
 
@@ -66,8 +66,8 @@ func (a *album) applying(l *raft.Log) {
 	a.applied[l.Index] = l
 }
 
-// shoot copies a folder. Files that vanish meanwhile are missing in the copy, as after a
-// crash in the middle of a deletion.
+// capture copies a data directory. Files that are deleted during the copy are missing from it, as after a crash in
+// the middle of a deletion.
 func (a *album) shoot(node, folder string) {
 	a.mu.Lock()
 	a.writes++
@@ -97,7 +97,7 @@ func (a *album) shoot(node, folder string) {
 		a.t.Error(err)
 	}
 	if _, err := os.Stat(filepath.Join(to, identityFile)); err != nil {
-		_ = os.RemoveAll(to) // nothing in it counts yet
+		_ = os.RemoveAll(to) // The directory is not initialized yet.
 		return
 	}
 	a.mu.Lock()
@@ -105,7 +105,7 @@ func (a *album) shoot(node, folder string) {
 	a.mu.Unlock()
 }
 
-// take puts a camera into a node that is not started yet.
+// attach installs an imagingStore in a node that has not been started yet.
 func (a *album) take(m *teammate) *teammate {
 	m.config.Seams.Applying = a.applying
 	m.config.wrapBolt = func(b bolt) bolt {
@@ -115,7 +115,7 @@ func (a *album) take(m *teammate) *teammate {
 	return m
 }
 
-// states replays what was agreed to: the state behind each entry.
+// states replays the committed entries and returns the state after each, by index and term.
 func (a *album) states(cluster string) map[[2]uint64][]byte {
 	states := map[[2]uint64][]byte{}
 	f := raftfsm.New(cluster)
@@ -142,8 +142,8 @@ func stateOf(t testing.TB, f *raftfsm.FSM) []byte {
 	return out.Bytes()
 }
 
-// halve leaves of the oldest snapshot what a crash in the middle of its deletion leaves,
-// if there is a newer one, and begins another.
+// interruptSnapshots simulates a crash during snapshot maintenance. If there are at least two snapshots, it
+// partially deletes the oldest and leaves an unfinished new one.
 func halve(t *testing.T, dir string, rng *rand.Rand) {
 	t.Helper()
 	d := &dataDir{path: dir}
@@ -161,7 +161,7 @@ func halve(t *testing.T, dir string, rng *rand.Rand) {
 	}
 }
 
-// read is the state that a folder has, by what a recovery reads of it.
+// read returns the state of a data directory, as a recovery would read it.
 func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 	t.Helper()
 	s, err := OpenSurvivor(dir)
@@ -173,10 +173,10 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 	return stateOf(t, s.state), [2]uint64{h.Index, h.Term}, nil
 }
 
-// TestEveryImageOpens has a cluster with short logs live through all that makes raft's
-// folders unusual. Whatever a crash at any instant leaves opens, with the right state.
+// TestEveryImageOpens runs a cluster with short logs through the events that leave unusual states on disk. Every
+// crash image must open with the correct state.
 func TestEveryImageOpens(t *testing.T) {
-	// As many entries stay as a leader that is cut off can have logged for itself.
+	// Keep as many entries as a partitioned leader can have appended on its own.
 	x := newTeam(t, Config{TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
 	a := &album{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: 3}
 	for i := range 3 {
@@ -219,7 +219,8 @@ func TestEveryImageOpens(t *testing.T) {
 	a.judge(cluster)
 }
 
-// cutOff has a leader log entries that nobody agrees to, while the others go on without it.
+// cutOff partitions the leader and makes it append entries that are never committed, while the other nodes continue
+// without it.
 func (x *team) cutOff(id engine.SequenceID, entries int, goOn func(old *teammate)) {
 	x.t.Helper()
 	old := x.leader()
@@ -243,7 +244,7 @@ func (x *team) cutOff(id engine.SequenceID, entries int, goOn func(old *teammate
 	})
 }
 
-// judge opens all images.
+// check opens every image and verifies its state.
 func (a *album) judge(cluster string) {
 	t := a.t
 	states := a.states(cluster)
@@ -271,7 +272,7 @@ func (a *album) judge(cluster string) {
 		if b, _ := before.base(); before.first != 0 && before.first == b+1 {
 			gaps++
 		}
-		// Without a cluster port a member of several gets as far as to raft's start.
+		// Without a cluster port, a member of a multi-node cluster fails only after Raft has started.
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		n, err := Open(ctx, Config{DataDir: dir})
 		cancel()

@@ -12,8 +12,7 @@ import (
 	"seqd/engine/sequence"
 )
 
-// When a snapshot of entry 100, of term 5, was installed, the log goes if it does not go
-// on from there.
+// After a snapshot of entry 100 in term 5 is installed, the log is deleted unless it continues from that entry.
 func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 	for name, x := range map[string]struct {
 		log    []*raft.Log
@@ -43,8 +42,8 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// TestLogThatNobodyAgreedTo: a node that was cut off as the leader had logged entries 50 to last in
-// term 4. It gets the state of its cluster up to entry 100, of term 5, and then follows its leader.
+// TestUncommittedLog covers a partitioned leader that has appended uncommitted entries in term 4. It receives a
+// snapshot of entry 100 in term 5, and must then follow the new leader.
 func TestLogThatNobodyAgreedTo(t *testing.T) {
 	for _, last := range []uint64{99, 100, 101, 120} {
 		snapshots, logs, stable := raft.NewInmemSnapshotStore(), raft.NewInmemStore(), raft.NewInmemStore()
@@ -76,7 +75,7 @@ func TestLogThatNobodyAgreedTo(t *testing.T) {
 			must(t, leader.AppendEntries("near", "near", &a, &answer))
 			return answer.Success
 		}
-		// The second message is the first one anew, as if its answer had been lost.
+		// The second request repeats the first, as if its response had been lost.
 		if !installed.Success || !send(101, 102) || !send(101, 103) {
 			t.Errorf("its log ended at %d: it does not follow", last)
 		}
@@ -87,7 +86,7 @@ func TestLogThatNobodyAgreedTo(t *testing.T) {
 	}
 }
 
-// TestLeaderThatWentOnAlone: the node of TestLogThatNobodyAgreedTo in its cluster.
+// TestLeaderThatWentOnAlone runs the scenario of TestUncommittedLog in a real cluster.
 func TestLeaderThatWentOnAlone(t *testing.T) {
 	x := newTeam(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)

@@ -23,7 +23,7 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// TestKills draws from several sequences and kills the node, again and again.
+// TestKills repeatedly allocates from several sequences and crashes the node.
 func TestKills(t *testing.T) {
 	rounds := 15
 	if testing.Short() {
@@ -40,7 +40,7 @@ func TestKills(t *testing.T) {
 	for i := range seen {
 		seen[i] = map[int64]bool{}
 	}
-	began := make([]int64, len(ids)) // where the round began: what a crash before that lost is not lost again
+	began := make([]int64, len(ids)) // Position at the start of the round, so that earlier gaps are not counted again.
 	for round := range rounds {
 		var mu sync.Mutex
 		var wg sync.WaitGroup
@@ -87,7 +87,7 @@ func TestKills(t *testing.T) {
 	}
 }
 
-// TestCompaction: the log is cut under load, and what was cut is in the snapshot.
+// TestCompaction checks that the log is compacted under load, and that the snapshot contains the removed entries.
 func TestCompaction(t *testing.T) {
 	c := Config{DataDir: t.TempDir(), SnapshotThreshold: 100, SnapshotInterval: 10 * time.Millisecond, TrailingLogs: 50}
 	n := open(t, c)
@@ -126,7 +126,7 @@ func TestCheckpoint(t *testing.T) {
 		s := n.Sequence(create(t, n, "s", nil))
 		next(t, s)
 		next(t, s)
-		for range 2 { // the second time there may be nothing new
+		for range 2 { // The second checkpoint may have nothing new to write.
 			if err := n.Checkpoint(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -139,7 +139,7 @@ func TestCheckpoint(t *testing.T) {
 	}
 }
 
-// TestGroupCommit: many sequences that become due at once share log entries.
+// TestGroupCommit checks that sequences that need a reservation at the same time share log entries.
 func TestGroupCommit(t *testing.T) {
 	n := open(t, Config{DataDir: t.TempDir()})
 	var sequences []*allocator.Sequence
@@ -208,7 +208,7 @@ func TestOIDsAreNew(t *testing.T) {
 type stuck struct {
 	bolt
 	mu      sync.Mutex
-	entered chan struct{} // told of every write that begins
+	entered chan struct{} // Signaled when a write starts.
 }
 
 func (s *stuck) StoreLogs(l []*raft.Log) error {
@@ -221,14 +221,14 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 	return s.bolt.StoreLogs(l)
 }
 
-// TestCommitIsNotCancelled: as in PostgreSQL, what is being committed is waited for.
+// TestCommitIsNotCancelled checks that a commit in progress ignores cancellation, as in PostgreSQL.
 func TestCommitIsNotCancelled(t *testing.T) {
 	s := &stuck{entered: make(chan struct{}, 1)}
 	n := open(t, Config{DataDir: t.TempDir(), wrapBolt: func(b bolt) bolt { s.bolt = b; return s }})
 	id := create(t, n, "s", nil)
 	s.mu.Lock()
 	select {
-	case <-s.entered: // that was CREATE
+	case <-s.entered: // Discard the signal from CREATE.
 	default:
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -253,7 +253,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 	}
 }
 
-// TestNothingHangsAtTheEnd: whoever waits when raft goes away is told.
+// TestNothingHangsAtShutdown checks that all pending requests fail when Raft shuts down.
 func TestNothingHangsAtTheEnd(t *testing.T) {
 	s := &stuck{}
 	n := open(t, Config{DataDir: t.TempDir(), wrapBolt: func(b bolt) bolt { s.bolt = b; return s }})
@@ -272,7 +272,7 @@ func TestNothingHangsAtTheEnd(t *testing.T) {
 		}()
 	}
 	time.Sleep(20 * time.Millisecond)
-	n.signalDown() // what shutdown does once raft is told
+	n.signalDown() // shutdown does this after it stops Raft.
 	for range 20 {
 		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)
@@ -293,7 +293,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// ours are the goroutines that run code of this module or of raft, by their IDs.
+// ours returns the stacks of the goroutines that run code of raftfsm, raft or bolt, by goroutine ID.
 func ours() map[string]string {
 	list := map[string]string{}
 	buf := make([]byte, 1<<20)
@@ -308,13 +308,13 @@ func ours() map[string]string {
 }
 
 func TestCloseLeavesNothingBehind(t *testing.T) {
-	earlier := ours() // connections of other tests' rafts, say
+	earlier := ours() // Goroutines left by other tests, such as their Raft connections.
 	for _, c := range []Config{{Ephemeral: true}, {DataDir: t.TempDir()}} {
 		n := open(t, c)
 		s := n.Sequence(create(t, n, "s", nil))
 		next(t, s)
 		closeNode(t, n)
-		closeNode(t, n) // twice is as good as once
+		closeNode(t, n) // Close is idempotent.
 		var left map[string]string
 		for range 100 {
 			left = ours()
@@ -342,14 +342,14 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// TestOpenGivesUp: a node that can't get ready does not hold its caller up.
+// TestOpenGivesUp checks that Open returns at its context's deadline if the node cannot become ready.
 func TestOpenGivesUp(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	closeNode(t, open(t, c))
 	f := &faulty{}
 	c.wrapBolt = func(b bolt) bolt { f.bolt = b; return f }
 	f.broken(os.ErrDeadlineExceeded)
-	c.Fatal = func(error) {} // and goes on all the same
+	c.Fatal = func(error) {} // Ignore the error instead of exiting.
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if n, err := Open(ctx, c); err == nil {
@@ -360,8 +360,8 @@ func TestOpenGivesUp(t *testing.T) {
 	open(t, c)
 }
 
-// backend is the shape that sessions ask for (server/session.Backend); the
-// adapter in between only turns *allocator.Sequence into an interface.
+// backend mirrors server/session.Backend, which sessions use. The adapter between them only converts
+// *allocator.Sequence to an interface.
 type backend interface {
 	Catalog() *engine.Catalog
 	Sequence(engine.SequenceID) *allocator.Sequence

@@ -90,7 +90,7 @@ func TestLogCache(t *testing.T) {
 	for _, step := range []struct {
 		name        string
 		do          func() error
-		first, last uint64 // the entries that are cached afterwards
+		first, last uint64 // The range of entries that is cached after the step.
 	}{
 		{"many entries", func() error { return store(1, 2000, 1) }, 2001 - logCacheEntries, 2000},
 		{"large entries", func() error { return store(2001, 2010, logCacheBytes/4) }, 2007, 2010},

@@ -14,10 +14,10 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// me is the session that the tests speak for.
+// me is the ID of the session on whose behalf the tests act.
 const me = 1
 
-// open starts a node that is closed at the end of the test unless it was before.
+// open starts a node and closes it when the test ends.
 func open(t testing.TB, c Config) *Node {
 	t.Helper()
 	n, err := Open(t.Context(), c)
@@ -35,7 +35,7 @@ func closeNode(t testing.TB, n *Node) {
 	}
 }
 
-// kill ends a node as a crash does: nothing is released.
+// kill simulates a crash: it stops the node without releasing its reservations or its lease.
 func kill(t testing.TB, n *Node) {
 	t.Helper()
 	n.closing.Do(func() {
@@ -101,7 +101,7 @@ func wantState(t testing.TB, s *allocator.Sequence, want sequence.State) {
 	}
 }
 
-// notes collects what a node logs.
+// logBuffer collects a node's log output.
 type notes struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -147,16 +147,16 @@ func TestNormalLife(t *testing.T) {
 	}
 	closeNode(t, n)
 
-	n = open(t, c) // a clean stop loses nothing
+	n = open(t, c) // A clean shutdown skips no values.
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 101, LogCount: 32, IsCalled: true})
 	if got := next(t, s); got != 102 {
 		t.Fatalf("value %d after a clean stop at 101", got)
 	}
-	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true}) // logged anew
+	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true}) // The restart forces a new reservation.
 	kill(t, n)
 
-	n = open(t, c) // a crash goes on behind what was reserved
+	n = open(t, c) // After a crash, the sequence resumes after the reservation.
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 134, IsCalled: true})
 	if got := next(t, s); got != 135 {

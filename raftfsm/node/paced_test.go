@@ -10,12 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A long snapshot leaves half of the time to others, a short one doesn't rest, and
-// what is written arrives.
+// Writing a large snapshot sleeps half of the time, writing a small one does not sleep, and all data is written.
 func TestSnapshotsArePaced(t *testing.T) {
 	for _, x := range []struct {
 		writes int
-		want   time.Duration // all in all
+		want   time.Duration // Total duration.
 	}{{5, 500 * time.Microsecond}, {10, time.Millisecond}, {1000, 199 * time.Millisecond}} {
 		synctest.Test(t, func(t *testing.T) {
 			var got, want bytes.Buffer
@@ -34,7 +33,7 @@ func TestSnapshotsArePaced(t *testing.T) {
 	}
 }
 
-// slowSink works for 100 µs at each write.
+// slowSink takes 100 µs per write.
 type slowSink struct {
 	raft.SnapshotSink
 	io.Writer

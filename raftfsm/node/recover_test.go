@@ -17,8 +17,8 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// survivor is the data folder of a node that has one sequence, and the last value
-// that was handed out.
+// survivor creates the data directory of a crashed node with one sequence. It also returns the sequence and its
+// last allocated value.
 func survivor(t *testing.T, c Config) (path string, id engine.SequenceID, last int64) {
 	t.Helper()
 	c.DataDir, c.NodeID = filepath.Join(t.TempDir(), "data"), "a"
@@ -73,7 +73,7 @@ func TestRecover(t *testing.T) {
 				t.Error("the node belongs to the old cluster")
 			}
 			closeNode(t, n)
-			// The old content is complete: put back, it is what it was.
+			// The old files that were moved aside still form a valid data directory.
 			again := openAt(t, filepath.Join(path, beforeRecovery(f.Cluster)))
 			if v := next(t, again.Sequence(id)); v <= last || v > last+1000 {
 				t.Errorf("the old content gives %d", v)
@@ -82,8 +82,8 @@ func TestRecover(t *testing.T) {
 	}
 }
 
-// TestRecoveryBrokenOff fails a recovery at each of its renames. Whatever is left is
-// either the old folder, or refused by a start and finished by the next attempt.
+// TestInterruptedRecovery fails a recovery at each of its renames. Afterward, either the old data directory is
+// unchanged, or the node refuses to start and another recovery completes the first.
 func TestRecoveryBrokenOff(t *testing.T) {
 	defer func() { rename = os.Rename }()
 	steps := uint64(1000)
@@ -110,7 +110,7 @@ func TestRecoveryBrokenOff(t *testing.T) {
 			return
 		}
 		if n, err := Open(t.Context(), Config{DataDir: path}); err == nil {
-			// Not begun: the old content is in force as a whole.
+			// The recovery had not started, so all the old files are still in place.
 			if v := next(t, n.Sequence(id)); v <= last || v > last+1000 || at > 0 {
 				t.Errorf("broken off at rename %d, the folder gives %d", at, v)
 			}
@@ -156,7 +156,7 @@ func TestNothingToRecover(t *testing.T) {
 	}
 }
 
-// backupOf fetches a backup as the command does.
+// backupOf fetches a backup in the same way as seqd backup.
 func backupOf(t *testing.T, n *Node) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -172,7 +172,7 @@ func backupOf(t *testing.T, n *Node) []byte {
 	}
 }
 
-// TestBackupOfALargeCatalog takes several parts; TestRestore starts with one.
+// TestBackupOfALargeCatalog covers a backup of several parts. TestRestore covers a single part.
 func TestBackupOfALargeCatalog(t *testing.T) {
 	n := open(t, Config{Ephemeral: true})
 	for i := range 40 {
@@ -236,7 +236,7 @@ func TestRestore(t *testing.T) {
 	if err != nil || f.Skipped.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	// What was handed out before the backup comes never again, whatever is skipped.
+	// Values returned before the backup are never repeated, regardless of the skip distance.
 	m := openAt(t, path)
 	if v := next(t, m.Sequence(id)); v <= last {
 		t.Errorf("value %d after %d", v, last)
@@ -258,7 +258,7 @@ func TestRestore(t *testing.T) {
 		t.Error("into a folder of something else")
 	}
 	h, s, c = read()
-	path = t.TempDir() // empty
+	path = t.TempDir() // An existing but empty directory.
 	if f, err = Restore(path, "", info, h, s, c, nil); err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -267,7 +267,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestBackupOfAFollower has what was acknowledged before it was begun.
+// TestBackupOfAFollower checks that a backup from any node contains every change acknowledged before it started.
 func TestBackupOfAFollower(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	leader := x.leader()
@@ -285,8 +285,8 @@ func TestBackupOfAFollower(t *testing.T) {
 	}
 }
 
-// TestSurvivorThatCannotBeRead: nobody is told that a folder isn't seqd's because it can't be
-// looked at, by another user for instance.
+// TestSurvivorThatCannotBeRead checks that an unreadable directory, such as another user's, is not reported as not
+// being a seqd data directory.
 func TestSurvivorThatCannotBeRead(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if _, err := OpenSurvivor(dir); err == nil || !strings.Contains(err.Error(), "is not a seqd data directory") {
@@ -300,7 +300,8 @@ func TestSurvivorThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// TestRatesReachRestoreAndRecovery follows the statistics of a node through a backup, and through its data directory.
+// TestRatesReachRestoreAndRecovery checks that allocation rates are available to a restore, through the backup, and
+// to a recovery, through the data directory.
 func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	const drawn = 1_000_000_000
 	path, statistics := t.TempDir(), usage.New()

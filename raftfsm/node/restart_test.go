@@ -10,8 +10,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A member that was down for longer than the log lasts catches up by a snapshot. Its old
-// entries stay in its log, with a gap behind them: raft keeps the last TrailingLogs.
+// A member that missed more entries than the leader retains catches up from a snapshot. raft keeps its last
+// TrailingLogs old entries, so its log has a gap after them.
 func TestRestartAfterSnapshot(t *testing.T) {
 	x := newTeam(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(3)
 	n := x.leader().node.Load()
@@ -39,8 +39,7 @@ func TestRestartAfterSnapshot(t *testing.T) {
 	eventually(t, "the same state", func() bool { return late.node.Load().Applied() == n.Applied() })
 }
 
-// A node that joins a cluster whose log does not begin at its beginning is installed by a
-// snapshot from before it was a member.
+// A node that joins a cluster with a compacted log receives a snapshot that predates its own membership.
 func TestRestartAfterJoiningBySnapshot(t *testing.T) {
 	x := newTeam(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(1)
 	n := x.nodes[0].node.Load()
@@ -64,7 +63,7 @@ func TestRestartAfterJoiningBySnapshot(t *testing.T) {
 	}
 }
 
-// survey looks a folder over as a start does, and as a recovery.
+// survey checks that a data directory is accepted both at startup and by a recovery, and returns its contents.
 func survey(t testing.TB, dir string) *contents {
 	t.Helper()
 	d, err := openDataDir(dir, "")

@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log file that was large once gives its room back at a start; what a crash left of the
-// copy is no harm.
+// A mostly empty log file is shrunk at startup, and a partial copy left by a crash is harmless.
 func TestLogFileShrinks(t *testing.T) {
 	dir, want := usedFolder(t)
 	found := survey(t, dir)

@@ -10,8 +10,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// TestStopsSkipNothing stops all nodes of a cluster, in every order and at once, while
-// clients draw from whoever serves. No value is skipped.
+// TestStopsSkipNothing stops all nodes of a cluster, in every order and simultaneously, while clients allocate from
+// the current leader. No value may be skipped.
 func TestStopsSkipNothing(t *testing.T) {
 	x := newTeam(t, Config{PrelogMax: 1 << 20, Timing: patient}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
@@ -24,7 +24,7 @@ func TestStopsSkipNothing(t *testing.T) {
 		x.stopAll(order, leader)
 		stopClients()
 		for _, m := range x.nodes {
-			m.config.Join = nil // a restart needs no options
+			m.config.Join = nil // A restart needs no join list.
 			m.start()
 		}
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
@@ -66,8 +66,8 @@ func (x *team) stopAll(order string, leader *teammate) {
 	}
 }
 
-// TestANodeThatComesBack: a node without which there is no majority stops, and is back
-// soon. The cluster serves again, whether or not it got another leader meanwhile.
+// TestANodeThatComesBack stops a node that the quorum depends on, and restarts it soon. The cluster must serve
+// again, whether or not the leader has changed.
 func TestANodeThatComesBack(t *testing.T) {
 	x := newTeam(t, Config{PrelogMax: 5000}).start(3)
 	leader := x.leader()
@@ -89,7 +89,7 @@ func TestANodeThatComesBack(t *testing.T) {
 	}
 }
 
-// TestLeaderThatLetsNobodyGo: a node stops although its leader refuses every question.
+// TestLeaderThatRejectsShutdowns checks that a node stops even if the leader rejects every admin request.
 func TestLeaderThatLetsNobodyGo(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	leader := x.leader()
@@ -98,7 +98,7 @@ func TestLeaderThatLetsNobodyGo(t *testing.T) {
 	})
 	for _, m := range x.nodes {
 		if m != leader {
-			m.stop(false) // its connections have the handler of before
+			m.stop(false) // Restart the node, because its existing connections still use the old handler.
 			m.start()
 			eventually(t, "it follows", func() bool { id, _, _ := m.node.Load().Leader(); return id == leader.name })
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestRaftGoesOnWhileASnapshotArrives: raft hears of others' messages in the meantime, and
-// of the snapshot when it is whole.
+// TestRaftRunsWhileASnapshotArrives checks that raft keeps receiving other requests during a snapshot transfer, and
+// receives the snapshot once it is complete.
 func TestRaftGoesOnWhileASnapshotArrives(t *testing.T) {
 	for name, n := range map[string]*Node{"in memory": {}, "in the data folder": {storage: &dataDir{path: t.TempDir()}}} {
 		_, near := raft.NewInmemTransportWithTimeout("near", time.Minute)
@@ -23,7 +23,7 @@ func TestRaftGoesOnWhileASnapshotArrives(t *testing.T) {
 		go func() {
 			results <- far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{Size: 12}, &raft.InstallSnapshotResponse{}, from)
 		}()
-		if _, err := to.Write([]byte("one ")); err != nil { // it is on its way
+		if _, err := to.Write([]byte("one ")); err != nil { // The transfer has started.
 			t.Fatal(err)
 		}
 		go func() {

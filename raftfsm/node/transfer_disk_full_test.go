@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestFullLeaderHandsOver: as long as another node has space, the cluster can write.
+// TestFullLeaderHandsOver checks that the cluster accepts writes as long as any voter has disk space.
 func TestFullLeaderHandsOver(t *testing.T) {
 	x := newTeam(t, Config{})
 	full := make([]atomic.Bool, 3)
@@ -39,7 +39,7 @@ func TestFullLeaderHandsOver(t *testing.T) {
 	full[index(second)].Store(true)
 	third := x.leader(first, second)
 	full[index(third)].Store(true)
-	// Now nobody can write; handing it around would help nobody.
+	// All disks are full, so another transfer would not help.
 	eventually(t, "a refusal", func() bool {
 		_, err := third.node.Load().Propose(context.Background(), &engine.Reserve{})
 		return sqlstate.CodeOf(err) == sqlstate.DiskFull

@@ -7,8 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hang holds up what a node's raft does from the next write to its log on, until the result
-// is called.
+// hang blocks a node's Raft loop at its next log write, until the returned function is called.
 func (m *teammate) hang() (goOn func()) {
 	held := make(chan struct{})
 	m.disk.hold.Store(&held)
@@ -18,7 +17,7 @@ func (m *teammate) hang() (goOn func()) {
 	}
 }
 
-// partFor cuts a node off from all others for a while.
+// partFor drops all Raft requests from node m for the duration d.
 func (x *team) partFor(m *teammate, d time.Duration) {
 	for _, other := range x.nodes {
 		x.cuts.Store(m.name+">"+other.name, true)
@@ -27,22 +26,21 @@ func (x *team) partFor(m *teammate, d time.Duration) {
 	x.cuts.Clear()
 }
 
-// serves waits until a node can lead, and a change made there is committed.
+// serves makes node m the leader and waits until it can confirm its leadership.
 func (x *team) serves(m *teammate) {
 	x.t.Helper()
 	n := m.node.Load()
 	eventually(x.t, m.name+" leads and commits", func() bool {
 		if !n.Serving() {
-			_ = x.leader().node.Load().Admin().Transfer(x.t.Context(), m.name) // or the next attempt does
+			_ = x.leader().node.Load().Admin().Transfer(x.t.Context(), m.name) // On failure, the next attempt retries.
 			return false
 		}
 		return n.Confirm(x.t.Context()) == nil
 	})
 }
 
-// TestTransferToANodeThatHangs: leadership is transferred twice to a node that hangs, and
-// its leader loses contact for a moment. Whoever leads afterwards serves, the same node
-// again, too.
+// TestTransferToANodeThatHangs attempts two leadership transfers to a hung node, and then briefly partitions the
+// leader. The original leader must be able to lead and serve again.
 func TestTransferToANodeThatHangs(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	old := x.leader()
@@ -61,9 +59,9 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 	x.serves(old)
 }
 
-// TestLeaderThatIsRefused: raft's own transfer may leave a node in a state in which each
-// later leadership of it refuses all proposals (hashicorp/raft issue 696). Such a leader
-// makes room for another one. When this fails for want of the state, raft has mended it.
+// TestLeaderThatIsRefused reproduces hashicorp/raft issue 696: raft's own leadership transfer can leave a node
+// rejecting all proposals in every later term that it leads. Such a leader must step down. If the test can no
+// longer reach that state, the bug has been fixed upstream.
 func TestLeaderThatIsRefused(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	old := x.leader()
@@ -72,7 +70,7 @@ func TestLeaderThatIsRefused(t *testing.T) {
 	if hangs == old {
 		hangs = x.nodes[1]
 	}
-	for round := 1; n.trans.resigned.Load() == 0; round++ { // it comes about every other time
+	for round := 1; n.trans.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
 		if round > 20 {
 			t.Fatal("raft's transfer leaves no leader that is refused any more")
 		}
@@ -82,7 +80,7 @@ func TestLeaderThatIsRefused(t *testing.T) {
 				return true
 			}
 			if leader := x.leader().node.Load(); leader != n {
-				_ = leader.Admin().Transfer(t.Context(), old.name) // or the next attempt does
+				_ = leader.Admin().Transfer(t.Context(), old.name) // On failure, the next attempt retries.
 			}
 			return false
 		})
@@ -90,15 +88,15 @@ func TestLeaderThatIsRefused(t *testing.T) {
 	x.leader(old)
 }
 
-// interruptTransfers has raft transfer the leadership to a node that hangs, and cuts the
-// leader off before that has come to an end.
+// interruptTransfers starts raft's own leadership transfer to a hung node, and partitions the leader before the
+// transfer ends.
 func (x *team) interruptTransfers(leader, hangs *teammate) {
 	x.t.Helper()
 	n := leader.node.Load()
 	goOn := hangs.hang()
-	_ = n.proposeLease(n.gate.current(), nil) // it hangs at that; or another one leads by now
+	_ = n.proposeLease(n.gate.current(), nil) // This write hangs the node. It fails if the leader has changed.
 	for range 2 {
-		for range 100 { // it takes a moment to forget the last one
+		for range 100 { // raft needs a moment to clear the previous transfer.
 			if err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.name), raft.ServerAddress(hangs.addr)).Error(); err != raft.ErrLeadershipTransferInProgress {
 				break
 			}

@@ -14,13 +14,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The regression test of hashicorp/raft issue 695, over TCP. A is cut off and its
-// own timers are far away, as if it were paused; B and C elect a leader; then the
-// new leader's heartbeats, and nothing else, reach A again. With the heartbeat
-// fast path A's connection goroutine moves A to the new term while its main loop
-// still leads, so that the next Apply is logged under a term that is not A's.
+// This is the regression test for hashicorp/raft issue 695, over TCP. Leader A is partitioned and has long
+// timeouts, as if it were paused. B and C elect a new leader, and then only its heartbeats are allowed to reach A.
+// With the heartbeat fast path, A's connection goroutine advances the term while its main loop still acts as
+// leader, so the next Apply is logged under the new leader's term.
 
-// recording is a state machine that remembers what it applied.
+// recording is a state machine that records the entries that it applies.
 type recording struct {
 	mu  sync.Mutex
 	log []string
@@ -41,7 +40,7 @@ func (r *recording) entries() []string {
 	return slices.Clone(r.log)
 }
 
-// cuts is which messages don't get through.
+// cuts is the set of links on which messages are dropped.
 type cuts struct{ sync.Map }
 
 func (c *cuts) check(what string) error {
@@ -51,7 +50,7 @@ func (c *cuts) check(what string) error {
 	return nil
 }
 
-// firewall is a transport some of whose messages are lost on the way out.
+// firewall is a transport that drops the outgoing messages listed in cuts.
 type firewall struct {
 	*raft.NetworkTransport
 	from string
@@ -63,7 +62,7 @@ func (f *firewall) out(to raft.ServerID) error { return f.cuts.check(f.from + ">
 func (f *firewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	err := f.out(id)
 	if heartbeat := len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.LeaderCommitIndex == 0; err == nil && !heartbeat {
-		err = f.cuts.check("entries " + f.from + ">" + string(id)) // raft backs off after failures, heartbeats do not
+		err = f.cuts.check("entries " + f.from + ">" + string(id)) // raft backs off replication after failures, but not heartbeats.
 	}
 	if err != nil {
 		return err
@@ -95,7 +94,7 @@ func (stream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error
 	return net.DialTimeout("tcp", string(a), timeout)
 }
 
-// trio is three rafts over TCP.
+// trio is a cluster of three plain Raft nodes connected over TCP.
 type trio struct {
 	t        *testing.T
 	cuts     cuts
@@ -143,7 +142,7 @@ func newTrio(t *testing.T, wrap func(fullTransport) raft.Transport) *trio {
 	return c
 }
 
-// leader waits for one of the nodes to lead.
+// leader waits until one of the given nodes is the leader, and returns its ID.
 func (c *trio) leader(among ...string) string {
 	c.t.Helper()
 	var leader string
@@ -158,14 +157,14 @@ func (c *trio) leader(among ...string) string {
 	return leader
 }
 
-// diverges runs the scenario and tells whether the nodes applied different logs.
+// diverges runs the scenario and reports whether the nodes applied different logs.
 func (c *trio) diverges() bool {
 	c.t.Helper()
 	c.leader("A")
 	if err := c.rafts["A"].Apply([]byte("first"), time.Second).Error(); err != nil {
 		c.t.Fatal(err)
 	}
-	time.Sleep(150 * time.Millisecond) // everybody knows that it is committed
+	time.Sleep(150 * time.Millisecond) // Let all nodes learn that the entry is committed.
 	for _, link := range []string{"A>B", "A>C", "B>A", "C>A"} {
 		c.cuts.Store(link, true)
 	}
@@ -173,17 +172,17 @@ func (c *trio) diverges() bool {
 	time.Sleep(100 * time.Millisecond)
 	c.cuts.Store("entries "+next+">A", true)
 	c.cuts.Delete(next + ">A")
-	time.Sleep(150 * time.Millisecond) // heartbeats reach A
+	time.Sleep(150 * time.Millisecond) // Let heartbeats reach A.
 	c.rafts["A"].Apply([]byte("of the old leader"), time.Second)
 	time.Sleep(100 * time.Millisecond)
-	_ = c.rafts[next].Apply([]byte("of the new leader"), time.Second).Error() // may fail; what counts is what is applied
+	_ = c.rafts[next].Apply([]byte("of the new leader"), time.Second).Error() // This may fail; only the applied entries matter.
 	c.cuts.Clear()
 	end := func() []string { return c.machines[c.leader("B", "C")].entries() }
 	eventually(c.t, "an entry after the heal", func() bool {
 		return c.rafts[c.leader("B", "C")].Apply([]byte("last"), time.Second).Error() == nil
 	})
 	var same bool
-	for range 300 { // A catches up, or has something else for good
+	for range 300 { // A either catches up or has diverged permanently.
 		if same = slices.Equal(c.machines["A"].entries(), end()); same {
 			break
 		}
@@ -201,8 +200,8 @@ func TestHeartbeatsDoNotOvertake(t *testing.T) {
 	}
 }
 
-// TestFastPathStillDiverges is the control: once it fails, raft has mended the
-// fast path, and the wrapper can go.
+// TestFastPathStillDiverges is the control test. If it fails, hashicorp/raft has fixed the fast path, and the
+// workaround can be removed.
 func TestFastPathStillDiverges(t *testing.T) {
 	for range 5 {
 		if newTrio(t, func(f fullTransport) raft.Transport { return f }).diverges() {

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inLog changes the log file of a folder.
+// inLog opens the log file of a data directory and calls change on it.
 func inLog(t *testing.T, dir string, change func(s *logStore)) {
 	t.Helper()
 	b, err := openBolt(filepath.Join(dir, logFile))
@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// noops are entries that nobody agreed to.
+// noops returns no-op log entries, which stand for uncommitted entries.
 func noops(from, to, term uint64) (list []*raft.Log) {
 	for i := from; i <= to; i++ {
 		list = append(list, &raft.Log{Index: i, Term: term, Type: raft.LogNoop})
@@ -42,8 +42,8 @@ func noops(from, to, term uint64) (list []*raft.Log) {
 	return list
 }
 
-// What raft leaves in a folder without any damage, also by earlier releases, opens with
-// the whole state, and what does not count is gone then.
+// Unusual but valid data directories, including those of older releases, open with the complete state, and their
+// obsolete data is removed.
 func TestUnusualFolders(t *testing.T) {
 	dir, want := usedFolder(t)
 	found := survey(t, dir)
@@ -119,8 +119,8 @@ func TestUnusualFolders(t *testing.T) {
 	}
 }
 
-// A log whose end was never agreed to, with a snapshot of the leader's over it: the
-// snapshot is the state, and nothing of the log is left to be sent to others.
+// If a snapshot from the leader replaces a log that ends in uncommitted entries, the snapshot determines the state,
+// and no old entry remains that could be replicated.
 func TestSnapshotOverAnotherLog(t *testing.T) {
 	dir, _ := usedFolder(t)
 	found := survey(t, dir)
@@ -154,20 +154,20 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 	}
 }
 
-// What the system does not let seqd read is no reason to throw it away.
+// A permission error must not lead to the advice to discard the data directory.
 func TestForeignOwner(t *testing.T) {
-	denied := os.FileMode(0) // to its owner, too
+	denied := os.FileMode(0) // Mode 0 denies access even to the owner.
 	if os.Getuid() == 0 {
 		denied = 0o700
 	}
 	dir, want := usedFolder(t)
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	must(t, os.Chmod(dir, 0o777))
-	anonymous := func(f func()) { // root's file accesses become those of another user, in one thread
+	anonymous := func(f func()) { // If the test runs as root, f accesses files as another user, on a dedicated thread.
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			runtime.LockOSThread() // and not unlocked: the thread ends with the goroutine
+			runtime.LockOSThread() // Never unlocked, so the thread exits with the goroutine.
 			if denied != 0 {
 				if _, _, err := syscall.Syscall(syscall.SYS_SETFSUID, 65534, 0, 0); err != 0 {
 					t.Error(err)

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// crashing is a stable store that loses what is written after the process has ended.
+// crashing is a stable store that simulates a crash by discarding all writes after the first few.
 type crashing struct {
 	raft.StableStore
-	left int // writes until then
+	left int // Number of writes before the crash.
 }
 
 func (c *crashing) Set(key, value []byte) error {
@@ -28,7 +28,7 @@ func (c *crashing) SetUint64(key []byte, v uint64) error {
 	return c.StableStore.SetUint64(key, v)
 }
 
-// askVote starts raft on a store as node A, and has a candidate ask for its vote.
+// askVote starts raft as node A on the given stores, and reports whether it grants a candidate its vote.
 func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate string, term, lastIndex, lastTerm uint64) bool {
 	t.Helper()
 	_, a := raft.NewInmemTransport("A")
@@ -51,8 +51,8 @@ func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candi
 	return reply.Granted
 }
 
-// X had A's vote in term 4. In term 5 A votes for Y, and crashes after any number of the
-// writes that this takes. X, whose log is short, must not get the vote then.
+// A voted for X in term 4. In term 5, A votes for Y and crashes after each possible number of writes. X, whose log
+// is too short, must not get A's vote afterward.
 func TestCrashWhileVoting(t *testing.T) {
 	for writes := range 5 {
 		store := raft.NewInmemStore()

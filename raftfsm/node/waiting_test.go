@@ -9,7 +9,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A node that finds no cluster says whom it looks for, and why it does not find it.
+// A node that finds no cluster reports the addresses that it tries and why they fail.
 func TestNobodyToJoin(t *testing.T) {
 	var log notes
 	x := newTeam(t, Config{Logger: log.logger()})
@@ -34,7 +34,8 @@ func TestNobodyToJoin(t *testing.T) {
 	}
 }
 
-// TestRefusedNodeSaysWhatHelps: what another node advises reaches the log and the clients.
+// TestRefusedNodeSaysWhatHelps checks that the hint in another node's rejection reaches the server log and the
+// clients.
 func TestRefusedNodeSaysWhatHelps(t *testing.T) {
 	var log notes
 	told := make(chan string, 1)

@@ -9,8 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// TestLeasesOutliveLeaders: processes lease worker IDs at any node, and renew them while leaders die. All
-// nodes tell the same, and nobody gets a number that another has.
+// TestLeasesOutliveLeaders leases worker IDs on every node and renews them across leader crashes. All nodes must
+// report the same leases, and no ID may be leased twice.
 func TestLeasesOutliveLeaders(t *testing.T) {
 	x := newTeam(t, Config{}).start(3)
 	for _, m := range x.nodes {

@@ -2,7 +2,7 @@ package node
 
 import "testing"
 
-// Every committed change is an entry more, and makes the file durable twice.
+// Every committed change adds a log entry and syncs the file twice.
 func TestWritten(t *testing.T) {
 	n := open(t, Config{DataDir: t.TempDir()})
 	before := n.Written()

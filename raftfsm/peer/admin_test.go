@@ -11,7 +11,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// fakeNode answers as a leader would, or points to one.
+// fakeNode implements Admin. It acts as the leader, or redirects to leaderAt.
 type fakeNode struct {
 	status   Status
 	leaderAt *NotLeader
@@ -125,7 +125,7 @@ func TestAdmin(t *testing.T) {
 		}
 	}
 
-	// Nobody leads, or two nodes point at each other.
+	// There is no leader, or two nodes redirect to each other.
 	var none *NotLeader
 	for _, elsewhere := range []*NotLeader{{}, {b.Addr()}} {
 		leader.leaderAt = elsewhere
@@ -133,7 +133,7 @@ func TestAdmin(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	// The leader is gone: the node's own view is better than none.
+	// If the leader is unreachable, Status falls back to the contacted node's view.
 	_ = a.Close()
 	if s, err := c.Status(ctx); err != nil || s.Node != "b" {
 		t.Errorf("%+v, %v", s, err)

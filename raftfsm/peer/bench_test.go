@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// BenchmarkCall is a call of 24 bytes each way, over loopback.
+// BenchmarkCall measures a call with a 24-byte request and reply over loopback.
 func BenchmarkCall(b *testing.B) {
 	b.Run("plain", func(b *testing.B) { benchmarkCall(b) })
 	b.Run("tls", func(b *testing.B) {

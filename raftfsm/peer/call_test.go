@@ -36,8 +36,8 @@ func TestConcurrentCalls(t *testing.T) {
 	wg.Wait()
 }
 
-// Calls that are answered by the reader, by workers, and those that the quick answerer
-// passes on come back to who asked, whatever else is under way.
+// Each reply reaches the right caller under concurrency, whether the FastHandler serves the call or passes it to a
+// worker.
 func TestQuickAnswers(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
@@ -45,7 +45,7 @@ func TestQuickAnswers(t *testing.T) {
 	})
 	b.HandleQuick(StreamRPC, func(_ Identity, _ byte, body, out []byte) ([]byte, bool) {
 		out = append(append(out, "quick "...), body...)
-		clear(body) // it was the handler's own
+		clear(body) // The FastHandler may modify the body.
 		return out, len(body)%3 != 0
 	})
 	ctx := soon(t)
@@ -69,7 +69,7 @@ func TestQuickAnswers(t *testing.T) {
 	wg.Wait()
 }
 
-// exactlyOne checks that an error says one of the two things.
+// exactlyOne checks that err matches want and does not match other.
 func exactlyOne(t *testing.T, err error, want, other error) {
 	t.Helper()
 	if !errors.Is(err, want) || errors.Is(err, other) {
@@ -106,7 +106,7 @@ func TestCancelEndsTheHandler(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	// The connection, and the worker, serve the next call with a fresh context.
+	// The connection and the worker serve later calls with a fresh context.
 	for range 10 {
 		if reply, err := c.Call(soon(t), kindEcho, []byte("x")); string(reply) != "x" || err != nil {
 			t.Error(string(reply), err)
@@ -116,7 +116,7 @@ func TestCancelEndsTheHandler(t *testing.T) {
 	exactlyOne(t, err, ErrNotSent, ErrLost)
 }
 
-// pipe is a connection whose other side is the test's.
+// pipe returns a client connection and its remote end, which the test controls.
 func pipe(t *testing.T) (*clientConn, net.Conn) {
 	near, far := net.Pipe()
 	c := newClientConn(near)
@@ -124,8 +124,8 @@ func pipe(t *testing.T) (*clientConn, net.Conn) {
 	return c, far
 }
 
-// With a peer that reads nothing, the first call is with the writer and may have
-// been sent; those behind it are in the queue and were not.
+// If the peer reads nothing, the writer holds the first call, which may have been sent. The later calls are still
+// queued and were not sent.
 func TestWhatIsQueuedWasNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := pipe(t)
@@ -144,7 +144,7 @@ func TestWhatIsQueuedWasNotSent(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		// Given up in the queue: taken back.
+		// A call that is canceled while queued is retracted.
 		cancel()
 		err := <-results[1]
 		exactlyOne(t, err, ErrNotSent, ErrLost)
@@ -161,7 +161,7 @@ func TestWhatIsQueuedWasNotSent(t *testing.T) {
 	})
 }
 
-// A call taken back in the queue arrives as void, and the one behind it as itself.
+// A retracted call arrives as frameRetracted, and the call after it is unaffected.
 func TestTakenBackIsNotCarriedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t)
@@ -206,7 +206,7 @@ func TestTakenBackIsNotCarriedOut(t *testing.T) {
 	})
 }
 
-// A peer that is connected and silent is given up; one that answers pings is not.
+// A connection to a silent peer is closed, but one to a peer that answers pings stays open.
 func TestSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t)
@@ -240,7 +240,7 @@ func TestSilence(t *testing.T) {
 		if _, err := c.call(t.Context(), kindEcho, nil); err != nil {
 			t.Error(err)
 		}
-		// The answering side notices a caller that is gone without a word.
+		// An idle connection stays open. The server side also detects a client that disappears silently.
 		time.Sleep(10 * deadAfter)
 		if c.isBroken() {
 			t.Error("an idle connection was broken")
@@ -258,7 +258,7 @@ func TestSilence(t *testing.T) {
 	})
 }
 
-// Callers wait while the queue is full, and ctx ends the waiting.
+// Callers block while the queue is full, until their context is done.
 func TestAFullQueueHoldsCallersUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := pipe(t)
@@ -280,8 +280,8 @@ func TestAFullQueueHoldsCallersUp(t *testing.T) {
 	})
 }
 
-// Whatever breaks and whenever: what counts as not sent was not carried out, and
-// what has a reply was.
+// Under random connection failures, a call reported as not sent was never executed, and a call with a reply was
+// executed.
 func TestNotSentWasNotCarriedOut(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	var mu sync.Mutex
@@ -340,7 +340,7 @@ func TestNotSentWasNotCarriedOut(t *testing.T) {
 	close(stop)
 	cutter.Wait()
 	_ = a.Close()
-	_ = b.Close() // every handler has returned
+	_ = b.Close() // Close waits for all handlers to return.
 	close(outcomes)
 	count := map[string]int{}
 	for o := range outcomes {
@@ -373,7 +373,7 @@ func TestNotSentWasNotCarriedOut(t *testing.T) {
 	}
 }
 
-// TestCloseSendsWhatIsAnswered: the last answers of a side that goes arrive.
+// TestCloseSendsWhatIsAnswered checks that the last replies of a closing Transport reach the caller.
 func TestCloseSendsWhatIsAnswered(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	const calls = 50
@@ -405,8 +405,7 @@ func TestCloseSendsWhatIsAnswered(t *testing.T) {
 	}
 }
 
-// TestLastAnswersDespiteInput: a side that goes has not read all that was sent to it. Its answers
-// arrive all the same.
+// TestLastAnswersDespiteInput checks that the last replies arrive even if the closing side has unread input.
 func TestLastAnswersDespiteInput(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -432,7 +431,7 @@ func TestLastAnswersDespiteInput(t *testing.T) {
 	if _, err := conn.Write([]byte("nobody reads this")); err != nil {
 		t.Error(err)
 	}
-	time.Sleep(10 * time.Millisecond) // so that it has arrived
+	time.Sleep(10 * time.Millisecond) // Let the input arrive.
 	if b, err := io.ReadAll(conn); err != nil || len(b) != 1<<20 {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// authority signs certificates of nodes.
+// authority is a CA that signs node certificates.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -44,7 +44,7 @@ func newAuthority(t testing.TB) *authority {
 	return &authority{cert, key, pool}
 }
 
-// certificate is one for a node on this machine, as change wants it.
+// certificate issues a node certificate for 127.0.0.1, after applying change to its template.
 func (a *authority) certificate(t testing.TB, change ...func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -67,7 +67,7 @@ func (a *authority) certificate(t testing.TB, change ...func(*x509.Certificate))
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// config is that of a node which trusts the authority.
+// config returns the TLS configuration of a node that trusts this CA.
 func (a *authority) config(t testing.TB, change ...func(*x509.Certificate)) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{a.certificate(t, change...)}, RootCAs: a.pool, ClientCAs: a.pool}
 }

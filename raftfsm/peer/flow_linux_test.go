@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestLittleIsOnItsWay: of a long message only so much is given to the system at a time as
-// the link carries in a moment, so that others need not wait for more.
+// TestDataInFlightIsLimited checks that no more than one window of a large message is passed to the kernel at a
+// time, so that it cannot delay other traffic.
 func TestLittleIsOnItsWay(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -34,7 +34,7 @@ func TestLittleIsOnItsWay(t *testing.T) {
 		_, err := f.write(long, 0, func(n int) { sent.Add(int64(n)) })
 		done <- err
 	}()
-	// The other side reads nothing: its system takes what it has room for.
+	// The peer reads nothing, so wait until its receive buffer is full.
 	for last := int64(-1); last != sent.Load(); time.Sleep(200 * time.Millisecond) {
 		last = sent.Load()
 	}

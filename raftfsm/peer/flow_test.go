@@ -14,10 +14,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// slowNet is a network in virtual time whose connections carry rate bytes a second each.
+// slowNet is a network in virtual time on which each connection carries rate bytes per second.
 type slowNet struct {
 	rate     float64
-	still    atomic.Bool // nothing gets through any more
+	still    atomic.Bool // If set, no data gets through.
 	listener chan net.Conn
 	closed   chan struct{}
 }
@@ -65,7 +65,7 @@ func (c slowConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// slowPair is two nodes on such a network; the second one listens.
+// slowPair returns two transports on a slowNet. Only b listens.
 func slowPair(t *testing.T, n *slowNet) (a, b *Transport) {
 	t.Helper()
 	b = listen(t, node("b"), func(c *Config) { c.Network = n })
@@ -84,8 +84,8 @@ func raftOver(t *testing.T, p *Transport, timeout time.Duration) *raft.NetworkTr
 	return r
 }
 
-// TestLongEntryOnASlowLink: an entry that takes twenty times as long as raft's timeout
-// arrives; where nothing moves any more the timeout counts.
+// TestLongEntryOnASlowLink checks that an entry arrives even if it takes twenty times raft's timeout, and that the
+// timeout still applies when there is no progress.
 func TestLongEntryOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newSlowNet(100_000)
@@ -122,8 +122,8 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 	})
 }
 
-// TestLongCallOnASlowLink: a request that takes longer than a connection may be silent
-// arrives, so does its answer, and short ones do not wait for it.
+// TestLongCallOnASlowLink checks that a large request and its reply arrive even if they take longer than deadAfter,
+// and that they do not delay small requests.
 func TestLongCallOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := slowPair(t, newSlowNet(100_000))

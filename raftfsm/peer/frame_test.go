@@ -33,7 +33,7 @@ func TestFramesAreRefused(t *testing.T) {
 	}
 }
 
-// A length of 16 MiB takes no memory before the bytes are there.
+// A header that announces 16 MiB does not allocate that memory before the bytes arrive.
 func TestALengthAloneTakesNoMemory(t *testing.T) {
 	announced := appendFrame(nil, frameCall, 1, 2, make([]byte, 100))
 	announced[0], announced[1] = 0x01, 0x00 // 16 MiB
@@ -50,7 +50,7 @@ func TestALengthAloneTakesNoMemory(t *testing.T) {
 	}
 }
 
-// Bodies read earlier keep their bytes: they belong to whoever got them.
+// Later reads do not overwrite the bodies that were returned earlier.
 func TestBodiesAreNotOverwritten(t *testing.T) {
 	var data []byte
 	for i := range 300 {

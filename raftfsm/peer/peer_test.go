@@ -40,7 +40,7 @@ func soon(t testing.TB) context.Context {
 	return ctx
 }
 
-// echo answers with what it got, except for the kinds below.
+// Kinds of calls that echo handles. It returns the request body unless the kind selects other behavior.
 const (
 	kindEcho  = 1
 	kindError = 2

@@ -13,7 +13,7 @@ func TestAdmit(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		own, other Identity
-		refusal    map[StreamType]string // part of the reason; none: admitted
+		refusal    map[StreamType]string // Expected substring of the reason, by stream. Other streams are admitted.
 	}{
 		{"two members", member, Identity{"c", "b"}, nil},
 		{"another cluster", member, Identity{"d", "b"}, map[StreamType]string{
@@ -79,7 +79,7 @@ func TestPrefaceIsRefused(t *testing.T) {
 	}
 }
 
-// TestVersionSaid: the releases that heed it admit this one.
+// TestPrefaceVersion checks that the preface has a version that older releases accept.
 func TestVersionSaid(t *testing.T) {
 	p, err := appendPreface(nil, StreamRaft, node("a"))
 	if err != nil || !bytes.Equal(p[prefaceHead:prefaceHead+2], []byte{0, 3}) {
@@ -100,7 +100,7 @@ func TestAnswers(t *testing.T) {
 	if _, err := readAnswer(bytes.NewReader(appendRefusal(nil, long))); !errors.As(err, &no) || no.Reason != long[:refusalMax] {
 		t.Error(err)
 	}
-	// A refusal is understood from a version to come, too.
+	// A refusal from a future protocol version is also understood.
 	later := appendRefusal(nil, "too old")
 	later[0] = 200
 	if _, err := readAnswer(bytes.NewReader(later)); !errors.As(err, &no) || no.Reason != "too old" {
@@ -141,7 +141,7 @@ func FuzzPreface(f *testing.F) {
 	})
 }
 
-// equalButVersion leaves the version at a place aside, which is written and not read.
+// equalButVersion compares two messages, ignoring the version field at offset at, which is written but never read.
 func equalButVersion(a, b []byte, at int) bool {
 	return bytes.Equal(a[:at], b[:at]) && bytes.Equal(a[at+2:], b[at+2:])
 }

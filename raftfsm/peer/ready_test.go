@@ -8,8 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestConnectionsAreReady: raft gets one that was made before, none to a node that has gone,
-// and what is written there arrives.
+// TestConnectionsAreReady checks that raft gets a working spare connection, but none to a node that has shut down.
 func TestConnectionsAreReady(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.Handle(StreamRPC, echo)
@@ -41,7 +40,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	}()
 	a.KeepReady([]string{b.Addr()})
 	await(sparesKept)
-	conn, err := from.Dial("127.0.0.1:1", time.Second) // nobody is there
+	conn, err := from.Dial("127.0.0.1:1", time.Second) // Nothing listens on this port.
 	if err == nil {
 		t.Fatal("connected to nobody", conn)
 	}
@@ -66,7 +65,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	gone := func() bool { // a connection that was ready may not have heard of it yet
+	gone := func() bool { // A spare connection may not have noticed the shutdown yet.
 		conn, err := from.Dial(raft.ServerAddress(b.Addr()), time.Second)
 		if err == nil {
 			_ = conn.Close()

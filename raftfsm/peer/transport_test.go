@@ -46,7 +46,7 @@ func TestListenRefuses(t *testing.T) {
 	}
 }
 
-// Both sides refuse, and the caller knows that nothing was sent, and why.
+// When a connection is refused, the caller gets ErrNotSent and the reason.
 func TestConnectionsAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -75,7 +75,7 @@ func TestConnectionsAreRefused(t *testing.T) {
 	}
 }
 
-// Who doesn't speak the protocol gets not a byte, and the door.
+// A client that does not speak the protocol is disconnected without a response.
 func TestStrangersGetNoAnswer(t *testing.T) {
 	a := listen(t, node("a"))
 	a.Handle(StreamRPC, echo)
@@ -95,7 +95,7 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	// And who says nothing at all is not kept for ever.
+	// A client that sends nothing is disconnected after a timeout.
 	conn, err := net.Dial("tcp", a.Addr())
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func TestCertificates(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		config *tls.Config
-		want   string // "" for admitted
+		want   string // Expected error text; empty if the connection is admitted.
 	}{
 		{"a member", ca.config(t), ""},
 		{"another authority's certificate", stranger, "unknown certificate authority"},
@@ -147,7 +147,7 @@ func TestCertificates(t *testing.T) {
 		}
 		_ = d.Close()
 	}
-	// The other way round: a member doesn't talk to these.
+	// In the other direction, a member refuses servers with these certificates.
 	for _, c := range []struct {
 		name   string
 		change func(*x509.Certificate)
@@ -184,7 +184,7 @@ func TestReconnects(t *testing.T) {
 		_, err := c.Call(soon(t), kindBlock, nil)
 		blocked <- err
 	}()
-	for running := 0; running == 0; { // until the handler has it
+	for running := 0; running == 0; { // Wait until the call is in flight.
 		c.mu.Lock()
 		conn := c.conn
 		c.mu.Unlock()
@@ -228,8 +228,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The dialler may know before the listener that the two are connected; a Close in
-	// between leaves nothing to accept.
+	// Dial can return before the listener has accepted the connection, so wait for that before closing.
 	taken := <-accepted
 	_ = b.Close()
 	_ = a.Close()
@@ -248,7 +247,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	if !errors.Is(err, ErrNotSent) || !errors.Is(err, ErrClosed) {
 		t.Error(err)
 	}
-	// A goroutine that has said that it is done may take a moment to end.
+	// A goroutine may take a moment to exit after it has signaled completion.
 	left := leftBehind()
 	for deadline := time.Now().Add(patience); left != "" && time.Now().Before(deadline); left = leftBehind() {
 		time.Sleep(time.Millisecond)
@@ -261,7 +260,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	}
 }
 
-// leftBehind returns the goroutines that run code of this package, tests apart.
+// leftBehind returns the stacks of the goroutines that are running methods of this package.
 func leftBehind() string {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
@@ -274,7 +273,7 @@ func leftBehind() string {
 	return strings.Join(left, "\n\n")
 }
 
-// raft's own transport works over the port.
+// raft's network transport works over the cluster port.
 func TestRaftLayer(t *testing.T) {
 	a := listen(t, node("a"), func(c *Config) {
 		c.NodeAt = func(string) string { return "b" }
@@ -302,7 +301,7 @@ func TestRaftLayer(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `belongs to node "c", not "b"`) {
 		t.Error("another node's vote:", err)
 	}
-	// The end of raft leaves the rest of the port alone.
+	// Closing the Raft transport does not affect the other streams.
 	_ = right.Close()
 	b.Handle(StreamRPC, echo)
 	if _, err := a.Client(b.Addr(), StreamRPC).Call(soon(t), kindEcho, nil); err != nil {

@@ -12,8 +12,8 @@ import (
 	"seqd/protocol/loopback/otheruser"
 )
 
-// TestOtherUsers: another user of the machine gets in on no stream, whatever he says that
-// he is, and is told why.
+// TestOtherUsers checks that another OS user is refused on every stream, regardless of the identity in the preface,
+// and receives the reason.
 func TestOtherUsers(t *testing.T) {
 	seen := make(chan error, 1)
 	a := listen(t, node("a"), func(c *Config) { c.TurnedAway = func(_ string, why error) { seen <- why } })
@@ -41,8 +41,8 @@ func TestOtherUsers(t *testing.T) {
 	}
 }
 
-// TestOthersKeepNobodyOut: connections of another user that say nothing take no place of
-// those who may come in.
+// TestOtherUsersCannotBlockThePort checks that another OS user's idle connections do not use up the handshake
+// slots.
 func TestOthersKeepNobodyOut(t *testing.T) {
 	const many = handshakesMax + maxRefusals
 	seen := make(chan error, many)
@@ -65,8 +65,8 @@ func TestOthersKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// TestTakenPort: a node says nothing to a port that another user has taken. A command of
-// root's asks, and hears whose it is.
+// TestTakenPort checks that a node sends nothing to a port that another OS user has bound. A tool that runs as root
+// does connect, and learns who the user is.
 func TestTakenPort(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -74,7 +74,7 @@ func TestTakenPort(t *testing.T) {
 	}
 	defer l.Close()
 	addr := l.Addr().String()
-	// answered plays the other user, and returns what he was told before the end.
+	// answered accepts a connection from d as the other user, and returns the data received before it closed.
 	answered := func(d *Transport) (told string, err error) {
 		done := make(chan struct{})
 		go func() {
@@ -86,7 +86,7 @@ func TestTakenPort(t *testing.T) {
 		}()
 		var conn net.Conn
 		otheruser.Do(t, func() {
-			var failed error // err is the other goroutine's
+			var failed error // err belongs to the other goroutine.
 			if conn, failed = l.Accept(); failed != nil {
 				t.Fatal(failed)
 			}
@@ -115,8 +115,8 @@ func TestTakenPort(t *testing.T) {
 	}
 }
 
-// TestNobodyAccepts: as long as nobody has accepted a connection it is not known whose it
-// is, and nothing is sent.
+// TestNobodyAccepts checks that nothing is sent on a connection that has not been accepted, because its owner is
+// not known yet.
 func TestNobodyAccepts(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

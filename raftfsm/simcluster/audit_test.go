@@ -7,8 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// audit is what must be true of every history, checked without knowing how it came
-// about. fail is called for each violation.
+// audit checks the properties that every history must have, independently of the faults that produced it. It calls
+// fail for each violation.
 type audit struct {
 	list []*operation
 	log  *executed
@@ -35,7 +35,7 @@ func (a *audit) run(c *cluster) {
 	}
 }
 
-// expected refuses errors that no fault explains.
+// expected reports errors that no injected fault can explain.
 func (a *audit) expected(o *operation) {
 	switch sqlstate.CodeOf(o.err) {
 	case "", sqlstate.CannotConnectNow, sqlstate.QueryCanceled, sqlstate.StatementCompletionUnknown,
@@ -47,8 +47,8 @@ func (a *audit) expected(o *operation) {
 	}
 }
 
-// once: what was answered was executed once, what was refused never, and what is
-// unknown at most once.
+// once checks that an acknowledged change was executed exactly once, a rejected one never, and one with an unknown
+// outcome at most once.
 func (a *audit) once(o *operation) {
 	var key string
 	switch o.kind {
@@ -84,7 +84,7 @@ func (a *audit) bounds(q *seq, list []*operation) {
 	}
 }
 
-// unique: no value twice between two changes of the position that ask for it.
+// unique checks that no value is returned twice within an epoch.
 func (a *audit) unique(q *seq, list []*operation) {
 	type key struct {
 		epoch uint64
@@ -94,7 +94,7 @@ func (a *audit) unique(q *seq, list []*operation) {
 	for _, o := range values(list) {
 		k := key{o.epoch, o.value}
 		if !q.sets {
-			k.epoch = 0 // nobody has asked for a value to come again
+			k.epoch = 0 // The sequence is never reset, so values must be unique across epochs too.
 		}
 		if was := seen[k]; was != nil {
 			a.fail("the same value twice:\n%v\n%v", was, o)
@@ -103,10 +103,10 @@ func (a *audit) unique(q *seq, list []*operation) {
 	}
 }
 
-// reserved: no value but those that the log says may be handed out.
+// reserved checks that every returned value was reserved in the Raft log.
 func (a *audit) reserved(list []*operation) {
 	for _, o := range values(list) {
-		found := o.private // the commit says so
+		found := o.private // Values allocated privately are covered by their transaction's commit.
 		for _, b := range a.log.reserved[rangeKey{o.seq.id, o.epoch}] {
 			low, high := min(b.First, b.Last), max(b.First, b.Last)
 			found = found || (o.value >= low && o.value <= high)
@@ -117,8 +117,7 @@ func (a *audit) reserved(list []*operation) {
 	}
 }
 
-// point is a place in the order of all that happens to a sequence: what comes later
-// in it is greater.
+// point is a position in the total order of a sequence's operations. Later points compare greater.
 type point struct {
 	epoch uint64
 	at    int64
@@ -128,8 +127,7 @@ func (p point) compare(x point) int {
 	return cmp.Or(cmp.Compare(p.epoch, x.epoch), cmp.Compare(p.at, x.at))
 }
 
-// place is where an operation stands: at the first value that it took, and behind
-// the last one.
+// place returns the points of the first and the last value of an operation.
 func place(q *seq, o *operation) (first, last point) {
 	sign := int64(1)
 	if q.params.Increment < 0 {
@@ -151,9 +149,8 @@ func place(q *seq, o *operation) (first, last point) {
 	}
 }
 
-// order: an operation that began after another one had been answered comes later.
-// Values out of a session's cache are left out: CACHE gives their order up, as in
-// PostgreSQL; what they must not be is void (see voids).
+// order checks real-time order: an operation that started after another one returned must come later in the
+// sequence. Values from a session cache are exempt, as in PostgreSQL, but they must not be stale (see notStale).
 func (a *audit) order(q *seq, list []*operation) {
 	var some []*operation
 	for _, o := range list {
@@ -185,8 +182,8 @@ func (a *audit) order(q *seq, list []*operation) {
 	}
 }
 
-// voids: a value must not come after a change of the position was answered that
-// made it void, nor after the sequence was dropped.
+// notStale checks that no value is returned after an acknowledged setval or RESTART has invalidated it, or after
+// the sequence was dropped.
 func (a *audit) voids(list []*operation) {
 	byRet := slices.Clone(list)
 	slices.SortFunc(byRet, func(x, y *operation) int { return cmp.Compare(x.ret, y.ret) })
@@ -217,9 +214,8 @@ func (a *audit) voids(list []*operation) {
 	}
 }
 
-// loss: what is missing between the values that were given out is within the
-// declared budget: so much for every leadership that reserved values, and what
-// requests for values took with them that were broken off.
+// loss checks that the gaps between returned values stay within the declared budget. The budget allows a fixed
+// amount for each leadership that reserved values, plus the values of failed requests.
 func (a *audit) loss(c *cluster, q *seq, list []*operation) {
 	byEpoch := map[uint64][]int64{}
 	var broken uint64

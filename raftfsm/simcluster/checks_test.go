@@ -11,9 +11,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// The checks, checked: histories as short as can be, each with one thing wrong.
+// These tests validate the checks with minimal histories, each of which has one violation.
 
-// tale is a history of one sequence, one request after the other.
+// script is a handwritten history of sequential requests on one sequence.
 type tale struct {
 	q    *seq
 	list []*operation
@@ -43,7 +43,7 @@ func (t *tale) read(v int64, epoch uint64) *operation {
 	return t.add(&operation{kind: read, state: sequence.State{LastValue: v, IsCalled: true}, epoch: epoch})
 }
 
-// audit returns what the auditor finds, given a log that did what was acknowledged.
+// audit returns the violations that the audit finds, assuming a log that executed every acknowledged request.
 func (t *tale) audit(change func(*executed)) string {
 	x := &executed{sets: map[string]int{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{t.q.id: {2: true}}}
 	for _, o := range t.list {
@@ -65,7 +65,7 @@ func (t *tale) linear() bool { return checkLinear(t.list, t.q) == porcupine.Ok }
 
 func TestAuditor(t *testing.T) {
 	for _, x := range []struct {
-		want string // part of what is found; "": nothing
+		want string // Substring of the expected violation; empty if there is none.
 		tell func(*tale)
 		log  func(*executed)
 	}{
@@ -103,11 +103,11 @@ func TestLinearizability(t *testing.T) {
 		tell func(*tale)
 	}{
 		{true, func(t *tale) { t.next(1, 0); t.next(5, 0); t.set(2, 0); t.next(3, 0); t.read(3, 0) }},
-		{true, func(t *tale) { t.next(1, 0); t.read(33, 0); t.next(34, 0) }}, // lost in a crash
+		{true, func(t *tale) { t.next(1, 0); t.read(33, 0); t.next(34, 0) }}, // Values skipped by a crash.
 		{false, func(t *tale) { t.next(2, 0); t.next(1, 0) }},
 		{false, func(t *tale) { t.set(100, 0); t.next(7, 0) }},
 		{false, func(t *tale) { t.next(7, 0); t.read(6, 0) }},
-		// A setval without an answer explains what comes after it, and needs not happen.
+		// A setval with an unknown outcome may take effect at any later time, or never.
 		{true, func(t *tale) { t.next(9, 0); t.lost(1); t.next(2, 0) }},
 		{true, func(t *tale) { t.next(9, 0); t.lost(1); t.next(10, 0); t.next(2, 0) }},
 		{true, func(t *tale) { t.next(9, 0); t.lost(1); t.next(10, 0) }},

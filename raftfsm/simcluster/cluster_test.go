@@ -13,7 +13,7 @@ import (
 	"seqd/raftfsm/node"
 )
 
-// cluster is one run.
+// cluster is the state of one simulation run.
 type cluster struct {
 	seed              uint64
 	begun             time.Time
@@ -25,22 +25,22 @@ type cluster struct {
 	size              int
 	prelogMax         uint64
 	snapshotThreshold uint64
-	think             time.Duration // between two requests of a session
-	delays            int           // one in so many proposals is late, 0: none
-	delay             time.Duration // by so much, at most
-	redefines         int           // of 100 requests, how many more are redefine
-	workload          []*seq        // what there is from the beginning
+	think             time.Duration // Think time between two requests of a session.
+	delays            int           // One in this many proposals is delayed; 0 disables delays.
+	delay             time.Duration // Maximum delay of a proposal.
+	redefines         int           // Additional redefine requests per 100 requests.
+	workload          []*seq        // The sequences that are created at the start.
 	mistakes          seams.Mistakes
 	verbose           bool
-	locksHold         bool // no fault takes a lock away
-	rows              int  // of 100 requests, how many are about rows
-	lingers           bool // see lingering
-	careless          bool // see trial
+	locksHold         bool // No fault in this run can cause a lock to be lost.
+	rows              int  // Percentage of requests that operate on rows.
+	lingers           bool // See lingering.
+	careless          bool // See trial.
 
-	quiet     atomic.Bool // sessions are to end
+	quiet     atomic.Bool // Tells the sessions to stop.
 	lostCalls atomic.Int64
 	names     atomic.Int64
-	changes   atomic.Int64 // of rows
+	changes   atomic.Int64 // Number of transactions that have tried to change rows.
 
 	mu         sync.Mutex
 	rng        *rand.Rand
@@ -49,20 +49,20 @@ type cluster struct {
 	seqs       []*seq
 	dropped    map[*seq]bool
 	used       map[int64]bool
-	lives      []*life         // all there were
-	healed     time.Duration   // when all faults were over
-	served     []time.Duration // after that, by sequence and node
+	lives      []*life         // Every process that was started.
+	healed     time.Duration   // Time at which all faults were healed.
+	served     []time.Duration // Time from healing to the first value, for each sequence and node.
 }
 
-// random is a source of its own for each part of the run, so that one part's
-// draws do not depend on how often another draws.
+// random returns an independent random source. Each part of the run has its own, so that its numbers do not depend
+// on how many another part consumes.
 func (c *cluster) random() *rand.Rand {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return rand.New(rand.NewPCG(c.rng.Uint64(), c.rng.Uint64()))
 }
 
-// unique is a position that no other setval or restart uses.
+// unique returns a position that no other setval or restart uses.
 func (c *cluster) unique(rng *rand.Rand) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +96,7 @@ func (c *cluster) maybeDropped(q *seq) bool {
 	return c.dropped[q]
 }
 
-// pick is a sequence to work on; the first ones more often.
+// pick returns a random sequence, biased toward the first ones.
 func (c *cluster) pick(rng *rand.Rand) *seq {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,7 +115,7 @@ func (c *cluster) proposalDelay() time.Duration {
 	return time.Duration(c.rng.Int64N(int64(c.delay)))
 }
 
-// newCluster draws the circumstances of a run.
+// newCluster derives the parameters of a run from its seed.
 func newCluster(seed uint64, o options) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 0x5eed))
 	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{}, mistakes: o.mistakes, verbose: o.verbose, careless: o.careless}
@@ -144,7 +144,7 @@ func newCluster(seed uint64, o options) *cluster {
 	return c
 }
 
-// workload is what sessions usually work on from the beginning.
+// workload returns the default set of initial sequences.
 func workload() []*seq {
 	down := plain(1)
 	down.Increment, down.Start, down.Min, down.Max = -3, 1<<40, -1<<62, 1<<62
@@ -205,7 +205,7 @@ func (c *cluster) assemble() bool {
 	return true
 }
 
-// until waits for something.
+// until polls a condition until it holds. It returns false if ctx is done first.
 func (c *cluster) until(ctx context.Context, what func() bool) bool {
 	for !what() {
 		if sleep(ctx, 10*time.Millisecond) != nil {
@@ -215,7 +215,8 @@ func (c *cluster) until(ctx context.Context, what func() bool) bool {
 	return true
 }
 
-// leader is a member that serves, nil if there is none. Two may think that they do.
+// leader returns a member that is serving, or nil if there is none. Two members may both consider themselves the
+// leader.
 func (c *cluster) leader(but ...*member) *member {
 	for _, m := range c.members {
 		if slices.Contains(but, m) {
@@ -251,11 +252,11 @@ func (c *cluster) heal() {
 	c.note("healed")
 }
 
-// settle is how long a healed cluster may take to serve everywhere: elections that
-// nobody wins at first, a lease, and calls that were on their way to dead ends.
+// recoveryTimeout is how long a healed cluster may take to serve on every node. It allows for failed elections, one
+// lease, and the timeouts of calls to dead nodes.
 const settle = 20 * time.Second
 
-// recover checks that every sequence is served on every node soon.
+// recover checks that every node serves every sequence within recoveryTimeout.
 func (c *cluster) recover() {
 	ctx, cancel := context.WithTimeout(context.Background(), settle)
 	defer cancel()
@@ -276,7 +277,7 @@ func (c *cluster) recover() {
 	all.Wait()
 }
 
-// base are the sequences that are never dropped.
+// base returns the sequences that are never dropped.
 func (c *cluster) base() []*seq {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -292,7 +293,7 @@ func (c *cluster) drawOnce(ctx context.Context, m *member, q *seq, rng *rand.Ran
 	return x.next(ctx, q)
 }
 
-// finish has all nodes apply the same, take a snapshot of it, and end.
+// finish waits until all nodes have applied the same index, and makes each take a snapshot.
 func (c *cluster) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), settle)
 	defer cancel()
@@ -319,7 +320,7 @@ func (c *cluster) finish() {
 	}
 }
 
-// close ends all processes, the leader's last: the others hand over to nobody.
+// close stops all processes. It stops the leader last, to avoid leadership transfers.
 func (c *cluster) close() {
 	var all sync.WaitGroup
 	leader := c.leader()

@@ -15,14 +15,13 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// commitLog is what was committed, put together from what all nodes executed, and what
-// their state was at some indexes.
+// commitLog reconstructs the committed log from the entries that the nodes applied, and collects their snapshots.
 type commitLog struct {
 	c *cluster
 
 	mu        sync.Mutex
 	entries   map[uint64]*raft.Log
-	snapshots map[uint64][]*sample // by the index of the state
+	snapshots map[uint64][]*sample // Distinct snapshots, by log index.
 }
 
 type sample struct {
@@ -34,7 +33,7 @@ func (g *commitLog) init(c *cluster) {
 	g.c, g.entries, g.snapshots = c, map[uint64]*raft.Log{}, map[uint64][]*sample{}
 }
 
-// applying is told of every entry that a node executes.
+// applying is called for every entry that any node applies.
 func (g *commitLog) applying(l *raft.Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -48,7 +47,7 @@ func (g *commitLog) applying(l *raft.Log) {
 	}
 }
 
-// snapshot is told of a finished snapshot.
+// snapshot is called for every finished snapshot.
 func (g *commitLog) snapshot(s *snapshot) {
 	h, err := codec.ReadHeader(bytes.NewReader(s.data))
 	if err != nil {
@@ -65,16 +64,16 @@ func (g *commitLog) snapshot(s *snapshot) {
 	g.snapshots[h.Index] = append(g.snapshots[h.Index], &sample{s.data, h.Term})
 }
 
-// executed is what the log says became of requests.
+// executed summarizes the outcome of all requests according to the committed log.
 type executed struct {
 	sets     map[string]int
 	reserved map[rangeKey][]sequence.Block
-	sessions map[engine.SequenceID]map[uint64]bool // terms in which values were reserved
+	sessions map[engine.SequenceID]map[uint64]bool // The terms in which each sequence had values reserved.
 	entries  int
-	names    map[engine.OID]string // of every sequence that there was
-	reused   int                   // OIDs that two sequences had, one after the other
-	late     int                   // logged in another term than they were proposed in
-	states   int                   // compared
+	names    map[engine.OID]string // Names of all sequences that ever existed.
+	reused   int                   // Number of OIDs that were reused for a second sequence.
+	late     int                   // Number of entries logged in a different term than they were proposed in.
+	states   int                   // Number of snapshots compared.
 	rows     executedRows
 }
 
@@ -87,7 +86,8 @@ func setKey(k kind, id engine.SequenceID, s sequence.State) string {
 	return fmt.Sprint(k, " ", id.Sequence, " ", s.LastValue, " ", s.IsCalled)
 }
 
-// replay executes the log anew, compares the states, and counts.
+// replay applies the committed log to a new state machine, compares its state with the snapshots, and returns a
+// summary.
 func (g *commitLog) replay() *executed {
 	asked := map[int]*change{}
 	for _, t := range g.c.history.changes {
@@ -111,7 +111,7 @@ func (g *commitLog) replay() *executed {
 	for i := uint64(1); i <= last; i++ {
 		l := g.entries[i]
 		if l == nil {
-			continue // raft's own
+			continue // An internal entry of raft.
 		}
 		e, err := codec.DecodeEntry(l.Data)
 		if err != nil {

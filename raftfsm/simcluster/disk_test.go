@@ -17,12 +17,12 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// image is what a disk holds. Everything in it is written once and then shared.
+// image is the content of a disk. Its entries and snapshots are immutable, so clones share them.
 type image struct {
 	logs        map[uint64]*raft.Log
 	first, last uint64
 	values      map[string][]byte
-	snapshots   []*snapshot // newest first
+	snapshots   []*snapshot // Newest first.
 	identity    seams.Identity
 }
 
@@ -39,19 +39,19 @@ func (i *image) clone() *image {
 	return &c
 }
 
-// disk is a disk as one process sees it (seams.Disk). Writes are atomic and durable
-// when they return; one that is under way at a crash may have been done or not.
+// disk implements seams.Disk for one process. Writes are atomic, and durable when they return. A write in progress
+// during a crash may or may not take effect.
 type disk struct {
 	gate    *gate
-	written func(*snapshot) // told of every finished snapshot
+	written func(*snapshot) // Called for every finished snapshot.
 
 	mu      sync.Mutex
 	rng     *rand.Rand
 	image   *image
-	latency time.Duration // of a write, at most
-	stalled chan struct{} // not nil: writes hang until it is closed
+	latency time.Duration // Maximum duration of a write.
+	stalled chan struct{} // If not nil, writes block until it is closed.
 	full    bool
-	broken  bool // writes fail
+	broken  bool // Writes fail with an I/O error.
 	pending map[*func(*image)]struct{}
 }
 
@@ -59,8 +59,7 @@ func newDisk(rng *rand.Rand, i *image) *disk {
 	return &disk{rng: rng, image: i, latency: time.Duration(1+rng.IntN(2000)) * time.Microsecond, pending: map[*func(*image)]struct{}{}}
 }
 
-// crash returns what is on the disk now. The process that used it may go on with a
-// copy of its own.
+// crash returns a copy of the disk's current content. Later writes of the crashed process do not affect the copy.
 func (d *disk) crash() *image {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,7 +83,7 @@ func (d *disk) stall() {
 	}
 }
 
-// release ends a stall; mu is held.
+// release ends a stall. The caller must hold mu.
 func (d *disk) release() {
 	if d.stalled != nil {
 		close(d.stalled)
@@ -92,7 +91,7 @@ func (d *disk) release() {
 	}
 }
 
-// set changes the disk's state.
+// set calls change with mu held.
 func (d *disk) set(change func(*disk)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -169,7 +168,7 @@ func (d *disk) LastIndex() (uint64, error) {
 func (d *disk) DeleteRange(first, last uint64) error {
 	return d.write(func(i *image) {
 		if i.first == 0 {
-			return // raft asks for it although there is nothing
+			return // raft may delete from an empty log.
 		}
 		for x := first; x <= last; x++ {
 			delete(i.logs, x)
@@ -190,7 +189,7 @@ func (d *disk) Set(key, value []byte) error {
 	return d.write(func(i *image) { i.values[string(key)] = value })
 }
 
-// errNotFound has the text by which raft knows that a variable was never set.
+// errNotFound has the text by which raft recognizes a key that was never set.
 var errNotFound = errors.New("not found")
 
 func (d *disk) Get(key []byte) ([]byte, error) {
@@ -217,7 +216,7 @@ func (d *disk) SetIdentity(id seams.Identity) error {
 
 func (d *disk) Snapshots() raft.SnapshotStore { return (*snapshots)(d) }
 
-// snapshots is the disk as raft's snapshot store.
+// snapshots implements raft.SnapshotStore on a disk.
 type snapshots disk
 
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {

@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// kind is what a session asked for.
+// kind is the type of a session's request.
 type kind string
 
 const (
@@ -22,17 +22,17 @@ const (
 	drop    kind = "drop"
 )
 
-// outcome is what a session knows of what it asked for.
+// outcome is the result of a request, as the session knows it.
 type outcome string
 
 const (
 	done    outcome = "done"
-	refused outcome = "refused" // nothing happened, says the answer
-	unknown outcome = "unknown" // 40003, or the session ended before there was an answer
+	refused outcome = "refused" // The request failed and had no effect.
+	unknown outcome = "unknown" // SQLSTATE 40003, or the session ended before the reply.
 )
 
-// operation is one request of a session. call and ret order all requests and answers:
-// virtual time does not, since much happens at one moment of it.
+// operation is one request of a session. call and ret are logical timestamps that order all requests and replies.
+// Virtual time cannot do that, because many events share the same instant.
 type operation struct {
 	session   string
 	kind      kind
@@ -41,16 +41,16 @@ type operation struct {
 	began     time.Duration
 	ended     time.Duration
 
-	state sequence.State // set: what; restart: its LastValue; read: what was there
+	state sequence.State // The state that set or restart requested, or that read returned.
 
 	outcome outcome
 	err     error
-	value   int64 // next
-	within  bool  // next: of a pipeline, not the first
-	cached  bool  // next: of a block that the session had already
-	private bool  // next: drawn in a transaction that had changed the sequence
+	value   int64 // The value that nextval returned.
+	within  bool  // The nextval is part of a pipeline, but not its first request.
+	cached  bool  // The value came from the session cache.
+	private bool  // The value was allocated in a transaction that had altered the sequence.
 	block   sequence.Block
-	epoch   uint64 // of the value or position
+	epoch   uint64 // Epoch of the value or position.
 }
 
 func (o *operation) String() string {
@@ -69,7 +69,7 @@ func (o *operation) String() string {
 	return text
 }
 
-// forever is the answer that never came.
+// forever is the return timestamp of a request that never got a reply.
 const forever = int64(1) << 62
 
 // seq is a sequence of the workload.
@@ -77,19 +77,19 @@ type seq struct {
 	name   string
 	id     engine.SequenceID
 	params sequence.Params
-	sets   bool // its position is set now and then
-	churn  bool // it is dropped some time
+	sets   bool // Sessions occasionally set its position.
+	churn  bool // It may be dropped during the run.
 }
 
 func (q *seq) strict() bool { return q.params.Cache == 1 && !q.params.Cycle }
 
-// history is all that happened.
+// history records all requests and events of a run.
 type history struct {
 	mu    sync.Mutex
 	clock int64
 	list  []*operation
 	notes []string
-	// changes are the transactions that have changed rows, and looks at them.
+	// changes lists the transactions that wrote or read rows.
 	changes []*change
 }
 
@@ -100,7 +100,7 @@ func (h *history) tick() int64 {
 	return h.clock
 }
 
-// begin notes a request.
+// begin records the start of a request.
 func (c *cluster) begin(s *session, k kind, q *seq) *operation {
 	o := &operation{session: s.name, kind: k, seq: q, began: time.Since(c.begun), ret: forever, outcome: unknown}
 	c.history.mu.Lock()
@@ -111,7 +111,7 @@ func (c *cluster) begin(s *session, k kind, q *seq) *operation {
 	return o
 }
 
-// end notes an answer, if its session still hears it.
+// end records the reply to a request, unless the session's process has ended.
 func (c *cluster) end(s *session, o *operation, err error) {
 	s.life.sessions.wait()
 	at := time.Since(c.begun)
@@ -133,14 +133,14 @@ func (c *cluster) end(s *session, o *operation, err error) {
 	}
 }
 
-// note writes to the story of the run.
+// note adds a line to the run's event log.
 func (c *cluster) note(text string, args ...any) {
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	c.history.notes = append(c.history.notes, fmt.Sprintf("%6d %9.3f %s", c.history.clock, time.Since(c.begun).Seconds(), fmt.Sprintf(text, args...)))
 }
 
-// fail notes that something was wrong.
+// fail records a violation.
 func (c *cluster) fail(text string, args ...any) {
 	c.mu.Lock()
 	c.failures = append(c.failures, fmt.Sprintf(text, args...))

@@ -9,11 +9,10 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A sequence with CACHE 1 as users see it, without epochs: a position that nextval
-// moves on and setval sets. Values may be lost at any time, so that nextval and reads
-// may find the position farther than it was left; never the other way round. What
-// has no answer may take place at any time after it was asked for, which includes
-// after everything else.
+// linearizable returns the model of a sequence with CACHE 1 as users see it, without epochs: a position that
+// nextval advances and setval sets. Values may be skipped at any time, so nextval and reads may find the position
+// further ahead than expected, but never further back. A request without a reply may take effect at any time after
+// it was sent, including after all other requests.
 func linearizable(q *seq) porcupine.Model {
 	sign := int64(1)
 	if q.params.Increment < 0 {
@@ -39,13 +38,13 @@ func linearizable(q *seq) porcupine.Model {
 	}
 }
 
-// operations is the part of a history that the model knows of.
+// operations returns the operations of a history that the model covers.
 func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 	clients := []string{}
 	for _, o := range list {
 		counts := o.outcome == done || (o.outcome == unknown && (o.kind == set || o.kind == restart))
-		// Values may be lost, so those within a pipeline can be left out; to place so many
-		// requests of one moment takes too long. The auditor looks at all of them.
+		// Gaps are allowed, so the later requests of a pipeline can be omitted. Ordering so many concurrent
+		// requests would take too long, and audit checks all of them anyway.
 		if o.within || o.seq != q || !counts || o.kind == create || o.kind == drop {
 			continue
 		}
@@ -58,7 +57,7 @@ func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 	return some
 }
 
-// linearTimeout is how long the checker may search, in real time.
+// linearTimeout is the time limit of the linearizability checker, in real time.
 const linearTimeout = 20 * time.Second
 
 func checkLinear(list []*operation, q *seq) porcupine.CheckResult {

@@ -15,7 +15,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// member is one place in the cluster: an address, a disk, a machine with its clock.
+// member is one machine of the cluster, with its address, disk and clock.
 type member struct {
 	c     *cluster
 	index int
@@ -23,51 +23,50 @@ type member struct {
 	addr  string
 
 	mu     sync.Mutex
-	image  *image // while nothing runs
-	life   *life  // nil: nothing runs
-	boot   int    // of the machine
+	image  *image // The disk's content while no process is running.
+	life   *life  // The running process, or nil.
+	boot   int    // Number of times the machine has rebooted.
 	rate   float64
 	offset time.Duration
 }
 
-// life is one run of a member's process.
+// process is one run of seqd on a member.
 type life struct {
 	m    *member
 	host *host
 	disk *disk
-	// io stops what the process does, except for answering its sessions; sessions
-	// stops these, too.
+	// The io gate pauses all of the process except its sessions, which the sessions gate pauses.
 	io, sessions gate
-	proposals    gate            // stops what is about to be handed to raft
-	ctx          context.Context // ends with the process
+	proposals    gate            // Pauses proposals just before they are passed to raft.
+	ctx          context.Context // Canceled when the process ends.
 	end          context.CancelCauseFunc
 	port         *peer.Transport
 	identity     atomic.Pointer[peer.Identity]
-	server       atomic.Pointer[served] // nil: not open yet
+	server       atomic.Pointer[served] // Nil until the node is open.
 	over         atomic.Bool
-	gone         chan struct{} // closed when nothing of it runs any more
+	gone         chan struct{} // Closed when the process has shut down completely.
 }
 
-// served is a node that is open.
+// served is an open node with its backend.
 type served struct {
 	node    *node.Node
 	backend *forward.Backend
 }
 
-// clock is the machine's boot clock; mu is held.
+// clock returns the machine's boot clock. The caller must hold mu.
 func (m *member) clock() func() time.Duration {
 	begun, offset, rate := m.c.begun, m.offset, m.rate
 	return func() time.Duration { return offset + time.Duration(float64(time.Since(begun))*rate) }
 }
 
-// running is the life, nil if there is none.
+// running returns the member's running process, or nil if there is none.
 func (m *member) running() *life {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.life
 }
 
-// open is the running and opened node, nil if there is none.
+// open returns the running process and its open node. Either may be nil.
 func (m *member) open() (*life, *served) {
 	l := m.running()
 	if l == nil {
@@ -76,7 +75,7 @@ func (m *member) open() (*life, *served) {
 	return l, l.server.Load()
 }
 
-// start begins a process. It is open some time later.
+// start starts a process, which opens its node in the background.
 func (m *member) start(join ...string) *life {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -112,7 +111,7 @@ func (m *member) start(join ...string) *life {
 	return l
 }
 
-// run opens the node and ends it when the process is over.
+// run opens the node, and closes it when the process ends.
 func (l *life) run(c node.Config) {
 	defer close(l.gone)
 	n, err := node.Open(l.ctx, c)
@@ -124,14 +123,15 @@ func (l *life) run(c node.Config) {
 		s.backend.Close()
 		end, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		_ = n.Close(end) // it may have nobody to hand over to
+		_ = n.Close(end) // This may fail if no other node can take over.
 	} else if l.ctx.Err() == nil {
 		l.m.c.fail("%s does not start: %v", l.m.name, err)
 	}
 	_ = l.port.Close()
 }
 
-// crash ends a process at once. silent: with its machine, whose clock starts anew.
+// crash kills a process immediately. If silent is true, the machine crashes too, so its connections are not reset
+// and its clock restarts.
 func (l *life) crash(silent bool) {
 	m := l.m
 	m.mu.Lock()
@@ -148,10 +148,10 @@ func (l *life) crash(silent bool) {
 		m.offset = time.Second - time.Duration(float64(time.Since(m.c.begun))*m.rate)
 	}
 	l.end(errGone)
-	l.thaw() // what is left of it must come to its end, unseen
+	l.thaw() // Let the remaining goroutines exit. They no longer have any visible effect.
 }
 
-// stop ends a process in good order, and returns when it has ended.
+// stop shuts a process down cleanly and waits for it to exit.
 func (l *life) stop() {
 	l.over.Store(true)
 	l.end(errGone)
@@ -166,8 +166,8 @@ func (l *life) stop() {
 	}
 }
 
-// fatal is the end that the process itself decides on. It does not return, as the
-// end of a process does not: raft panics if a write fails.
+// fatal simulates the process exiting on a fatal error. Like a real exit, it does not return, because raft would
+// panic on the failed write.
 func (l *life) fatal(err error) {
 	if l.over.Load() {
 		return
@@ -183,7 +183,7 @@ func (l *life) fatal(err error) {
 	runtime.Goexit()
 }
 
-// freeze stops a process; with its sessions, or without them.
+// freeze pauses a process and, if sessions is true, also its sessions.
 func (l *life) freeze(sessions bool) {
 	l.io.set(true)
 	if sessions {
@@ -191,14 +191,14 @@ func (l *life) freeze(sessions bool) {
 	}
 }
 
-// thaw lets all of it go on, its sessions first.
+// thaw resumes a paused process, starting with its sessions.
 func (l *life) thaw() {
 	l.sessions.set(false)
 	l.proposals.set(false)
 	l.io.set(false)
 }
 
-// proposing delays a proposal now and then, as a busy machine does.
+// proposing occasionally delays a proposal, as a busy machine would.
 func (l *life) proposing() {
 	l.io.wait()
 	l.proposals.wait()
@@ -208,7 +208,8 @@ func (l *life) proposing() {
 	}
 }
 
-// dial is forward's way to another node; it counts the calls that may have cost values.
+// dial returns the client through which package forward calls another node. The client counts failed calls, which
+// may have skipped values.
 func (l *life) dial(addr string) forward.Client {
 	return &caller{l: l, to: l.port.Client(addr, peer.StreamRPC)}
 }
@@ -226,8 +227,8 @@ func (x *caller) Call(ctx context.Context, kind byte, body []byte) ([]byte, erro
 	return b, err
 }
 
-// logHandler holds up whoever logs in a frozen process: raft does before it steps
-// down and before it stands for election, so that it does neither.
+// logHandler blocks any goroutine that logs in a frozen process. raft logs before it steps down or starts an
+// election, so a frozen node does neither.
 type logHandler struct {
 	l    *life
 	part string
@@ -255,7 +256,7 @@ func attributes(r slog.Record) string {
 func (h *logHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h *logHandler) WithGroup(string) slog.Handler      { return h }
 
-// thawLater has the sessions go on first, and the rest of the process after d.
+// thawLater resumes the sessions immediately, and the rest of the process after d.
 func (l *life) thawLater(d time.Duration) {
 	l.sessions.set(false)
 	time.Sleep(d)

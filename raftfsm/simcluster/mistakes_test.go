@@ -8,8 +8,7 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// disorder is the first violation of what a sequence promises to its users, "" if
-// there was none.
+// disorder returns the first violation of a user-visible guarantee, or "" if there was none.
 func (s *story) disorder() string {
 	for _, f := range s.failures {
 		for _, kind := range []string{"twice", "out of order", "not linearizable", "void", "locked", "orphan", "duplicate key"} {
@@ -21,22 +20,21 @@ func (s *story) disorder() string {
 	return ""
 }
 
-// quick makes elections quick and leases long, so that a leader that was deposed
-// without knowing has much time for mischief.
+// quick configures fast elections and long leases, so that a leader that does not know it was deposed has plenty of
+// time to cause violations.
 func quick(c *cluster) {
 	c.size, c.prelogMax, c.think = 3, 1000, 10*time.Millisecond
 	c.timing.Election, c.timing.Lease, c.timing.Renew = 200*time.Millisecond, 5*time.Second, time.Second
 }
 
-// brief is quick with shorter leases: a leadership that has to wait for the one before
-// begins sooner, so that a run has room for many times three of them.
+// brief is like quick with shorter leases. A new leader starts serving sooner, so that a run has time for many
+// leader changes.
 func brief(c *cluster) {
 	quick(c)
 	c.timing.Lease, c.timing.Renew = time.Second, 200*time.Millisecond
 }
 
-// caching is quick with one sequence, whose values the sessions of all nodes keep for
-// long, and which some of them set all the time.
+// caching is like quick with a single sequence that has a large CACHE and frequent setval calls.
 func caching(c *cluster) {
 	quick(c)
 	c.workload = []*seq{{name: "cached", params: plain(100), sets: true}}
@@ -49,39 +47,39 @@ var (
 	calm     = []fault{{"snapshot", 1, (*nemesis).snapshot}}
 )
 
-// redefining is quick with sequences whose definitions change all the time, in
-// transactions that stay open.
+// redefining is like brief with sequences that are frequently altered in long-running transactions.
 func redefining(c *cluster) {
 	brief(c)
 	c.redefines, c.think = 30, 50*time.Millisecond
 	c.workload = []*seq{{name: "plain", params: plain(1)}, {name: "cached", params: plain(10)}}
 }
 
-// redefiningAlone is redefining without a fault that takes locks away.
+// redefiningAlone is like redefining, for runs in which no fault can cause a lock to be lost.
 func redefiningAlone(c *cluster) {
 	redefining(c)
 	c.locksHold = true
 }
 
-// writing is quick with many changes of rows.
+// writing is like quick with many row changes.
 func writing(c *cluster) {
 	quick(c)
 	c.rows = 60
 }
 
-// lingering is writing to one pair of tables, in transactions that are often open when the leader changes.
+// lingering concentrates row changes on one pair of tables, in transactions that are often open during a leader
+// change.
 func lingering(c *cluster) {
 	brief(c)
 	c.rows, c.lingers = 90, true
 }
 
-// trial is circumstances in which a mistake shows.
+// trial is an injected bug together with the faults and the workload that expose it.
 type trial struct {
 	name    string
 	mistake seams.Mistakes
 	faults  []fault
 	adjust  func(*cluster)
-	// careless is a mistake of the sessions: who writes a row does not keep the row that it refers to.
+	// careless injects a bug into the sessions: a writer does not lock the row that its foreign key references.
 	careless bool
 }
 
@@ -96,9 +94,9 @@ var trials = []trial{
 	{"a commit without its locks on rows", seams.Mistakes{NoPin: true}, zombies, lingering, false},
 }
 
-// TestMistakesAreFound is the counter-check: with a part of the protocol taken out
-// the same sessions, faults and checks must find a violation soon. Of 100 seeds 75, 92,
-// 39, 68, 23 and nearly all did; with 23 of 100 one run in 30,000 would fail by chance.
+// TestMistakesAreFound validates the simulation: with a part of the protocol disabled, the usual sessions, faults
+// and checks must find a violation within a few seeds. The measured detection rates were 75, 92, 39, 68, 23 and
+// nearly 100 of 100 seeds. At the lowest rate, one test run in 30,000 would fail by chance.
 func TestMistakesAreFound(t *testing.T) {
 	const seeds = 40
 	for _, x := range trials {
@@ -114,8 +112,8 @@ func TestMistakesAreFound(t *testing.T) {
 	}
 }
 
-// TestNoMistake: the same circumstances without a mistake are no violation, although
-// entries were logged in another term than they were proposed in.
+// TestNoMistake checks that the same trials find no violation without the injected bug, even though some entries
+// are logged in a different term than they were proposed in.
 func TestNoMistake(t *testing.T) {
 	late := 0
 	for i, x := range trials {

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// nemesis brings faults about, one after the other; they last into each other.
+// nemesis injects faults. They start one after another and may overlap.
 type nemesis struct {
 	c    *cluster
 	rng  *rand.Rand
-	over context.Context // ends with the time for faults
+	over context.Context // Canceled when the fault injection phase ends.
 }
 
-// fault is one kind of fault. It returns when it is over.
+// fault is one kind of fault. Its do function returns when the fault has ended.
 type fault struct {
 	name   string
 	weight int
@@ -45,7 +45,7 @@ func allFaults() []fault {
 	}
 }
 
-// torment brings faults about for some time.
+// injectFaults injects random faults for the duration d.
 func (c *cluster) torment(d time.Duration, faults []fault) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
@@ -68,14 +68,14 @@ func (c *cluster) torment(d time.Duration, faults []fault) {
 	all.Wait()
 }
 
-// wait lasts between a fraction of d and all of it, or until time is up.
+// wait sleeps for a random time of up to about d, or until the fault injection phase ends.
 func (n *nemesis) wait(d time.Duration) {
 	_ = sleep(n.over, time.Duration(n.rng.Int64N(int64(d)))+d/20)
 }
 
 func (n *nemesis) note(text string, args ...any) { n.c.note("fault: "+text, args...) }
 
-// victim is a member, the leader more often than not.
+// victim returns a random member, which is the leader more often than not.
 func (n *nemesis) victim() *member {
 	if m := n.c.leader(); m != nil && n.rng.IntN(5) < 3 {
 		return m
@@ -91,7 +91,7 @@ func (n *nemesis) other(m *member) *member {
 	return n.c.members[i]
 }
 
-// patience is a time that elections and leases are compared with.
+// failoverTime returns the approximate duration of a failover, which scales the length of faults.
 func (n *nemesis) patience() time.Duration { return n.c.timing.Election*3 + n.c.timing.Lease }
 
 func (n *nemesis) cutFor(d time.Duration, links []link) {
@@ -100,7 +100,7 @@ func (n *nemesis) cutFor(d time.Duration, links []link) {
 	n.c.net.setCut(false, links...)
 }
 
-// between are the links between two groups, there and back.
+// between returns the links between two groups, in both directions.
 func between(a, b []*member) (there, back []link) {
 	for _, x := range a {
 		for _, y := range b {
@@ -141,7 +141,7 @@ func (n *nemesis) split() {
 	n.note("split %v is over", there)
 }
 
-// cutLink cuts two nodes off each other that others still reach.
+// cutLink cuts the link between two nodes, both of which can still reach the others.
 func (n *nemesis) cutLink() {
 	m := n.victim()
 	x := n.other(m)
@@ -188,7 +188,7 @@ func (n *nemesis) reset() {
 	n.c.net.reset(m.addr, x.addr)
 }
 
-// pause stops a process, its sessions included.
+// pause freezes a process, including its sessions.
 func (n *nemesis) pause() {
 	m := n.victim()
 	if l := m.running(); l != nil {
@@ -200,8 +200,8 @@ func (n *nemesis) pause() {
 	}
 }
 
-// zombie stops a process but for what it tells its sessions: the worst moments at
-// which a process can be paused, one after the other.
+// zombie freezes a process except for its sessions. This simulates a series of pauses at the worst possible
+// moments.
 func (n *nemesis) zombie() {
 	m := n.victim()
 	if l := m.running(); l != nil {
@@ -213,8 +213,8 @@ func (n *nemesis) zombie() {
 	}
 }
 
-// relay makes a zombie of the leader and, as soon as there is another one, of that
-// instead: two that lead no more and do not know it, and a third leadership.
+// relay turns the leader into a zombie, and then does the same to each successor as soon as it is elected. Two
+// deposed leaders can thus be unaware of a third.
 func (n *nemesis) relay() {
 	for range 3 {
 		old := n.c.leader()
@@ -240,8 +240,8 @@ func (n *nemesis) relay() {
 	n.note("relay is over")
 }
 
-// relapse holds up what a leader is about to propose until it leads again, after
-// another one has led: what the fence is for.
+// relapse delays a leader's proposals until it has lost leadership and regained it. The term fence exists for this
+// case.
 func (n *nemesis) relapse() {
 	first := n.c.leader()
 	if first == nil {
@@ -268,7 +268,7 @@ func (n *nemesis) relapse() {
 	if between == nil {
 		return
 	}
-	n.wait(n.c.timing.Election / 2) // the first one hears of it
+	n.wait(n.c.timing.Election / 2) // Let the first leader learn of its successor.
 	x := between.running()
 	if x == nil {
 		return
@@ -289,7 +289,7 @@ func (n *nemesis) relapse() {
 	n.wait(n.patience())
 }
 
-// successor waits for an election, for some time.
+// successor waits a limited time for elected to return true, and reports whether it did.
 func (n *nemesis) successor(elected func() bool) bool {
 	limit, cancel := context.WithTimeout(n.over, 2*n.patience())
 	defer cancel()
@@ -318,7 +318,7 @@ func (n *nemesis) full() {
 	}
 }
 
-// broken has a process end itself, since it can't write; the disk is mended then.
+// broken makes disk writes fail, so that the process exits. It then repairs the disk and restarts the process.
 func (n *nemesis) broken() {
 	m := n.victim()
 	if l := m.running(); l != nil {
@@ -357,8 +357,8 @@ func (n *nemesis) crashAll() {
 	n.note("crash all is over")
 }
 
-// stop ends a process in good order. One that a fault keeps from that is killed, as
-// service managers do.
+// stop shuts a process down cleanly and restarts it. If a fault blocks the shutdown, it kills the process, as a
+// service manager would.
 func (n *nemesis) stop() {
 	m := n.victim()
 	if l := m.running(); l != nil {

@@ -12,25 +12,24 @@ import (
 	"time"
 )
 
-// network is TCP between hosts, in virtual time: streams that keep their order and
-// take their time. What is cut does not lose bytes, it keeps them, as TCP's sender
-// does, until the link is healed or somebody closes the connection: so answers of
-// long ago arrive. Bytes of different connections overtake each other.
+// network simulates TCP between hosts in virtual time, as ordered streams with latency. A cut link does not lose
+// bytes. Like a TCP sender, it holds them until the link is healed or the connection is closed, so very old replies
+// can arrive. Data on different connections can be reordered.
 type network struct {
 	mu    sync.Mutex
 	rng   *rand.Rand
-	hosts map[string]*host // by address
+	hosts map[string]*host // Hosts by address.
 	cut   map[link]bool
-	slow  map[link]time.Duration // added to every delay
+	slow  map[link]time.Duration // Maximum additional delay of each slow link.
 	pipes map[*pipe]struct{}
-	delay time.Duration // at most, on a good link
-	loss  float64       // of packets: they come late
+	delay time.Duration // Maximum delay on a healthy link.
+	loss  float64       // Probability of packet loss, which delays the data.
 }
 
-// link is a direction.
+// link is one direction between two hosts.
 type link struct{ from, to string }
 
-// retransmit is the least time that a lost packet costs.
+// retransmit is the minimum delay that a lost packet causes.
 const retransmit = 200 * time.Millisecond
 
 func newNetwork(rng *rand.Rand) *network {
@@ -38,20 +37,20 @@ func newNetwork(rng *rand.Rand) *network {
 		pipes: map[*pipe]struct{}{}, delay: time.Duration(100+rng.IntN(3000)) * time.Microsecond}
 }
 
-// host is one process as the network sees it.
+// host is the network endpoint of one process.
 type host struct {
 	net      *network
 	addr     string
-	gate     *gate // closed: the process does not run
+	gate     *gate // Closed while the process is frozen.
 	dead     bool
-	silent   bool // dead without a word, as a machine is that lost its power
+	silent   bool // The host died without resetting its connections, as in a power failure.
 	incoming chan net.Conn
 	closed   chan struct{}
 	listens  bool
 	conns    map[*conn]struct{}
 }
 
-// boot puts a new process at an address.
+// boot attaches a new process to an address.
 func (n *network) boot(addr string, g *gate) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -60,7 +59,7 @@ func (n *network) boot(addr string, g *gate) *host {
 	return h
 }
 
-// kill ends a process: its connections are reset, or fall silent.
+// kill ends a process. Its connections are reset or, if silent is true, just stop delivering data.
 func (n *network) kill(h *host, silent bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -84,14 +83,14 @@ func (n *network) reset(a, b string) {
 	n.wake()
 }
 
-// wake has every reader look again; mu is held.
+// wake makes every blocked reader recheck its pipe. The caller must hold mu.
 func (n *network) wake() {
 	for p := range n.pipes {
 		p.touch()
 	}
 }
 
-// setCut cuts or heals a direction.
+// setCut cuts or heals the given links.
 func (n *network) setCut(cut bool, links ...link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -120,7 +119,7 @@ func (n *network) setSlow(d time.Duration, links ...link) {
 	}
 }
 
-// travel is how long something takes now; mu is held.
+// travel returns a random delay for a packet on a link. The caller must hold mu.
 func (n *network) travel(l link) time.Duration {
 	d := time.Duration(1 + n.rng.Int64N(int64(n.delay)))
 	if s := n.slow[l]; s > 0 {
@@ -188,7 +187,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// connect makes a connection; mu is held.
+// connect creates a connection from a to b. The caller must hold mu.
 func (n *network) connect(a, b *host) *conn {
 	there, back := newPipe(n, a, b), newPipe(n, b, a)
 	x, y := &conn{host: a, in: back, out: there}, &conn{host: b, in: there, out: back}
@@ -239,19 +238,19 @@ func (a address) String() string { return string(a) }
 type pipe struct {
 	net      *network
 	from, to string
-	conn     *conn // the end that writes
+	conn     *conn // The writing end.
 	queue    []segment
-	last     time.Time // when the newest segment arrives
-	dead     bool      // nothing arrives any more
-	deadline time.Time // of the reader
-	shut     error     // the reader's end is closed
+	last     time.Time // Arrival time of the newest segment.
+	dead     bool      // Nothing is delivered anymore.
+	deadline time.Time // The read deadline.
+	shut     error     // Set when the reading end is closed.
 	changed  chan struct{}
 }
 
 type segment struct {
 	at  time.Time
 	b   []byte
-	end error // instead of bytes
+	end error // If set, the reader gets this error instead of data.
 }
 
 func newPipe(n *network, from, to *host) *pipe {
@@ -263,7 +262,7 @@ func (p *pipe) touch() {
 	p.changed = make(chan struct{})
 }
 
-// late has nothing arrive before t.
+// late delays all deliveries until at least t.
 func (p *pipe) late(t time.Time) {
 	for i := range p.queue {
 		if p.queue[i].at.Before(t) {
@@ -295,7 +294,7 @@ type conn struct {
 	closed  bool
 }
 
-// abort ends a connection from this end, as a dying process does; net.mu is held.
+// abort resets a connection from this end, as when a process dies. The caller must hold network.mu.
 func (c *conn) abort() {
 	if c.closed {
 		return
@@ -356,10 +355,10 @@ func (c *conn) Read(b []byte) (int, error) {
 
 type wait struct {
 	changed chan struct{}
-	due     time.Duration // 0: no time is known
+	due     time.Duration // Time until the next delivery or deadline; 0 if there is none.
 }
 
-// read takes what has arrived, or tells what to wait for.
+// read returns data that has arrived, or describes what the caller must wait for.
 func (p *pipe) read(b []byte) (int, wait, error) {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
@@ -409,10 +408,10 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// gate stops who comes by while it is closed.
+// gate blocks the goroutines that call wait while it is closed.
 type gate struct {
 	mu     sync.Mutex
-	closed chan struct{} // nil: open
+	closed chan struct{} // Nil while the gate is open.
 }
 
 func (g *gate) wait() {

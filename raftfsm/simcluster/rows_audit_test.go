@@ -9,13 +9,13 @@ import (
 	"seqd/raftfsm"
 )
 
-// executedRows is what the log says became of rows.
+// executedRows tracks the table rows according to the committed log.
 type executedRows struct {
 	now  map[engine.OID]*engine.Rows
-	done map[int]map[engine.OID]uint64 // by the number of a transaction: the versions that it began
+	done map[int]map[engine.OID]uint64 // The table versions that each transaction created, by transaction number.
 }
 
-// follow looks at the rows after an entry. It refuses what no transaction can have meant.
+// follow examines the rows after a log entry, and reports changes that no transaction requested.
 func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(string, ...any)) {
 	contents := f.Contents()
 	gone, added := map[engine.OID][]uint32{}, map[engine.OID][]engine.Row{}
@@ -54,7 +54,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	x.sound(changed, t, fail)
 }
 
-// sound looks whether the rows of a pair obey the constraints.
+// checkConstraints checks the unique and foreign keys of a pair of tables.
 func (x *executedRows) sound(p pair, t *change, fail func(string, ...any)) {
 	unique := func(table engine.OID) map[int]bool {
 		keys, ids := map[int]bool{}, map[uint64]bool{}
@@ -78,7 +78,7 @@ func (x *executedRows) sound(p pair, t *change, fail func(string, ...any)) {
 	}
 }
 
-// audit compares what sessions were told with what the log says.
+// audit compares the outcomes reported to sessions with the committed log.
 func (x *executedRows) audit(list []*change, fail func(string, ...any)) {
 	for _, t := range list {
 		switch _, executed := x.done[t.number]; {
@@ -92,7 +92,7 @@ func (x *executedRows) audit(list []*change, fail func(string, ...any)) {
 	x.fresh(list, fail)
 }
 
-// fresh: who looks at rows sees what was acknowledged before.
+// fresh checks that every read sees all changes that were acknowledged before it.
 func (x *executedRows) fresh(list []*change, fail func(string, ...any)) {
 	byCall, byRet := slices.Clone(list), slices.Clone(list)
 	slices.SortFunc(byCall, func(a, b *change) int { return cmp.Compare(a.call, b.call) })
@@ -117,7 +117,7 @@ func (x *executedRows) fresh(list []*change, fail func(string, ...any)) {
 	}
 }
 
-// seenBy returns the versions of tables that were there when a transaction or a look was answered.
+// seenBy returns the table versions that a successful transaction wrote or read.
 func seenBy(t *change, x *executedRows) map[engine.OID]uint64 {
 	switch {
 	case t.outcome != done:

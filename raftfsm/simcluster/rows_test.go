@@ -11,19 +11,20 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Pairs of tables, as sessions of server/session see and change them: parents, and children that refer
-// to them. Each has a unique key. Rows are texts: who wrote the row, its key, and the parent's key.
+// This file changes pairs of tables in the same way as server/session. Each pair has a parent table and a child
+// table that references it, and each table has a unique key. A row is a string that contains the writing
+// transaction, the row's key, and the parent's key.
 
-// pair is a pair of tables. A lock that is lost with its node stops one of them for seconds, so there are
-// some.
+// pair is a parent table and its child table. There are several pairs, because a lock held by a failed node blocks
+// a pair for seconds.
 type pair struct{ parents, children engine.OID }
 
 var pairs = []pair{{50001, 50002}, {50003, 50004}, {50005, 50006}, {50007, 50008}}
 
-// mostKeys is how many keys there are in each table. There are few, so that sessions meet.
+// mostKeys is the number of distinct keys per table. It is small so that sessions conflict.
 const mostKeys = 12
 
-// record is a row that was read.
+// record is a decoded row.
 type record struct {
 	by, key, parent int
 	number          uint32
@@ -49,14 +50,14 @@ func recordsOf(rows *engine.Rows) (list []record) {
 	return list
 }
 
-// change is a transaction that changes rows, or a look at them.
+// change is a transaction that writes or reads rows.
 type change struct {
 	session   string
-	number    int // 0: it has only read
+	number    int // The transaction's number; 0 if it is read-only.
 	call, ret int64
 	outcome   outcome
 	err       error
-	rows      []engine.ChangeRows // what the commit does
+	rows      []engine.ChangeRows // The row changes in the commit.
 	seen      map[engine.OID]uint64
 }
 
@@ -91,7 +92,7 @@ func (s *session) makeTables(ctx context.Context) error {
 	return err
 }
 
-// writer is a transaction under way.
+// writer is a writing transaction in progress.
 type writer struct {
 	*session
 	pair
@@ -100,8 +101,8 @@ type writer struct {
 	locked []func()
 }
 
-// lock keeps others from changing the rows of a table, or with exclusive from relying on them, and
-// returns the newest ones (server/session/row_locks.go).
+// lock takes a shared or exclusive lock on a table and returns its current rows, as server/session/row_locks.go
+// does.
 func (w *writer) lock(table engine.OID, exclusive bool) ([]record, error) {
 	key := engine.LockKey{Class: engine.LockTable, Database: engine.PostgresDatabase, Number: uint64(table)}
 	if _, err := w.on.LockKey(w.ctx, w.owner, key, exclusive, false, func() {}); err != nil {
@@ -117,10 +118,10 @@ func (w *writer) lock(table engine.OID, exclusive bool) ([]record, error) {
 	return recordsOf(rows), w.tx.RelyOn(table, rows)
 }
 
-// errViolation ends a transaction that would break a constraint.
+// errViolation aborts a transaction that would violate a constraint.
 var errViolation = errors.New("a constraint is violated")
 
-// changeRows is a transaction that writes one row or more.
+// changeRows runs a transaction that writes one or more rows.
 func (s *session) changeRows(ctx context.Context) {
 	w := &writer{session: s, pair: pairs[s.rng.IntN(len(pairs))], ctx: ctx, tx: engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)}
 	defer func() {
@@ -138,7 +139,7 @@ func (s *session) changeRows(ctx context.Context) {
 		defer s.on.UnlockRows(s.owner, 0)
 	}
 	if err := write(number); err != nil {
-		return // nothing has left the session
+		return // Nothing has been sent to the leader for commit.
 	}
 	if s.rng.IntN(5) == 0 {
 		time.Sleep(time.Duration(s.rng.IntN(200)) * time.Millisecond)
@@ -148,7 +149,7 @@ func (s *session) changeRows(ctx context.Context) {
 	}
 	commit := w.tx.Commit()
 	if commit == nil {
-		return // this node had not heard of the tables when the transaction began
+		return // This node had not applied the creation of the tables when the transaction began.
 	}
 	x := s.c.beginChange(s, number)
 	x.rows = commit.Rows
@@ -159,7 +160,7 @@ func (s *session) changeRows(ctx context.Context) {
 func (w *writer) put(table engine.OID, r record) {
 	filler := ""
 	if w.rng.IntN(40) == 0 {
-		filler = strings.Repeat("x", 200<<10) // two of them go into the log in pieces
+		filler = strings.Repeat("x", 200<<10) // Two such rows make a transaction large enough to be split into chunks.
 	}
 	w.tx.Insert(table, r.text(filler))
 }
@@ -195,7 +196,7 @@ func (w *writer) insertChild(by int) error {
 	return w.refer(record{by: by, key: key, parent: 1 + w.rng.IntN(mostKeys)})
 }
 
-// refer writes a child if its parent is there.
+// refer writes a child row if its parent exists.
 func (w *writer) refer(r record) error {
 	var list []record
 	var err error
@@ -211,7 +212,7 @@ func (w *writer) refer(r record) error {
 	return nil
 }
 
-// moveChild gives a child another parent.
+// moveChild changes the parent of a child row.
 func (w *writer) moveChild(by int) error {
 	list, err := w.lock(w.children, true)
 	if err != nil || len(list) == 0 {
@@ -222,7 +223,7 @@ func (w *writer) moveChild(by int) error {
 	return w.refer(record{by: by, key: r.key, parent: 1 + w.rng.IntN(mostKeys)})
 }
 
-// replaceParent gives a parent another key, and deletes its w.children, or refuses if there are any.
+// replaceParent changes a parent's key. If the parent has children, it either deletes them or aborts.
 func (w *writer) replaceParent(by int) error {
 	list, err := w.lock(w.parents, true)
 	if err != nil || len(list) == 0 {
@@ -234,7 +235,7 @@ func (w *writer) replaceParent(by int) error {
 	}
 	w.tx.Delete(w.parents, old.number)
 	w.put(w.parents, record{by: by, key: key})
-	// As server/session does, it looks for children without a lock.
+	// Look for children without a lock, as server/session does.
 	if find(recordsOf(w.on.Contents().Rows(engine.PostgresDatabase, w.children)), parentIs(old.key)) == nil {
 		return nil
 	}
@@ -271,7 +272,7 @@ func (w *writer) family(by int) error {
 	return nil
 }
 
-// readRows notes how new the rows are that a SELECT sees.
+// readRows records the table versions that a SELECT would see.
 func (s *session) readRows(ctx context.Context) {
 	x := s.c.beginChange(s, 0)
 	if err := s.on.CatchUp(ctx); err != nil {
@@ -299,7 +300,7 @@ func (c *cluster) beginChange(s *session, number int) *change {
 	return x
 }
 
-// endChange notes an answer, if its session still hears it.
+// endChange records the outcome of a transaction, unless the session's process has ended.
 func (c *cluster) endChange(s *session, x *change, err error) {
 	s.life.sessions.wait()
 	c.history.mu.Lock()

@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/forward"
 )
 
-// session does what a session of server/session does with the backend: it keeps
-// what a fetch brings it as long as the epoch is the same.
+// session uses the backend in the same way as a session of server/session. It caches a fetched block of values for
+// as long as the epoch is unchanged.
 type session struct {
 	c     *cluster
 	name  string
@@ -22,17 +22,17 @@ type session struct {
 	life  *life
 	on    *forward.Backend
 	rest  map[*seq]*rest
-	tidy  []*seq // sequences that this session created
-	draws bool   // and does nothing else, so that nothing else holds it up
+	tidy  []*seq // Sequences that this session created.
+	draws bool   // The session only calls nextval, so no other request can block it.
 }
 
 type rest struct {
 	sequence.Block
 	epoch   uint64
-	private bool // fetched in a transaction that had changed the sequence
+	private bool // The block was fetched in a transaction that had altered the sequence.
 }
 
-// client is one connection after the other to one node.
+// client runs sessions against one member, reconnecting whenever its process restarts.
 func (c *cluster) client(m *member, number int) {
 	rng := c.random()
 	for n := 0; !c.quiet.Load(); n++ {
@@ -49,10 +49,10 @@ func (c *cluster) client(m *member, number int) {
 	}
 }
 
-// step does one thing, or a burst of them, and thinks about it.
+// step runs one request or a burst of requests, followed by a think time.
 func (s *session) step() {
 	ctx, cancel := s.life.ctx, context.CancelFunc(func() {})
-	if s.draws || s.rng.IntN(20) == 0 { // statement_timeout
+	if s.draws || s.rng.IntN(20) == 0 { // Simulate statement_timeout.
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(1+s.rng.IntN(300))*time.Millisecond)
 	}
 	defer cancel()
@@ -96,7 +96,7 @@ func (s *session) step() {
 	time.Sleep(time.Duration(s.rng.ExpFloat64() * float64(s.c.think)))
 }
 
-// handle finds a sequence as a session does.
+// handle looks up a sequence as a session does, catching up with the leader if it is not found.
 func (s *session) handle(ctx context.Context, q *seq) *forward.Sequence {
 	if h := s.on.Sequence(q.id); h != nil {
 		return h
@@ -152,7 +152,7 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 	return true
 }
 
-// nextRun is a pipeline of n nextvals: all are asked before the first is answered.
+// nextRun simulates a pipeline of n nextval calls, all of which are sent before the first reply.
 func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 	h := s.handle(ctx, q)
 	if h == nil {
@@ -166,7 +166,7 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 	for len(list) > 0 {
 		run, epoch, err := h.NextRun(ctx, s.owner, uint64(len(list)))
 		if err != nil {
-			for _, o := range list { // what follows an error is not executed
+			for _, o := range list { // The requests after an error are not executed.
 				s.c.end(s, o, err)
 			}
 			return
@@ -210,7 +210,7 @@ func (s *session) set(ctx context.Context, q *seq) {
 	s.c.end(s, o, err)
 }
 
-// restart is ALTER SEQUENCE … RESTART WITH.
+// restart simulates ALTER SEQUENCE … RESTART WITH.
 func (s *session) restart(ctx context.Context, q *seq) {
 	if s.handle(ctx, q) == nil {
 		return
@@ -228,7 +228,7 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 		return err
 	}
 	if s.rng.IntN(3) == 0 {
-		time.Sleep(time.Duration(s.rng.IntN(50)) * time.Millisecond) // an open transaction
+		time.Sleep(time.Duration(s.rng.IntN(50)) * time.Millisecond) // Keep the transaction open for a while.
 	}
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
 	def, ok := tx.Database().SequenceByOID(q.id.Sequence)
@@ -246,7 +246,7 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 	return err
 }
 
-// create makes a sequence that will be dropped.
+// create creates a sequence that will be dropped later.
 func (s *session) create(ctx context.Context) {
 	q := &seq{name: s.c.name(), churn: true, params: plain(1)}
 	s.make(ctx, q)
@@ -303,7 +303,7 @@ func (s *session) drop(ctx context.Context, q *seq) {
 	s.c.end(s, o, err)
 }
 
-// plain is a definition without limits of note.
+// plain returns the parameters of an ascending sequence that is practically unbounded.
 func plain(cache int64) sequence.Params {
 	return sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: cache}
 }

@@ -18,28 +18,28 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// options is what distinguishes a run from the usual ones.
+// options customizes a simulation run.
 type options struct {
 	mistakes seams.Mistakes
-	careless bool // see trial
+	careless bool // See trial.
 	verbose  bool
-	faults   []fault        // nil: all
-	adjust   func(*cluster) // changes what was drawn
+	faults   []fault        // The faults to inject; nil means all.
+	adjust   func(*cluster) // Overrides the randomly chosen parameters.
 }
 
 const sessionsPerNode = 3
 
-// story is what is left of a run.
+// runResult holds the outcome and statistics of a run.
 type story struct {
 	*cluster
 	ops       int
-	changes   int // transactions that have changed rows
+	changes   int // Number of committed transactions that changed rows.
 	values    int
 	entries   int
 	late      int
-	reused    int // OIDs
+	reused    int // Number of reused OIDs.
 	states    int
-	undecided int // histories that porcupine did not come to an end with
+	undecided int // Number of histories on which porcupine timed out.
 }
 
 // simulate runs one seed and checks it.
@@ -55,8 +55,8 @@ func simulate(t *testing.T, seed uint64, o options) *story {
 	return c.judge()
 }
 
-// leftovers lets a bubble end in which goroutines are left that wait for raft's
-// answers: those that are queued when raft is shut down it never gives.
+// leftovers suppresses the synctest panic about blocked goroutines if all of them are waiting for raft futures.
+// raft never completes the futures that are queued at shutdown.
 func leftovers() {
 	p := recover()
 	if p == nil {
@@ -71,7 +71,7 @@ func leftovers() {
 	}
 }
 
-// play is the run itself.
+// run starts the cluster and its clients, injects faults, and waits for recovery.
 func (c *cluster) play(o options) {
 	defer c.close()
 	if !c.assemble() {
@@ -95,7 +95,7 @@ func (c *cluster) play(o options) {
 	c.finish()
 }
 
-// judge checks what happened.
+// check verifies the history of a finished run.
 func (c *cluster) judge() *story {
 	s := &story{cluster: c, ops: len(c.history.list)}
 	x := c.log.replay()
@@ -119,7 +119,7 @@ func (c *cluster) judge() *story {
 	return s
 }
 
-// record writes a run to a file.
+// record writes the history of a run to a file.
 func (s *story) record(t *testing.T) {
 	dir := os.Getenv("SIM_OUT")
 	if dir == "" {

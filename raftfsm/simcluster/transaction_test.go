@@ -9,9 +9,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// redefine is ALTER SEQUENCE … INCREMENT in an open transaction, which may draw values by
-// itself, and end with a rollback. It stays open for long enough, now and then, for the
-// leader to take the lock back: then others draw before the commit arrives.
+// redefine simulates ALTER SEQUENCE … INCREMENT in an open transaction, which may also allocate values and may
+// roll back. Occasionally the transaction stays open long enough for the leader to revoke its lock, so that other
+// sessions allocate values before it commits.
 func (s *session) redefine(ctx context.Context, q *seq) {
 	if s.handle(ctx, q) == nil {
 		return
@@ -55,8 +55,8 @@ func (s *session) redefine(ctx context.Context, q *seq) {
 	}
 }
 
-// drawPrivately draws from a sequence that the transaction has changed. Nobody else can
-// know: it counts if the transaction commits.
+// allocatePrivately allocates from a sequence that the transaction has altered. The values are invisible to other
+// sessions, and count only if the transaction commits.
 func (s *session) drawPrivately(tx *engine.Tx, q *seq, n int) (drawn []*operation, left *rest) {
 	left = &rest{private: true}
 	p, _ := tx.Private(q.id.Sequence)
@@ -82,15 +82,15 @@ func (s *session) drawPrivately(tx *engine.Tx, q *seq, n int) (drawn []*operatio
 	return drawn, left
 }
 
-// exclusive is a time in which a transaction has a sequence for itself.
+// exclusive is an interval during which a transaction holds the lock on a sequence.
 type exclusive struct {
 	q        *seq
 	by       string
 	from, to int64
 }
 
-// keptOff: nobody else gets a value meanwhile, a cached one neither. It holds as long as
-// the leader is there and hears from the transaction's node.
+// lockExcludes checks that no other session gets a value, not even a cached one, while a sequence is locked. This
+// holds only while the leader is alive and in contact with the transaction's node.
 func (a *audit) keptOff(q *seq, list []*operation, times []exclusive) {
 	for _, x := range times {
 		for _, o := range values(list) {
