@@ -9,7 +9,7 @@ import (
 // TestMovedMembers restarts each node in turn with a new address: a follower, the leader and a non-voter. All other
 // nodes must learn the address, and the node must keep its voting status.
 func TestMovedMembers(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	reader := x.add()
 	reader.config.Join, reader.config.NonVoter = []string{x.nodes[0].addr}, true
 	reader.start()

@@ -10,7 +10,7 @@ import (
 
 // This file implements the leader's side of cache leases. See package lease for the protocol.
 
-// Grant issues a cache lease, which lets a gateway use its catalog and cached values without contacting the leader.
+// IssueCacheLease issues a cache lease, which lets a gateway use its catalog and cached values without contacting the leader.
 // A gateway is one run of a node's process, and applied is the last index that it has applied. The cache lease
 // takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.Serve)
 // after the gateway sent its request, by the gateway's clock. Only a leader that holds the leader lease can issue a

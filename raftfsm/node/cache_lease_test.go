@@ -21,8 +21,8 @@ import (
 // cachers runs sessions with CACHE 10 on every node of a cluster, and sessions that keep resetting the sequence
 // with setval.
 type cachers struct {
-	team *team
-	id   engine.SequenceID
+	cluster *testCluster
+	id      engine.SequenceID
 
 	acknowledged atomic.Uint64 // The newest epoch whose setval has returned.
 	values, sets atomic.Int64
@@ -32,14 +32,14 @@ type cachers struct {
 	wg           sync.WaitGroup
 }
 
-func startCachers(x *team) *cachers {
-	c := &cachers{team: x, id: create(x.t, x.leader().node.Load(), "s", func(p *sequence.Params) { p.Cache = 10 })}
+func startCachers(x *testCluster) *cachers {
+	c := &cachers{cluster: x, id: create(x.t, x.leader().node.Load(), "s", func(p *sequence.Params) { p.Cache = 10 })}
 	ctx, cancel := context.WithCancel(x.t.Context())
 	c.stop = cancel
 	for _, m := range x.nodes {
 		m.serve()
 		for owner := range uint64(2) {
-			c.wg.Go(func() { c.draw(ctx, m, owner+1) })
+			c.wg.Go(func() { c.allocate(ctx, m, owner+1) })
 		}
 		c.wg.Go(func() { c.set(ctx, m) })
 	}
@@ -47,11 +47,11 @@ func startCachers(x *team) *cachers {
 }
 
 // serve makes the node accept forwarded requests, and creates the backend that its sessions use.
-func (m *teammate) serve() {
+func (m *testNode) serve() {
 	n, port := m.node.Load(), m.port
 	m.backend = forward.New(forward.Config{Node: n, MaxWait: 3 * time.Second,
 		Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
-	server, late := forward.NewServer(n), m.team.late
+	server, late := forward.NewServer(n), m.cluster.late
 	port.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		answer, err := server.Handle(ctx, kind, body)
 		if late > 0 {
@@ -59,7 +59,7 @@ func (m *teammate) serve() {
 		}
 		return answer, err
 	})
-	m.team.t.Cleanup(m.backend.Close)
+	m.cluster.t.Cleanup(m.backend.Close)
 }
 
 func (c *cachers) end() {
@@ -68,7 +68,7 @@ func (c *cachers) end() {
 }
 
 // allocate calls nextval repeatedly, caching values as a session does.
-func (c *cachers) draw(ctx context.Context, m *teammate, owner uint64) {
+func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 	var block sequence.Block
 	var epoch uint64
 	cached := false
@@ -99,7 +99,7 @@ func (c *cachers) draw(ctx context.Context, m *teammate, owner uint64) {
 	}
 }
 
-func (c *cachers) set(ctx context.Context, m *teammate) {
+func (c *cachers) set(ctx context.Context, m *testNode) {
 	for ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
 		s := m.backend.Sequence(c.id)
@@ -121,12 +121,12 @@ func (c *cachers) set(ctx context.Context, m *teammate) {
 }
 
 func (c *cachers) report(what string) {
-	c.team.t.Helper()
-	c.team.t.Logf("%s: %d values, %d setvals, the slowest took %v", what, c.values.Load(), c.sets.Load(), time.Duration(c.slowest.Load()))
+	c.cluster.t.Helper()
+	c.cluster.t.Logf("%s: %d values, %d setvals, the slowest took %v", what, c.values.Load(), c.sets.Load(), time.Duration(c.slowest.Load()))
 }
 
-func TestCachedValuesAreVoidWhenSetvalReturns(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000}).start(3)
+func TestSetvalInvalidatesCachedValues(t *testing.T) {
+	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
 	c := startCachers(x)
 	time.Sleep(300 * time.Millisecond)
 	c.report("quiet")
@@ -166,8 +166,8 @@ func TestCachedValuesAreVoidWhenSetvalReturns(t *testing.T) {
 
 // TestCachedValuesWithoutCacheLeases verifies that the test above detects stale values when cache leases are
 // disabled.
-func TestCachedValuesWithoutGrants(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoGrants: true}}}).start(3)
+func TestCachedValuesWithoutCacheLeases(t *testing.T) {
+	x := newTestCluster(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoGrants: true}}}).start(3)
 	c := startCachers(x)
 	defer c.end()
 	eventually(t, "a void value", func() bool { return c.stale.Load() != nil })
@@ -177,10 +177,10 @@ func TestCachedValuesWithoutGrants(t *testing.T) {
 // TestTransferLosesNothingElsewhere checks that sessions on all nodes see no errors and no gaps during repeated
 // leadership transfers.
 func TestTransferLosesNothingElsewhere(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000, Timing: patient}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	x.late = 20 * time.Millisecond
 	id := create(t, x.leader().node.Load(), "s", nil)
-	d := draws{start: time.Now()}
+	d := allocations{start: time.Now()}
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for _, m := range x.nodes {
@@ -214,7 +214,7 @@ func TestTransferLosesNothingElsewhere(t *testing.T) {
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}
-	last := slices.MaxFunc(d.list, func(a, b draw) int { return cmp.Compare(a.value, b.value) }).value
+	last := slices.MaxFunc(d.list, func(a, b allocation) int { return cmp.Compare(a.value, b.value) }).value
 	t.Logf("%d values, %d hand-overs, %v without a value at most", len(d.list), hands, d.longestGap())
 	if int(last) != len(d.list) {
 		t.Errorf("%d of %d values were lost", int(last)-len(d.list), last)

@@ -11,28 +11,28 @@ import (
 )
 
 // open starts a node as the server does, reopening it after ErrForgot, and returns the error.
-func (m *teammate) open(patience time.Duration) error {
+func (m *testNode) open(timeout time.Duration) error {
 	if m.port == nil {
 		m.listen()
 	}
-	ctx, cancel := context.WithTimeout(m.team.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), timeout)
 	defer cancel()
 	n, err := Open(ctx, m.config)
 	if err == nil {
 		m.node.Store(n)
-		m.team.t.Cleanup(func() { m.stop(true) })
+		m.cluster.t.Cleanup(func() { m.stop(true) })
 		return nil
 	}
 	_ = m.port.Close()
 	m.port = nil
 	if errors.Is(err, ErrForgot) {
-		return m.open(patience)
+		return m.open(timeout)
 	}
 	return err
 }
 
 // ranAlone adds a node that has previously run standalone. If objects is true, it holds a sequence.
-func (x *team) ranAlone(objects bool) *teammate {
+func (x *testCluster) ranAlone(objects bool) *testNode {
 	m := x.add()
 	m.start()
 	if objects {
@@ -44,7 +44,7 @@ func (x *team) ranAlone(objects bool) *teammate {
 
 // A node that was first tried out standalone must not serve independently of the cluster that it is told to join.
 func TestJoinAfterRunningAlone(t *testing.T) {
-	x := newTeam(t, Config{}).start(1)
+	x := newTestCluster(t, Config{}).start(1)
 	create(t, x.nodes[0].node.Load(), "s", nil)
 	to := []string{x.nodes[0].addr}
 
@@ -80,7 +80,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 
 // All nodes start with the same options, and two of them have previously run standalone.
 func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
-	x := newTeam(t, Config{})
+	x := newTestCluster(t, Config{})
 	var addresses []string
 	for i := range 3 {
 		if i < 2 {
@@ -106,7 +106,7 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 // A node with data waits for the nodes in its join list, because they may have a cluster. If they have none, they
 // join its cluster.
 func TestRanAloneWaitsForOthers(t *testing.T) {
-	x := newTeam(t, Config{})
+	x := newTestCluster(t, Config{})
 	full, other := x.ranAlone(true), x.add()
 	full.config.Join, other.config.Join = []string{other.addr}, []string{full.addr}
 	if err := other.port.Close(); err != nil {
@@ -133,13 +133,13 @@ func TestRanAloneWaitsForOthers(t *testing.T) {
 
 // The last member of a cluster starts alone, even after a recovery and with its old join list.
 func TestLastMemberGoesOnAlone(t *testing.T) {
-	x := newTeam(t, Config{}).start(2)
+	x := newTestCluster(t, Config{}).start(2)
 	create(t, x.leader().node.Load(), "s", nil)
 	gone, left := x.nodes[0], x.nodes[1]
 	eventually(t, "the same state", func() bool { return gone.node.Load().Applied() == left.node.Load().Applied() })
 	gone.stop(false)
 	left.stop(false)
-	recoverFolder(t, left.config.DataDir)
+	recoverDataDir(t, left.config.DataDir)
 	left.start()
 	left.stop(true)
 	if err := os.RemoveAll(left.config.DataDir + "/" + beforeRecovery(left.identity.Load().ClusterID)); err != nil {
@@ -156,7 +156,7 @@ func TestLastMemberGoesOnAlone(t *testing.T) {
 	}
 }
 
-func recoverFolder(t *testing.T, path string) {
+func recoverDataDir(t *testing.T, path string) {
 	t.Helper()
 	s, err := OpenSurvivor(path)
 	if err != nil {
@@ -170,7 +170,7 @@ func recoverFolder(t *testing.T, path string) {
 
 // A copied data directory has the original's identity, so it must not start while the original runs.
 func TestCopyDoesNotStartBesideTheOriginal(t *testing.T) {
-	x := newTeam(t, Config{})
+	x := newTestCluster(t, Config{})
 	original, second := x.ranAlone(true), x.add()
 	if err := os.CopyFS(second.config.DataDir, os.DirFS(original.config.DataDir)); err != nil {
 		t.Fatal(err)

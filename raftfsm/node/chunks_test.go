@@ -10,7 +10,7 @@ import (
 )
 
 // A transaction with more changes than fit in one log entry is applied atomically and survives a restart.
-func TestLargeTransactionsGoInPieces(t *testing.T) {
+func TestLargeTransactionsGoInChunks(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, Config{DataDir: dir, maxChunkWrites: 10})
 	before := n.raft.LastIndex()
@@ -46,7 +46,7 @@ func TestLargeTransactionsGoInPieces(t *testing.T) {
 }
 
 // TestLongDefinitionsGoInChunks checks that a transaction with few but large objects is also split.
-func TestLongDefinitionsGoInPieces(t *testing.T) {
+func TestLongDefinitionsGoInChunks(t *testing.T) {
 	const comments = 5
 	n := open(t, Config{Ephemeral: true})
 	c := &engine.Commit{Database: engine.PostgresDatabase}

@@ -19,25 +19,25 @@ import (
 )
 
 // fastTiming uses short timeouts to keep tests short.
-var impatient = Timing{Election: 250 * time.Millisecond, Commit: 5 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
+var fastTiming = Timing{Election: 250 * time.Millisecond, Commit: 5 * time.Millisecond, Lease: 600 * time.Millisecond, Renew: 120 * time.Millisecond}
 
 // stableTiming uses timeouts long enough that the leader survives CPU starvation. Tests that check for gaps need
 // it, because with fastTiming a busy machine can depose the leader, which skips its reserved values.
-var patient = Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
+var stableTiming = Timing{Election: 2 * time.Second, Commit: 5 * time.Millisecond, Lease: 5 * time.Second, Renew: 500 * time.Millisecond}
 
 // testCluster is a cluster of nodes in this process, connected over loopback.
-type team struct {
+type testCluster struct {
 	t     *testing.T
 	cuts  cuts
-	nodes []*teammate
+	nodes []*testNode
 	late  time.Duration // Maximum random delay of replies to forwarded requests.
 	// config is the default configuration of the nodes.
 	config Config
 }
 
 // testNode is one node of a testCluster. It may be running or stopped.
-type teammate struct {
-	team     *team
+type testNode struct {
+	cluster  *testCluster
 	name     string
 	config   Config
 	addr     string
@@ -61,15 +61,15 @@ func (d *slowDisk) StoreLogs(logs []*raft.Log) error {
 	return d.bolt.StoreLogs(logs)
 }
 
-func newTeam(t *testing.T, c Config) *team {
+func newTestCluster(t *testing.T, c Config) *testCluster {
 	if c.Timing == (Timing{}) {
-		c.Timing = impatient
+		c.Timing = fastTiming
 	}
-	return &team{t: t, config: c}
+	return &testCluster{t: t, config: c}
 }
 
 // start starts a cluster of size nodes, in which all later nodes join the first.
-func (x *team) start(size int) *team {
+func (x *testCluster) start(size int) *testCluster {
 	x.t.Helper()
 	for i := range size {
 		m := x.add()
@@ -83,8 +83,8 @@ func (x *team) start(size int) *team {
 }
 
 // add creates a node without starting it.
-func (x *team) add() *teammate {
-	m := &teammate{team: x, name: string(rune('A' + len(x.nodes))), config: x.config}
+func (x *testCluster) add() *testNode {
+	m := &testNode{cluster: x, name: string(rune('A' + len(x.nodes))), config: x.config}
 	m.config.NodeID = m.name
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
@@ -99,51 +99,51 @@ func (x *team) add() *teammate {
 	return m
 }
 
-func (m *teammate) listen() {
-	m.team.t.Helper()
+func (m *testNode) listen() {
+	m.cluster.t.Helper()
 	if m.addr == "" {
 		m.addr = "127.0.0.1:0"
 	}
 	port, err := peer.Listen(peer.Config{Listen: m.addr, Identity: func() peer.Identity { return *m.identity.Load() }})
 	if err != nil {
-		m.team.t.Fatal(err)
+		m.cluster.t.Fatal(err)
 	}
 	m.port, m.addr, m.config.Peer = port, port.Addr(), port
 }
 
-func (m *teammate) start() {
-	m.team.t.Helper()
+func (m *testNode) start() {
+	m.cluster.t.Helper()
 	if m.port == nil {
 		m.listen()
 	}
-	ctx, cancel := context.WithTimeout(m.team.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), 20*time.Second)
 	defer cancel()
 	n, err := Open(ctx, m.config)
 	if err != nil {
-		m.team.t.Fatalf("%s: %v", m.name, err)
+		m.cluster.t.Fatalf("%s: %v", m.name, err)
 	}
 	m.node.Store(n)
-	m.team.t.Cleanup(func() { m.stop(true) })
+	m.cluster.t.Cleanup(func() { m.stop(true) })
 }
 
 // stop shuts a node down cleanly, or simulates a crash.
-func (m *teammate) stop(clean bool) {
+func (m *testNode) stop(clean bool) {
 	n := m.node.Swap(nil)
 	if n == nil {
 		return
 	}
 	if clean {
-		closeNode(m.team.t, n)
+		closeNode(m.cluster.t, n)
 	} else {
-		kill(m.team.t, n)
+		kill(m.cluster.t, n)
 	}
 	if err := m.port.Close(); err != nil {
-		m.team.t.Error(err)
+		m.cluster.t.Error(err)
 	}
 	m.port = nil
 }
 
-func (x *team) running() (list []*Node) {
+func (x *testCluster) running() (list []*Node) {
 	for _, m := range x.nodes {
 		if n := m.node.Load(); n != nil {
 			list = append(list, n)
@@ -153,9 +153,9 @@ func (x *team) running() (list []*Node) {
 }
 
 // leader waits for a serving leader that is not one of the given nodes.
-func (x *team) leader(but ...*teammate) *teammate {
+func (x *testCluster) leader(but ...*testNode) *testNode {
 	x.t.Helper()
-	var found *teammate
+	var found *testNode
 	eventually(x.t, "a leader", func() bool {
 		for _, m := range x.nodes {
 			if n := m.node.Load(); n != nil && n.Serving() && !slices.Contains(but, m) {
@@ -170,7 +170,7 @@ func (x *team) leader(but ...*teammate) *teammate {
 
 // handOver transfers leadership and returns the previous leader. It retries, because a transfer can time out on a
 // busy machine.
-func (x *team) handOver() (from *teammate) {
+func (x *testCluster) handOver() (from *testNode) {
 	x.t.Helper()
 	eventually(x.t, "a transfer", func() bool {
 		from = x.leader()
@@ -180,7 +180,7 @@ func (x *team) handOver() (from *teammate) {
 	return from
 }
 
-func (x *team) voters(want int) {
+func (x *testCluster) voters(want int) {
 	x.t.Helper()
 	eventually(x.t, fmt.Sprint(want, " voters"), func() bool {
 		for _, n := range x.running() {
@@ -199,20 +199,20 @@ func (x *team) voters(want int) {
 }
 
 // allocation is one successful nextval call.
-type draw struct {
+type allocation struct {
 	begun, ended time.Duration
 	value        int64
 }
 
 // allocations is the history of values that clients received.
-type draws struct {
+type allocations struct {
 	mu    sync.Mutex
 	start time.Time
-	list  []draw
+	list  []allocation
 }
 
-func (d *draws) add(begun time.Duration, value int64) {
-	x := draw{begun, time.Since(d.start), value}
+func (d *allocations) add(begun time.Duration, value int64) {
+	x := allocation{begun, time.Since(d.start), value}
 	d.mu.Lock()
 	d.list = append(d.list, x)
 	d.mu.Unlock()
@@ -220,7 +220,7 @@ func (d *draws) add(begun time.Duration, value int64) {
 
 // violation describes the first value that is a duplicate, or that is smaller than a value returned before it was
 // requested. It returns "" if there is none.
-func (d *draws) violation() string {
+func (d *allocations) violation() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	seen := map[int64]bool{}
@@ -231,8 +231,8 @@ func (d *draws) violation() string {
 		seen[x.value] = true
 	}
 	byBegin, byEnd := slices.Clone(d.list), slices.Clone(d.list)
-	slices.SortFunc(byBegin, func(a, b draw) int { return cmp.Compare(a.begun, b.begun) })
-	slices.SortFunc(byEnd, func(a, b draw) int { return cmp.Compare(a.ended, b.ended) })
+	slices.SortFunc(byBegin, func(a, b allocation) int { return cmp.Compare(a.begun, b.begun) })
+	slices.SortFunc(byEnd, func(a, b allocation) int { return cmp.Compare(a.ended, b.ended) })
 	var greatest int64
 	for _, x := range byBegin {
 		for len(byEnd) > 0 && byEnd[0].ended < x.begun {
@@ -247,7 +247,7 @@ func (d *draws) violation() string {
 }
 
 // longestGap returns the longest interval in which no value was returned.
-func (d *draws) longestGap() time.Duration {
+func (d *allocations) longestGap() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	ends := make([]time.Duration, 0, len(d.list))
@@ -263,16 +263,16 @@ func (d *draws) longestGap() time.Duration {
 }
 
 // clients starts count clients that call nextval on whichever node is serving, until stop is called.
-func (x *team) clients(count int, id engine.SequenceID, d *draws) (stop func()) {
-	return drawFrom(x.running, count, id, d)
+func (x *testCluster) clients(count int, id engine.SequenceID, d *allocations) (stop func()) {
+	return allocateFrom(x.running, count, id, d)
 }
 
 // allocateDuringShutdown is like clients, but keeps using the given nodes while they shut down.
-func (x *team) drawUntilTheEnd(nodes []*Node, id engine.SequenceID, d *draws) (stop func()) {
-	return drawFrom(func() []*Node { return nodes }, 4, id, d)
+func (x *testCluster) allocateDuringShutdown(nodes []*Node, id engine.SequenceID, d *allocations) (stop func()) {
+	return allocateFrom(func() []*Node { return nodes }, 4, id, d)
 }
 
-func drawFrom(nodes func() []*Node, count int, id engine.SequenceID, d *draws) (stop func()) {
+func allocateFrom(nodes func() []*Node, count int, id engine.SequenceID, d *allocations) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	d.start = time.Now()
@@ -292,7 +292,7 @@ func drawFrom(nodes func() []*Node, count int, id engine.SequenceID, d *draws) (
 }
 
 // from allocates one value on node n, and reports whether it succeeded.
-func (d *draws) from(ctx context.Context, n *Node, id engine.SequenceID, owner uint64) bool {
+func (d *allocations) from(ctx context.Context, n *Node, id engine.SequenceID, owner uint64) bool {
 	s := n.Sequence(id)
 	if s == nil {
 		return false

@@ -36,7 +36,7 @@ func content(t testing.TB, n *Node) []byte {
 
 // usedDataDir creates a data directory that has a snapshot and later log entries, in a bolt file with free pages
 // and a multi-level tree.
-func usedFolder(t testing.TB) (dir string, want []byte) {
+func usedDataDir(t testing.TB) (dir string, want []byte) {
 	t.Helper()
 	dir = t.TempDir()
 	n := open(t, Config{DataDir: dir, TrailingLogs: 150})
@@ -60,7 +60,7 @@ func usedFolder(t testing.TB) (dir string, want []byte) {
 }
 
 // copyDataDir copies a data directory and returns the path of the copy.
-func copyFolder(t testing.TB, dir string) string {
+func copyDataDir(t testing.TB, dir string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
@@ -71,7 +71,7 @@ func copyFolder(t testing.TB, dir string) string {
 
 // rejectedOrIntact opens a damaged data directory. It must either be rejected and left unchanged, or open with the
 // correct state.
-func refusedOrWhole(t *testing.T, dir string, want []byte, what string) (refused bool) {
+func rejectedOrIntact(t *testing.T, dir string, want []byte, what string) (refused bool) {
 	t.Helper()
 	before := fingerprint(t, dir)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -103,8 +103,8 @@ func flip(t testing.TB, path string, at int64, mask byte) {
 }
 
 func TestDamagedLogFile(t *testing.T) {
-	dir, want := usedFolder(t)
-	refusedOrWhole(t, copyFolder(t, dir), want, "undamaged")
+	dir, want := usedDataDir(t)
+	rejectedOrIntact(t, copyDataDir(t, dir), want, "undamaged")
 	info, err := os.Stat(filepath.Join(dir, logFile))
 	if err != nil {
 		t.Fatal(err)
@@ -115,13 +115,13 @@ func TestDamagedLogFile(t *testing.T) {
 		runs = 60
 	}
 	for i := range runs {
-		c := copyFolder(t, dir)
+		c := copyDataDir(t, dir)
 		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)
 		if i < 160 { // Cover every byte of both meta pages.
 			at = int64(i%80) + int64(i/80)*4096
 		}
 		flip(t, filepath.Join(c, logFile), at, mask)
-		if refusedOrWhole(t, c, want, "a flipped bit") {
+		if rejectedOrIntact(t, c, want, "a flipped bit") {
 			refusals++
 		}
 		if err := os.RemoveAll(c); err != nil {
@@ -133,19 +133,19 @@ func TestDamagedLogFile(t *testing.T) {
 	}
 	t.Logf("%d of %d files with a flipped bit were refused, the others opened whole", refusals, runs)
 	for _, size := range []int64{0, 1, 100, 4096, 8192, info.Size() / 2} {
-		c := copyFolder(t, dir)
+		c := copyDataDir(t, dir)
 		if err := os.Truncate(filepath.Join(c, logFile), size); err != nil {
 			t.Fatal(err)
 		}
 		wantRefusal(t, Config{DataDir: c}, "raft.db: the file is damaged")
 	}
-	c := copyFolder(t, dir)
+	c := copyDataDir(t, dir)
 	put(t, filepath.Join(c, logFile), string(bytes.Repeat([]byte("garbage!"), 8192)))
 	wantRefusal(t, Config{DataDir: c}, "raft.db: the file is damaged: meta page 0 has an invalid magic number; nothing was changed")
 }
 
 func TestDamagedSnapshot(t *testing.T) {
-	dir, want := usedFolder(t)
+	dir, want := usedDataDir(t)
 	names, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*"))
 	if err != nil || len(names) != 1 {
 		t.Fatalf("snapshots %v, %v", names, err)
@@ -157,14 +157,14 @@ func TestDamagedSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		for at := int64(0); at < info.Size(); at += 5 {
-			c := copyFolder(t, dir)
+			c := copyDataDir(t, dir)
 			flip(t, filepath.Join(c, snapshotsDir, name, file), at, 1<<(at%7))
-			if !refusedOrWhole(t, c, want, file) && file == "state.bin" {
+			if !rejectedOrIntact(t, c, want, file) && file == "state.bin" {
 				t.Errorf("byte %d of the state was changed unnoticed", at)
 			}
 		}
 	}
-	c := copyFolder(t, dir)
+	c := copyDataDir(t, dir)
 	if err := os.RemoveAll(filepath.Join(c, snapshotsDir, name)); err != nil {
 		t.Fatal(err)
 	}
@@ -173,16 +173,16 @@ func TestDamagedSnapshot(t *testing.T) {
 
 func TestMetaPageOfTheNewestWrite(t *testing.T) {
 	// On its own, bolt would fall back to the older meta page and lose the last entry.
-	dir, _ := usedFolder(t)
+	dir, _ := usedDataDir(t)
 	for page := range int64(2) {
-		c := copyFolder(t, dir)
+		c := copyDataDir(t, dir)
 		flip(t, filepath.Join(c, logFile), page*4096+16+56, 1)
 		wantRefusal(t, Config{DataDir: c}, "does not match its checksum")
 	}
 }
 
 func FuzzCheckBolt(f *testing.F) {
-	dir, _ := usedFolder(f)
+	dir, _ := usedDataDir(f)
 	b, err := os.ReadFile(filepath.Join(dir, logFile))
 	if err != nil {
 		f.Fatal(err)
@@ -200,7 +200,7 @@ func FuzzCheckBolt(f *testing.F) {
 // If the last page has a wrong element count, the newest log entries are lost although the file looks valid. That
 // must be detected.
 func TestPagesThatLostElements(t *testing.T) {
-	dir, want := usedFolder(t)
+	dir, want := usedDataDir(t)
 	file := filepath.Join(dir, logFile)
 	info, err := os.Stat(file)
 	if err != nil {

@@ -69,7 +69,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	open(t, c)
 }
 
-func TestForeignFolders(t *testing.T) {
+func TestForeignDirectories(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		files   map[string]string
@@ -113,7 +113,7 @@ func TestForeignFolders(t *testing.T) {
 	}
 }
 
-func TestFolderIsMade(t *testing.T) {
+func TestDataDirIsCreated(t *testing.T) {
 	c := Config{DataDir: filepath.Join(t.TempDir(), "a", "b"), NodeID: "chosen"}
 	n := open(t, c)
 	id := n.identity
@@ -129,7 +129,7 @@ func TestFolderIsMade(t *testing.T) {
 
 // TestDataDirIsPrivate checks that other users cannot read the files in the data directory, even if the directory
 // itself was created world-readable.
-func TestFolderIsPrivate(t *testing.T) {
+func TestDataDirIsPrivate(t *testing.T) {
 	dir := t.TempDir()
 	if err := errors.Join(os.Chmod(dir, 0o755), os.Mkdir(filepath.Join(dir, "lost+found"), 0o700)); err != nil {
 		t.Fatal(err)

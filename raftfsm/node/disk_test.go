@@ -71,7 +71,7 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 }
 
 func TestDiskFull(t *testing.T) {
-	var log notes
+	var log logBuffer
 	n, f, id := faultyNode(t, Config{Logger: log.logger(), Fatal: func(err error) { t.Error("fatal:", err) }})
 	s, other := n.Sequence(id), n.Sequence(create(t, n, "other", nil))
 	f.broken(fmt.Errorf("write raft.db: %w", syscall.ENOSPC))
@@ -172,7 +172,7 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 func TestGuard(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 40)
-	var log notes
+	var log logBuffer
 	n, _, id := faultyNode(t, Config{Logger: log.logger(), FreeSpace: func() (uint64, uint64, error) { return free.Load(), 1 << 41, nil }})
 	s := n.Sequence(id)
 	free.Store(reserveBytes - 1)
@@ -283,7 +283,7 @@ func (unsettable) Set([]byte, []byte) error { return syscall.ENOSPC }
 
 // TestVoteOnFullDiskAtShutdown checks that a closing node disconnects and then hides a failure to persist its term
 // or vote, which would make raft panic.
-func TestVoteOnFullDiskAtTheStop(t *testing.T) {
+func TestVoteOnFullDiskAtShutdown(t *testing.T) {
 	stalled := make(chan error, 2)
 	s := newLogStore(unsettable{}, func(err error) { stalled <- err }, func(err error) { t.Error("fatal:", err) })
 	muted := false

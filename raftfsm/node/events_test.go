@@ -10,8 +10,8 @@ import (
 
 // TestEventsAreLoggedOnce checks that a condition that raft reports continually is logged once when it starts and
 // once when it ends.
-func TestEventsAreToldOnce(t *testing.T) {
-	var out notes
+func TestEventsAreLoggedOnce(t *testing.T) {
+	var out logBuffer
 	e := newEvents(out.logger(), "A")
 	lead := func(id raft.ServerID) { e.observe(raft.Observation{Data: raft.LeaderObservation{LeaderID: id}}) }
 	lead("")
@@ -24,14 +24,14 @@ func TestEventsAreToldOnce(t *testing.T) {
 	lead("")
 	lead("B")
 	lead("B")
-	var told []string
+	var reported []string
 	for line := range strings.Lines(out.String()) {
 		_, msg, _ := strings.Cut(line, `msg="`)
 		msg, _, _ = strings.Cut(msg, `"`)
-		told = append(told, msg)
+		reported = append(reported, msg)
 	}
 	want := "node is unreachable|node is reachable again|leader lost|leader elected"
-	if got := strings.Join(told, "|"); got != want {
+	if got := strings.Join(reported, "|"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

@@ -19,9 +19,9 @@ import (
 )
 
 func TestLeadersDie(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
-	var d draws
+	var d allocations
 	stop := x.clients(6, id, &d)
 	rounds := 4
 	if testing.Short() {
@@ -42,15 +42,15 @@ func TestLeadersDie(t *testing.T) {
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}
-	t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, impatient.Election, impatient.Lease)
+	t.Logf("%d values; without a leader for %v with election timeout %v and lease %v", len(d.list), took, fastTiming.Election, fastTiming.Lease)
 }
 
 // TestTransferLosesNothing checks that no values are skipped when leadership moves, either on request or because
 // the leader shuts down.
 func TestTransferLosesNothing(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000, Timing: patient}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
-	var d draws
+	var d allocations
 	stop := x.clients(6, id, &d)
 	var took []time.Duration
 	for range 5 {
@@ -80,13 +80,13 @@ func TestTransferLosesNothing(t *testing.T) {
 		t.Errorf("%d values, the greatest is %d", len(d.list), greatest)
 	}
 	t.Logf("%d values; hand-overs took %v, the longest time without a value was %v", len(d.list), took, d.longestGap())
-	if slices.Sort(took); took[len(took)/2] > patient.Lease {
+	if slices.Sort(took); took[len(took)/2] > stableTiming.Lease {
 		t.Error("most hand-overs took as long as a lease")
 	}
 }
 
 func TestTransferToANamedNode(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	old := x.leader()
 	for _, to := range x.nodes {
 		if to == old {
@@ -108,9 +108,9 @@ func TestTransferToANamedNode(t *testing.T) {
 
 // pausedLeader blocks a leader's Raft loop and partitions it while it keeps serving sessions, so the other nodes
 // elect a new leader. It returns the allocated values.
-func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
+func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *allocations {
 	t.Helper()
-	x := newTeam(t, Config{PrelogMax: 1 << 20, Timing: timing, Seams: seams.Node{Mistakes: f}}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: timing, Seams: seams.Node{Mistakes: f}}).start(3)
 	old := x.leader()
 	n := old.node.Load()
 	id := create(t, n, "s", nil)
@@ -130,7 +130,7 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 		_, err := n.Propose(context.Background(), &engine.SetVal{ID: engine.SequenceID{Database: 5, Sequence: 1}})
 		setval <- err
 	}()
-	d := &draws{start: time.Now()}
+	d := &allocations{start: time.Now()}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for ctx.Err() == nil {
@@ -159,8 +159,8 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *draws {
 	return d
 }
 
-func TestPausedLeaderHandsOutNothing(t *testing.T) {
-	d := pausedLeader(t, impatient, seams.Mistakes{})
+func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
+	d := pausedLeader(t, fastTiming, seams.Mistakes{})
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}
@@ -172,10 +172,10 @@ func TestPausedLeaderHandsOutNothing(t *testing.T) {
 // TestPausedLeaderIsNoticed validates the scenario of pausedLeader: values must be out of order if there is no
 // leader lease, or if the new leader does not wait for it.
 func TestPausedLeaderIsNoticed(t *testing.T) {
-	if v := pausedLeader(t, impatient, seams.Mistakes{NoLease: true}).violation(); v == "" {
+	if v := pausedLeader(t, fastTiming, seams.Mistakes{NoLease: true}).violation(); v == "" {
 		t.Error("without a lease nothing was out of order: the test tests nothing")
 	}
-	long := impatient
+	long := fastTiming
 	long.Lease = 5 * time.Second // Make the lease outlast an election.
 	if v := pausedLeader(t, long, seams.Mistakes{NoWait: true}).violation(); v == "" {
 		t.Error("although nobody waited for the lease nothing was out of order: the test tests nothing")
@@ -183,9 +183,9 @@ func TestPausedLeaderIsNoticed(t *testing.T) {
 }
 
 func TestAllStopAndStartAgain(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 1000}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 1000}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
-	var d draws
+	var d allocations
 	for _, clean := range []bool{true, false, true} {
 		stop := x.clients(4, id, &d)
 		time.Sleep(150 * time.Millisecond)
@@ -202,12 +202,12 @@ func TestAllStopAndStartAgain(t *testing.T) {
 			m.start()
 		}
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
-		greatest := slices.MaxFunc(d.list, func(a, b draw) int { return int(a.value - b.value) }).value
+		greatest := slices.MaxFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) }).value
 		if lost := at - greatest; lost < 0 || lost > 1000+32 || (clean && lost > 0) {
 			t.Errorf("clean stop: %v, %d values lost", clean, lost)
 		}
 	}
-	slices.SortFunc(d.list, func(a, b draw) int { return int(a.value - b.value) })
+	slices.SortFunc(d.list, func(a, b allocation) int { return int(a.value - b.value) })
 	for i := 1; i < len(d.list); i++ {
 		if d.list[i].value == d.list[i-1].value {
 			t.Errorf("value %d twice", d.list[i].value)
@@ -218,7 +218,7 @@ func TestAllStopAndStartAgain(t *testing.T) {
 // TestJoinFromSnapshot checks that a new node can join through a follower and become a voter after the log has been
 // compacted.
 func TestJoinFromSnapshot(t *testing.T) {
-	x := newTeam(t, Config{Timing: patient, TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(2)
+	x := newTestCluster(t, Config{Timing: stableTiming, TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(2)
 	leader := x.leader()
 	n := leader.node.Load()
 	id := create(t, n, "s", nil)
@@ -264,7 +264,7 @@ func TestJoinFromSnapshot(t *testing.T) {
 }
 
 func TestNodesFindEachOther(t *testing.T) {
-	x := newTeam(t, Config{BootstrapExpect: 3})
+	x := newTestCluster(t, Config{BootstrapExpect: 3})
 	var addresses []string
 	for range 3 {
 		addresses = append(addresses, x.add().addr)
@@ -295,11 +295,11 @@ func TestNodesFindEachOther(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 100}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 100}).start(3)
 	leader := x.leader()
 	n := leader.node.Load()
 	s := n.Sequence(create(t, n, "s", nil))
-	others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *teammate) bool { return m == leader })
+	others := slices.DeleteFunc(slices.Clone(x.nodes), func(m *testNode) bool { return m == leader })
 	others[0].stop(false)
 	if err := others[1].port.Admin(others[1].addr).Remove(t.Context(), others[0].name); err != nil { // Send the request to a follower.
 		t.Fatal(err)
@@ -309,7 +309,7 @@ func TestRemove(t *testing.T) {
 	late.config.Join = []string{others[1].addr}
 	late.start()
 	x.voters(3)
-	for _, m := range []*teammate{late, others[1]} {
+	for _, m := range []*testNode{late, others[1]} {
 		m.stop(false)
 		if err := n.Admin().Remove(t.Context(), m.name); err != nil {
 			t.Fatal(err)
@@ -319,7 +319,7 @@ func TestRemove(t *testing.T) {
 	if !n.holder.Exempted() {
 		t.Error("alone again, the leader still needs a lease")
 	}
-	time.Sleep(2 * impatient.Lease)
+	time.Sleep(2 * fastTiming.Lease)
 	next(t, s)
 	if members := n.fsm.Members(); len(members) != 1 || members[0].ID != leader.name {
 		t.Errorf("members %+v", members)
@@ -341,8 +341,8 @@ func TestRemove(t *testing.T) {
 }
 
 // TestRemovedNodesExit checks that a running node detects its own removal, whether it is a follower or the leader.
-func TestRemovedNodesEnd(t *testing.T) {
-	x := newTeam(t, Config{})
+func TestRemovedNodesExit(t *testing.T) {
+	x := newTestCluster(t, Config{})
 	ended := make(chan string, 6)
 	for i := range 3 {
 		m := x.add()
@@ -363,7 +363,7 @@ func TestRemovedNodesEnd(t *testing.T) {
 	if follower == leader {
 		follower = x.nodes[1]
 	}
-	for _, m := range []*teammate{follower, leader} {
+	for _, m := range []*testNode{follower, leader} {
 		if err := leader.port.Admin(leader.addr).Remove(t.Context(), m.name); err != nil {
 			t.Fatal(err)
 		}
@@ -382,7 +382,7 @@ func TestRemovedNodesEnd(t *testing.T) {
 
 // TestStuckDisk checks that a leader whose disk hangs does not prevent the election of a new leader.
 func TestStuckDisk(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	old := x.leader()
 	n := old.node.Load()
 	id := create(t, n, "s", nil)
@@ -405,7 +405,7 @@ func TestStuckDisk(t *testing.T) {
 }
 
 func TestJoinIsRefused(t *testing.T) {
-	x := newTeam(t, Config{}).start(2)
+	x := newTestCluster(t, Config{}).start(2)
 	admin := x.nodes[0].port.Admin(x.nodes[0].addr)
 	for name, r := range map[string]peer.JoinRequest{
 		"a voter's ID":              {ID: "B", Addr: "127.0.0.1:1"},

@@ -10,7 +10,7 @@ import (
 
 // TestRedundantRequests checks that a request is skipped only if the follower is distant, has responded recently,
 // has all entries, and knows that they are committed.
-func TestWhatANodeKnows(t *testing.T) {
+func TestRedundantRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r followerProgress
 		entries := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}

@@ -23,7 +23,7 @@ func TestFormatOfALoneNode(t *testing.T) {
 // rejected until the last node has been upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	const later = 2 // The first format that supports skipping.
-	x := newTeam(t, Config{version: 1}).start(3)
+	x := newTestCluster(t, Config{version: 1}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	skip := func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -87,7 +87,7 @@ func TestDefaultSkipExhaustsNoSequence(t *testing.T) {
 
 // TestSkipReportsExhaustedSequences checks that Skip lists the sequences that it exhausts, and that nextval then
 // fails on them.
-func TestSkipTellsOfSequencesAtTheirLimit(t *testing.T) {
+func TestSkipReportsExhaustedSequences(t *testing.T) {
 	n := open(t, Config{Ephemeral: true})
 	create(t, n, "large", nil)
 	small := create(t, n, "small", smallint)

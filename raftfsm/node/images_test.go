@@ -24,13 +24,13 @@ import (
 
 // imagingStore is a bolt store that calls a hook after every write to copy the data directory. Each copy is a crash
 // image: the files that a crash at that instant would leave. Snapshots are written and deleted concurrently.
-type camera struct {
+type imagingStore struct {
 	bolt
 	mu   sync.Mutex // Blocks writes while a copy is made.
 	shot func()
 }
 
-func (c *camera) after(write func() error) error {
+func (c *imagingStore) after(write func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := write()
@@ -38,16 +38,18 @@ func (c *camera) after(write func() error) error {
 	return err
 }
 
-func (c *camera) StoreLogs(l []*raft.Log) error {
+func (c *imagingStore) StoreLogs(l []*raft.Log) error {
 	return c.after(func() error { return c.bolt.StoreLogs(l) })
 }
-func (c *camera) DeleteRange(first, last uint64) error {
+func (c *imagingStore) DeleteRange(first, last uint64) error {
 	return c.after(func() error { return c.bolt.DeleteRange(first, last) })
 }
-func (c *camera) Set(k, v []byte) error { return c.after(func() error { return c.bolt.Set(k, v) }) }
+func (c *imagingStore) Set(k, v []byte) error {
+	return c.after(func() error { return c.bolt.Set(k, v) })
+}
 
 // crashImages holds the crash images of all nodes, and the log entries that the cluster committed.
-type album struct {
+type crashImages struct {
 	t       *testing.T
 	dir     string
 	mu      sync.Mutex
@@ -57,7 +59,7 @@ type album struct {
 	writes  int
 }
 
-func (a *album) applying(l *raft.Log) {
+func (a *crashImages) applying(l *raft.Log) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if known := a.applied[l.Index]; known != nil && (known.Term != l.Term || !bytes.Equal(known.Data, l.Data)) {
@@ -68,7 +70,7 @@ func (a *album) applying(l *raft.Log) {
 
 // capture copies a data directory. Files that are deleted during the copy are missing from it, as after a crash in
 // the middle of a deletion.
-func (a *album) shoot(node, folder string) {
+func (a *crashImages) capture(node, source string) {
 	a.mu.Lock()
 	a.writes++
 	n := a.writes
@@ -77,8 +79,8 @@ func (a *album) shoot(node, folder string) {
 		return
 	}
 	to := filepath.Join(a.dir, fmt.Sprintf("%s-%d", node, n))
-	err := filepath.WalkDir(folder, func(path string, e fs.DirEntry, err error) error {
-		name, _ := filepath.Rel(folder, path)
+	err := filepath.WalkDir(source, func(path string, e fs.DirEntry, err error) error {
+		name, _ := filepath.Rel(source, path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil
@@ -106,17 +108,17 @@ func (a *album) shoot(node, folder string) {
 }
 
 // attach installs an imagingStore in a node that has not been started yet.
-func (a *album) take(m *teammate) *teammate {
+func (a *crashImages) attach(m *testNode) *testNode {
 	m.config.Seams.Applying = a.applying
 	m.config.wrapBolt = func(b bolt) bolt {
-		m.disk.bolt = &camera{bolt: b, shot: func() { a.shoot(m.name, m.config.DataDir) }}
+		m.disk.bolt = &imagingStore{bolt: b, shot: func() { a.capture(m.name, m.config.DataDir) }}
 		return &m.disk
 	}
 	return m
 }
 
 // states replays the committed entries and returns the state after each, by index and term.
-func (a *album) states(cluster string) map[[2]uint64][]byte {
+func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
 	states := map[[2]uint64][]byte{}
 	f := raftfsm.New(cluster)
 	for index, left := uint64(1), len(a.applied); left > 0; index++ {
@@ -144,7 +146,7 @@ func stateOf(t testing.TB, f *raftfsm.FSM) []byte {
 
 // interruptSnapshots simulates a crash during snapshot maintenance. If there are at least two snapshots, it
 // partially deletes the oldest and leaves an unfinished new one.
-func halve(t *testing.T, dir string, rng *rand.Rand) {
+func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 	t.Helper()
 	d := &dataDir{path: dir}
 	names, err := d.snapshotDirs()
@@ -177,10 +179,10 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 // crash image must open with the correct state.
 func TestEveryImageOpens(t *testing.T) {
 	// Keep as many entries as a partitioned leader can have appended on its own.
-	x := newTeam(t, Config{TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
-	a := &album{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: 3}
+	x := newTestCluster(t, Config{TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
+	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: 3}
 	for i := range 3 {
-		m := a.take(x.add())
+		m := a.attach(x.add())
 		if i > 0 {
 			m.config.Join = []string{x.nodes[0].addr}
 		}
@@ -190,7 +192,7 @@ func TestEveryImageOpens(t *testing.T) {
 	id := create(t, x.leader().node.Load(), "s", nil)
 	cluster := x.nodes[0].node.Load().identity.Cluster
 	var value atomic.Int64
-	work := func(steps int, but ...*teammate) {
+	work := func(steps int, but ...*testNode) {
 		for done := 0; done < steps; {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			_, err := x.leader(but...).node.Load().Sequence(id).SetVal(ctx, me, sequence.State{LastValue: value.Add(1), IsCalled: true})
@@ -205,10 +207,10 @@ func TestEveryImageOpens(t *testing.T) {
 		late.stop(round%2 == 0)
 		work(40)
 		late.start()
-		x.cutOff(id, 3, func(old *teammate) { work(40, old) })
+		x.cutOff(id, 3, func(old *testNode) { work(40, old) })
 		work(10)
 	}
-	m := a.take(x.add())
+	m := a.attach(x.add())
 	m.config.Join = []string{x.nodes[0].addr}
 	m.start()
 	work(10)
@@ -216,12 +218,12 @@ func TestEveryImageOpens(t *testing.T) {
 	for _, m := range x.nodes {
 		m.stop(true)
 	}
-	a.judge(cluster)
+	a.check(cluster)
 }
 
 // cutOff partitions the leader and makes it append entries that are never committed, while the other nodes continue
 // without it.
-func (x *team) cutOff(id engine.SequenceID, entries int, goOn func(old *teammate)) {
+func (x *testCluster) cutOff(id engine.SequenceID, entries int, goOn func(old *testNode)) {
 	x.t.Helper()
 	old := x.leader()
 	for _, m := range x.nodes {
@@ -245,13 +247,13 @@ func (x *team) cutOff(id engine.SequenceID, entries int, goOn func(old *teammate
 }
 
 // check opens every image and verifies its state.
-func (a *album) judge(cluster string) {
+func (a *crashImages) check(cluster string) {
 	t := a.t
 	states := a.states(cluster)
 	rng := rand.New(rand.NewPCG(1, 2))
 	compared, gaps := 0, 0
 	for i, dir := range a.images {
-		halve(t, dir, rng)
+		interruptSnapshots(t, dir, rng)
 		state, last, err := read(t, dir)
 		if err != nil {
 			if !strings.Contains(err.Error(), "never received any data") {

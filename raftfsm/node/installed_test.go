@@ -44,7 +44,7 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 
 // TestUncommittedLog covers a partitioned leader that has appended uncommitted entries in term 4. It receives a
 // snapshot of entry 100 in term 5, and must then follow the new leader.
-func TestLogThatNobodyAgreedTo(t *testing.T) {
+func TestUncommittedLog(t *testing.T) {
 	for _, last := range []uint64{99, 100, 101, 120} {
 		snapshots, logs, stable := raft.NewInmemSnapshotStore(), raft.NewInmemStore(), raft.NewInmemStore()
 		must(t, logs.StoreLogs(noops(1, last, 4)))
@@ -88,9 +88,9 @@ func TestLogThatNobodyAgreedTo(t *testing.T) {
 
 // TestLeaderThatWentOnAlone runs the scenario of TestUncommittedLog in a real cluster.
 func TestLeaderThatWentOnAlone(t *testing.T) {
-	x := newTeam(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(3)
+	x := newTestCluster(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
-	x.cutOff(id, 60, func(old *teammate) {
+	x.cutOff(id, 60, func(old *testNode) {
 		next := x.leader(old).node.Load()
 		for i := range int64(10) {
 			_, err := next.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: i + 1, IsCalled: true})

@@ -59,7 +59,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		awaitLogBytes(t, open(t, Config{DataDir: dir, logBudget: budget}), 2*budget)
 	})
 	t.Run("in a cluster that a node joins", func(t *testing.T) {
-		x := newTeam(t, Config{Timing: patient, logBudget: budget}).start(2)
+		x := newTestCluster(t, Config{Timing: stableTiming, logBudget: budget}).start(2)
 		leader := x.leader()
 		n := leader.node.Load()
 		rewriteComment(t, n, 40, entry)

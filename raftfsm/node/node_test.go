@@ -102,29 +102,29 @@ func wantState(t testing.TB, s *allocator.Sequence, want sequence.State) {
 }
 
 // logBuffer collects a node's log output.
-type notes struct {
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (n *notes) Write(b []byte) (int, error) {
+func (n *logBuffer) Write(b []byte) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.buf.Write(b)
 }
 
-func (n *notes) String() string {
+func (n *logBuffer) String() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.buf.String()
 }
 
-func (n *notes) logger() *slog.Logger {
+func (n *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(n, &slog.HandlerOptions{Level: slog.LevelInfo}))
 }
 
 func TestNormalLife(t *testing.T) {
-	var log notes
+	var log logBuffer
 	c := Config{DataDir: t.TempDir(), PrelogMax: DefaultPrelogMax, Logger: log.logger()}
 	n := open(t, c)
 	id := create(t, n, "s", nil)

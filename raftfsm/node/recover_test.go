@@ -84,7 +84,7 @@ func TestRecover(t *testing.T) {
 
 // TestInterruptedRecovery fails a recovery at each of its renames. Afterward, either the old data directory is
 // unchanged, or the node refuses to start and another recovery completes the first.
-func TestRecoveryBrokenOff(t *testing.T) {
+func TestInterruptedRecovery(t *testing.T) {
 	defer func() { rename = os.Rename }()
 	steps := uint64(1000)
 	for at := 0; ; at++ {
@@ -269,7 +269,7 @@ func TestRestore(t *testing.T) {
 
 // TestBackupOfAFollower checks that a backup from any node contains every change acknowledged before it started.
 func TestBackupOfAFollower(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	leader := x.leader()
 	for i := range 20 {
 		create(t, leader.node.Load(), fmt.Sprint("s", i), nil)

@@ -13,7 +13,7 @@ import (
 // A member that missed more entries than the leader retains catches up from a snapshot. raft keeps its last
 // TrailingLogs old entries, so its log has a gap after them.
 func TestRestartAfterSnapshot(t *testing.T) {
-	x := newTeam(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(3)
+	x := newTestCluster(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(3)
 	n := x.leader().node.Load()
 	id := create(t, n, "s", nil)
 	late := x.nodes[2]
@@ -41,7 +41,7 @@ func TestRestartAfterSnapshot(t *testing.T) {
 
 // A node that joins a cluster with a compacted log receives a snapshot that predates its own membership.
 func TestRestartAfterJoiningBySnapshot(t *testing.T) {
-	x := newTeam(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(1)
+	x := newTestCluster(t, Config{TrailingLogs: 1, SnapshotThreshold: 1 << 30}).start(1)
 	n := x.nodes[0].node.Load()
 	create(t, n, "s", nil)
 	if err := n.snapshot(); err != nil {

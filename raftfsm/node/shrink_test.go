@@ -11,7 +11,7 @@ import (
 
 // A mostly empty log file is shrunk at startup, and a partial copy left by a crash is harmless.
 func TestLogFileShrinks(t *testing.T) {
-	dir, want := usedFolder(t)
+	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	inLog(t, dir, func(s *logStore) {
 		for i := range uint64(8) {

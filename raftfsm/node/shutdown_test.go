@@ -13,13 +13,13 @@ import (
 // TestStopsSkipNothing stops all nodes of a cluster, in every order and simultaneously, while clients allocate from
 // the current leader. No value may be skipped.
 func TestStopsSkipNothing(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 1 << 20, Timing: patient}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
-	drawn := int64(0)
+	allocated := int64(0)
 	for _, order := range []string{"leader first", "leader second", "leader last", "at once"} {
-		var d draws
+		var d allocations
 		nodes, leader := x.running(), x.leader()
-		stopClients := x.drawUntilTheEnd(nodes, id, &d)
+		stopClients := x.allocateDuringShutdown(nodes, id, &d)
 		time.Sleep(150 * time.Millisecond)
 		x.stopAll(order, leader)
 		stopClients()
@@ -28,8 +28,8 @@ func TestStopsSkipNothing(t *testing.T) {
 			m.start()
 		}
 		at := state(t, x.leader().node.Load().Sequence(id)).LastValue
-		if drawn += int64(len(d.list)); at != drawn {
-			t.Errorf("%s: %d values drawn, the sequence is at %d", order, drawn, at)
+		if allocated += int64(len(d.list)); at != allocated {
+			t.Errorf("%s: %d values drawn, the sequence is at %d", order, allocated, at)
 		}
 		if v := d.violation(); v != "" {
 			t.Errorf("%s: %s", order, v)
@@ -37,8 +37,8 @@ func TestStopsSkipNothing(t *testing.T) {
 	}
 }
 
-func (x *team) stopAll(order string, leader *teammate) {
-	var others []*teammate
+func (x *testCluster) stopAll(order string, leader *testNode) {
+	var others []*testNode
 	for _, m := range x.nodes {
 		if m != leader {
 			others = append(others, m)
@@ -69,16 +69,16 @@ func (x *team) stopAll(order string, leader *teammate) {
 // TestANodeThatComesBack stops a node that the quorum depends on, and restarts it soon. The cluster must serve
 // again, whether or not the leader has changed.
 func TestANodeThatComesBack(t *testing.T) {
-	x := newTeam(t, Config{PrelogMax: 5000}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 5000}).start(3)
 	leader := x.leader()
-	var others []*teammate
+	var others []*testNode
 	for _, m := range x.nodes {
 		if m != leader {
 			others = append(others, m)
 		}
 	}
 	others[0].stop(true)
-	for _, pause := range []time.Duration{0, 4 * impatient.Election} {
+	for _, pause := range []time.Duration{0, 4 * fastTiming.Election} {
 		others[1].stop(true)
 		if leader.node.Load().Serving() {
 			t.Error("the leader serves after a node has left without which there is no majority")
@@ -90,8 +90,8 @@ func TestANodeThatComesBack(t *testing.T) {
 }
 
 // TestLeaderThatRejectsShutdowns checks that a node stops even if the leader rejects every admin request.
-func TestLeaderThatLetsNobodyGo(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+func TestLeaderThatRejectsShutdowns(t *testing.T) {
+	x := newTestCluster(t, Config{}).start(3)
 	leader := x.leader()
 	leader.port.Handle(peer.StreamAdmin, func(context.Context, peer.Identity, byte, []byte) ([]byte, error) {
 		return nil, allocator.ErrNotServing

@@ -11,7 +11,7 @@ import (
 
 // TestRaftRunsWhileASnapshotArrives checks that raft keeps receiving other requests during a snapshot transfer, and
 // receives the snapshot once it is complete.
-func TestRaftGoesOnWhileASnapshotArrives(t *testing.T) {
+func TestRaftRunsWhileASnapshotArrives(t *testing.T) {
 	for name, n := range map[string]*Node{"in memory": {}, "in the data folder": {storage: &dataDir{path: t.TempDir()}}} {
 		_, near := raft.NewInmemTransportWithTimeout("near", time.Minute)
 		_, far := raft.NewInmemTransportWithTimeout("far", time.Minute)

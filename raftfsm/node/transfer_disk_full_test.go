@@ -11,7 +11,7 @@ import (
 
 // TestFullLeaderHandsOver checks that the cluster accepts writes as long as any voter has disk space.
 func TestFullLeaderHandsOver(t *testing.T) {
-	x := newTeam(t, Config{})
+	x := newTestCluster(t, Config{})
 	full := make([]atomic.Bool, 3)
 	for i := range full {
 		m := x.add()
@@ -27,7 +27,7 @@ func TestFullLeaderHandsOver(t *testing.T) {
 		m.start()
 	}
 	x.voters(3)
-	index := func(m *teammate) int { return int(m.name[0] - 'A') }
+	index := func(m *testNode) int { return int(m.name[0] - 'A') }
 	first := x.leader()
 	full[index(first)].Store(true)
 	second := x.leader(first)

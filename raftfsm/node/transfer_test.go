@@ -8,7 +8,7 @@ import (
 )
 
 // hang blocks a node's Raft loop at its next log write, until the returned function is called.
-func (m *teammate) hang() (goOn func()) {
+func (m *testNode) hang() (goOn func()) {
 	held := make(chan struct{})
 	m.disk.hold.Store(&held)
 	return func() {
@@ -18,7 +18,7 @@ func (m *teammate) hang() (goOn func()) {
 }
 
 // partFor drops all Raft requests from node m for the duration d.
-func (x *team) partFor(m *teammate, d time.Duration) {
+func (x *testCluster) partFor(m *testNode, d time.Duration) {
 	for _, other := range x.nodes {
 		x.cuts.Store(m.name+">"+other.name, true)
 	}
@@ -27,7 +27,7 @@ func (x *team) partFor(m *teammate, d time.Duration) {
 }
 
 // serves makes node m the leader and waits until it can confirm its leadership.
-func (x *team) serves(m *teammate) {
+func (x *testCluster) serves(m *testNode) {
 	x.t.Helper()
 	n := m.node.Load()
 	eventually(x.t, m.name+" leads and commits", func() bool {
@@ -42,7 +42,7 @@ func (x *team) serves(m *teammate) {
 // TestTransferToANodeThatHangs attempts two leadership transfers to a hung node, and then briefly partitions the
 // leader. The original leader must be able to lead and serve again.
 func TestTransferToANodeThatHangs(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	old := x.leader()
 	hangs := x.nodes[0]
 	if hangs == old {
@@ -54,7 +54,7 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 			t.Error("transferred to a node that hangs")
 		}
 	}
-	x.partFor(old, 2*impatient.Election)
+	x.partFor(old, 2*fastTiming.Election)
 	goOn()
 	x.serves(old)
 }
@@ -63,7 +63,7 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 // rejecting all proposals in every later term that it leads. Such a leader must step down. If the test can no
 // longer reach that state, the bug has been fixed upstream.
 func TestLeaderThatIsRefused(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	old := x.leader()
 	n := old.node.Load()
 	hangs := x.nodes[0]
@@ -90,7 +90,7 @@ func TestLeaderThatIsRefused(t *testing.T) {
 
 // interruptTransfers starts raft's own leadership transfer to a hung node, and partitions the leader before the
 // transfer ends.
-func (x *team) interruptTransfers(leader, hangs *teammate) {
+func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 	x.t.Helper()
 	n := leader.node.Load()
 	goOn := hangs.hang()
@@ -103,6 +103,6 @@ func (x *team) interruptTransfers(leader, hangs *teammate) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	x.partFor(leader, 3*impatient.Election)
+	x.partFor(leader, 3*fastTiming.Election)
 	goOn()
 }

@@ -44,8 +44,8 @@ func noops(from, to, term uint64) (list []*raft.Log) {
 
 // Unusual but valid data directories, including those of older releases, open with the complete state, and their
 // obsolete data is removed.
-func TestUnusualFolders(t *testing.T) {
-	dir, want := usedFolder(t)
+func TestUnusualDataDirs(t *testing.T) {
+	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	base, term := found.base()
 	if base < 10 || found.first >= base || found.last < base+10 {
@@ -91,7 +91,7 @@ func TestUnusualFolders(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := copyFolder(t, dir)
+			dir := copyDataDir(t, dir)
 			change(t, dir)
 			if state, _, err := read(t, dir); err != nil || !bytes.Equal(state, want) {
 				t.Errorf("for a recovery: another state, %v", err)
@@ -122,7 +122,7 @@ func TestUnusualFolders(t *testing.T) {
 // If a snapshot from the leader replaces a log that ends in uncommitted entries, the snapshot determines the state,
 // and no old entry remains that could be replicated.
 func TestSnapshotOverAnotherLog(t *testing.T) {
-	dir, _ := usedFolder(t)
+	dir, _ := usedDataDir(t)
 	found := survey(t, dir)
 	base, term := found.base()
 	snapshot := func(t *testing.T, dir string) []byte {
@@ -131,12 +131,12 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 		must(t, err)
 		return state
 	}
-	want := snapshot(t, copyFolder(t, dir))
+	want := snapshot(t, copyDataDir(t, dir))
 	for name, list := range map[string][]*raft.Log{
 		"shorter": noops(base-100, base-1, term), "as long": noops(base-100, base, term-1), "longer": noops(base-100, base+100, term-1),
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := copyFolder(t, dir)
+			dir := copyDataDir(t, dir)
 			inLog(t, dir, func(s *logStore) {
 				must(t, s.DeleteRange(1, found.last))
 				must(t, s.StoreLogs(list))
@@ -160,10 +160,10 @@ func TestForeignOwner(t *testing.T) {
 	if os.Getuid() == 0 {
 		denied = 0o700
 	}
-	dir, want := usedFolder(t)
+	dir, want := usedDataDir(t)
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	must(t, os.Chmod(dir, 0o777))
-	anonymous := func(f func()) { // If the test runs as root, f accesses files as another user, on a dedicated thread.
+	asOtherUser := func(f func()) { // If the test runs as root, f accesses files as another user, on a dedicated thread.
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -182,7 +182,7 @@ func TestForeignOwner(t *testing.T) {
 			must(t, os.Chmod(filepath.Join(dir, other), 0o777))
 		}
 		must(t, os.Chmod(filepath.Join(dir, name), denied))
-		anonymous(func() {
+		asOtherUser(func() {
 			_, err := Open(t.Context(), Config{DataDir: dir})
 			if err == nil || !strings.Contains(err.Error(), "must be owned by") || strings.Contains(err.Error(), "remove it from the cluster") {
 				t.Errorf("%s of another user: %v", name, err)

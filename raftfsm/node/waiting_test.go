@@ -11,19 +11,19 @@ import (
 
 // A node that finds no cluster reports the addresses that it tries and why they fail.
 func TestNobodyToJoin(t *testing.T) {
-	var log notes
-	x := newTeam(t, Config{Logger: log.logger()})
+	var log logBuffer
+	x := newTestCluster(t, Config{Logger: log.logger()})
 	const nobody = "127.0.0.1:1"
 	m := x.add()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	told := make(chan string, 1)
+	reported := make(chan string, 1)
 	m.config.Join = []string{m.addr, nobody}
-	m.config.Waiting = func(what string) { told <- what; cancel() }
+	m.config.Waiting = func(what string) { reported <- what; cancel() }
 	if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
 		t.Errorf("gave up with %v", err)
 	}
-	if what := <-told; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
+	if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
 		t.Errorf("waits for %q", what)
 	}
 	if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
@@ -37,13 +37,13 @@ func TestNobodyToJoin(t *testing.T) {
 // TestRefusedNodeSaysWhatHelps checks that the hint in another node's rejection reaches the server log and the
 // clients.
 func TestRefusedNodeSaysWhatHelps(t *testing.T) {
-	var log notes
-	told := make(chan string, 1)
-	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { told <- what }}}
+	var log logBuffer
+	reported := make(chan string, 1)
+	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}
 	w := n.beginWait("it looks for a cluster")
 	defer w.end()
 	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")))
-	if what := <-told; what != "it looks for a cluster, but it is a member already. Remove it." {
+	if what := <-reported; what != "it looks for a cluster, but it is a member already. Remove it." {
 		t.Error(what)
 	}
 	if !strings.Contains(log.String(), `level=WARN msg="not ready yet" reason="it looks for a cluster"`) ||

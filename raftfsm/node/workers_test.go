@@ -12,12 +12,12 @@ import (
 // TestLeasesOutliveLeaders leases worker IDs on every node and renews them across leader crashes. All nodes must
 // report the same leases, and no ID may be leased twice.
 func TestLeasesOutliveLeaders(t *testing.T) {
-	x := newTeam(t, Config{}).start(3)
+	x := newTestCluster(t, Config{}).start(3)
 	for _, m := range x.nodes {
 		m.serve()
 	}
 	const ttl = 20 * time.Second
-	ask := func(m *teammate, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
+	ask := func(m *testNode, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		return m.backend.Workers(ctx, engine.OID(5), engine.WorkerRequest{Do: what, ID: id})

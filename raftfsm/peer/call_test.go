@@ -38,7 +38,7 @@ func TestConcurrentCalls(t *testing.T) {
 
 // Each reply reaches the right caller under concurrency, whether the FastHandler serves the call or passes it to a
 // worker.
-func TestQuickAnswers(t *testing.T) {
+func TestFastHandler(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
 		return append([]byte("full "), body...), nil
@@ -162,7 +162,7 @@ func TestWhatIsQueuedWasNotSent(t *testing.T) {
 }
 
 // A retracted call arrives as frameRetracted, and the call after it is unaffected.
-func TestTakenBackIsNotCarriedOut(t *testing.T) {
+func TestRetractedCallIsNotExecuted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t)
 		go c.run()
@@ -282,7 +282,7 @@ func TestAFullQueueHoldsCallersUp(t *testing.T) {
 
 // Under random connection failures, a call reported as not sent was never executed, and a call with a reply was
 // executed.
-func TestNotSentWasNotCarriedOut(t *testing.T) {
+func TestNotSentWasNotExecuted(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	var mu sync.Mutex
 	done := map[uint64]int{}

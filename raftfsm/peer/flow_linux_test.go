@@ -10,7 +10,7 @@ import (
 
 // TestDataInFlightIsLimited checks that no more than one window of a large message is passed to the kernel at a
 // time, so that it cannot delay other traffic.
-func TestLittleIsOnItsWay(t *testing.T) {
+func TestDataInFlightIsLimited(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

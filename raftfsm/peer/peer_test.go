@@ -12,7 +12,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-const patience = time.Minute
+const testTimeout = time.Minute
 
 func listen(t testing.TB, id Identity, change ...func(*Config)) *Transport {
 	t.Helper()
@@ -35,7 +35,7 @@ func at(addr string) func(*Config) { return func(into *Config) { into.Listen = a
 func node(id string) Identity { return Identity{ClusterID: "c", NodeID: id} }
 
 func soon(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

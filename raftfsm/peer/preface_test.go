@@ -80,7 +80,7 @@ func TestPrefaceIsRefused(t *testing.T) {
 }
 
 // TestPrefaceVersion checks that the preface has a version that older releases accept.
-func TestVersionSaid(t *testing.T) {
+func TestPrefaceVersion(t *testing.T) {
 	p, err := appendPreface(nil, StreamRaft, node("a"))
 	if err != nil || !bytes.Equal(p[prefaceHead:prefaceHead+2], []byte{0, 3}) {
 		t.Errorf("%x, %v", p, err)

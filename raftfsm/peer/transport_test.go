@@ -76,7 +76,7 @@ func TestConnectionsAreRefused(t *testing.T) {
 }
 
 // A client that does not speak the protocol is disconnected without a response.
-func TestStrangersGetNoAnswer(t *testing.T) {
+func TestOtherProtocolsGetNoResponse(t *testing.T) {
 	a := listen(t, node("a"))
 	a.Handle(StreamRPC, echo)
 	for _, what := range []string{"GET / HTTP/1.1\r\nHost: example.org\r\n\r\n", "\x00\x00\x00\x08\x04\xd2\x16\x2f", "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"} {
@@ -84,7 +84,7 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = io.WriteString(conn, what)
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
@@ -101,7 +101,7 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	if n, err := conn.Read(make([]byte, 1)); n != 0 || errors.Is(err, net.ErrClosed) {
 		t.Error(n, err)
 	} else if late, ok := err.(net.Error); ok && late.Timeout() {
@@ -238,7 +238,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 		}
 	}
 	for name, conn := range map[string]net.Conn{"dialled": dialled, "accepted": taken} {
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
 			t.Errorf("the %s raft connection is open", name)
 		}
@@ -249,7 +249,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	}
 	// A goroutine may take a moment to exit after it has signaled completion.
 	left := leftBehind()
-	for deadline := time.Now().Add(patience); left != "" && time.Now().Before(deadline); left = leftBehind() {
+	for deadline := time.Now().Add(testTimeout); left != "" && time.Now().Before(deadline); left = leftBehind() {
 		time.Sleep(time.Millisecond)
 	}
 	if left != "" {

@@ -25,7 +25,7 @@ func TestOtherUsers(t *testing.T) {
 		for _, s := range []StreamType{StreamRaft, StreamRPC, StreamAdmin} {
 			var conn net.Conn
 			var err error
-			otheruser.Do(t, func() { conn, err = b.dial(a.Addr(), s, patience) })
+			otheruser.Do(t, func() { conn, err = b.dial(a.Addr(), s, testTimeout) })
 			if err == nil {
 				_ = conn.Close()
 			}
@@ -43,7 +43,7 @@ func TestOtherUsers(t *testing.T) {
 
 // TestOtherUsersCannotBlockThePort checks that another OS user's idle connections do not use up the handshake
 // slots.
-func TestOthersKeepNobodyOut(t *testing.T) {
+func TestOtherUsersCannotBlockThePort(t *testing.T) {
 	const many = handshakesMax + maxRefusals
 	seen := make(chan error, many)
 	a := listen(t, node("a"), func(c *Config) { c.TurnedAway = func(_ string, why error) { seen <- why } })
@@ -80,7 +80,7 @@ func TestTakenPort(t *testing.T) {
 		go func() {
 			defer close(done)
 			var conn net.Conn
-			if conn, err = d.dial(addr, StreamAdmin, patience); err == nil {
+			if conn, err = d.dial(addr, StreamAdmin, testTimeout); err == nil {
 				_ = conn.Close()
 			}
 		}()

@@ -24,8 +24,8 @@ func (a *audit) run(c *cluster) {
 	}
 	for q, list := range bySeq {
 		a.bounds(q, list)
-		a.voids(list)
-		a.keptOff(q, list, c.exclusives)
+		a.notStale(list)
+		a.lockExcludes(q, list, c.exclusives)
 		if !q.params.Cycle {
 			a.unique(q, list)
 			a.reserved(list)
@@ -184,7 +184,7 @@ func (a *audit) order(q *seq, list []*operation) {
 
 // notStale checks that no value is returned after an acknowledged setval or RESTART has invalidated it, or after
 // the sequence was dropped.
-func (a *audit) voids(list []*operation) {
+func (a *audit) notStale(list []*operation) {
 	byRet := slices.Clone(list)
 	slices.SortFunc(byRet, func(x, y *operation) int { return cmp.Compare(x.ret, y.ret) })
 	byCall := slices.Clone(list)

@@ -49,7 +49,7 @@ type cluster struct {
 	seqs       []*seq
 	dropped    map[*seq]bool
 	used       map[int64]bool
-	lives      []*life         // Every process that was started.
+	processes  []*process      // Every process that was started.
 	healed     time.Duration   // Time at which all faults were healed.
 	served     []time.Duration // Time from healing to the first value, for each sequence and node.
 }
@@ -191,7 +191,7 @@ func (c *cluster) assemble() bool {
 		return false
 	}
 	l, s := c.members[0].open()
-	x := &session{c: c, name: "setup", owner: 1, rng: c.random(), life: l, on: s.backend, rest: map[*seq]*rest{}}
+	x := &session{c: c, name: "setup", owner: 1, rng: c.random(), process: l, on: s.backend, rest: map[*seq]*rest{}}
 	for _, q := range c.workload {
 		if err := x.make(ctx, q); err != nil {
 			c.fail("sequence %s could not be created: %v", q.name, err)
@@ -254,19 +254,19 @@ func (c *cluster) heal() {
 
 // recoveryTimeout is how long a healed cluster may take to serve on every node. It allows for failed elections, one
 // lease, and the timeouts of calls to dead nodes.
-const settle = 20 * time.Second
+const recoveryTimeout = 20 * time.Second
 
 // recover checks that every node serves every sequence within recoveryTimeout.
 func (c *cluster) recover() {
-	ctx, cancel := context.WithTimeout(context.Background(), settle)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, m := range c.members {
 		for _, q := range c.base() {
 			rng := c.random()
 			all.Go(func() {
-				if !c.until(ctx, func() bool { return c.drawOnce(ctx, m, q, rng) }) {
-					c.fail("%s does not serve %s within %v after all faults were over", m.name, q.name, settle)
+				if !c.until(ctx, func() bool { return c.allocateOnce(ctx, m, q, rng) }) {
+					c.fail("%s does not serve %s within %v after all faults were over", m.name, q.name, recoveryTimeout)
 				}
 				c.mu.Lock()
 				c.served = append(c.served, time.Since(c.begun)-c.healed)
@@ -284,18 +284,18 @@ func (c *cluster) base() []*seq {
 	return slices.DeleteFunc(slices.Clone(c.seqs), func(q *seq) bool { return q.churn })
 }
 
-func (c *cluster) drawOnce(ctx context.Context, m *member, q *seq, rng *rand.Rand) bool {
+func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand.Rand) bool {
 	l, s := m.open()
 	if s == nil || l.over.Load() {
 		return false
 	}
-	x := &session{c: c, name: m.name + "-end", owner: 1<<28 | uint64(rng.IntN(1<<27)), rng: rng, life: l, on: s.backend, rest: map[*seq]*rest{}}
+	x := &session{c: c, name: m.name + "-end", owner: 1<<28 | uint64(rng.IntN(1<<27)), rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}}
 	return x.next(ctx, q)
 }
 
 // finish waits until all nodes have applied the same index, and makes each take a snapshot.
 func (c *cluster) finish() {
-	ctx, cancel := context.WithTimeout(context.Background(), settle)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	same := func() bool {
 		var index uint64
@@ -309,7 +309,7 @@ func (c *cluster) finish() {
 		return true
 	}
 	if !c.until(ctx, same) {
-		c.fail("the nodes do not apply the same within %v", settle)
+		c.fail("the nodes do not apply the same within %v", recoveryTimeout)
 	}
 	for _, m := range c.members {
 		if _, s := m.open(); s != nil {
@@ -325,7 +325,7 @@ func (c *cluster) close() {
 	var all sync.WaitGroup
 	leader := c.leader()
 	c.mu.Lock()
-	lives := slices.Clone(c.lives)
+	lives := slices.Clone(c.processes)
 	c.mu.Unlock()
 	defer func() {
 		for _, l := range lives {

@@ -113,12 +113,12 @@ func (c *cluster) begin(s *session, k kind, q *seq) *operation {
 
 // end records the reply to a request, unless the session's process has ended.
 func (c *cluster) end(s *session, o *operation, err error) {
-	s.life.sessions.wait()
+	s.process.sessions.wait()
 	at := time.Since(c.begun)
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	o.ended, o.err = at, err
-	if s.life.over.Load() {
+	if s.process.over.Load() {
 		return
 	}
 	c.history.clock++

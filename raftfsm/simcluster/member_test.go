@@ -22,16 +22,16 @@ type member struct {
 	name  string
 	addr  string
 
-	mu     sync.Mutex
-	image  *image // The disk's content while no process is running.
-	life   *life  // The running process, or nil.
-	boot   int    // Number of times the machine has rebooted.
-	rate   float64
-	offset time.Duration
+	mu      sync.Mutex
+	image   *image   // The disk's content while no process is running.
+	process *process // The running process, or nil.
+	boot    int      // Number of times the machine has rebooted.
+	rate    float64
+	offset  time.Duration
 }
 
 // process is one run of seqd on a member.
-type life struct {
+type process struct {
 	m    *member
 	host *host
 	disk *disk
@@ -60,14 +60,14 @@ func (m *member) clock() func() time.Duration {
 }
 
 // running returns the member's running process, or nil if there is none.
-func (m *member) running() *life {
+func (m *member) running() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.life
+	return m.process
 }
 
 // open returns the running process and its open node. Either may be nil.
-func (m *member) open() (*life, *served) {
+func (m *member) open() (*process, *served) {
 	l := m.running()
 	if l == nil {
 		return nil, nil
@@ -76,13 +76,13 @@ func (m *member) open() (*life, *served) {
 }
 
 // start starts a process, which opens its node in the background.
-func (m *member) start(join ...string) *life {
+func (m *member) start(join ...string) *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.life != nil {
-		return m.life
+	if m.process != nil {
+		return m.process
 	}
-	l := &life{m: m, gone: make(chan struct{})}
+	l := &process{m: m, gone: make(chan struct{})}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.disk = newDisk(m.c.random(), m.image)
 	l.disk.gate = &l.io
@@ -96,9 +96,9 @@ func (m *member) start(join ...string) *life {
 		panic(err)
 	}
 	l.port = port
-	m.life, m.image = l, nil
+	m.process, m.image = l, nil
 	m.c.mu.Lock()
-	m.c.lives = append(m.c.lives, l)
+	m.c.processes = append(m.c.processes, l)
 	m.c.mu.Unlock()
 	go l.run(node.Config{
 		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: join, Timing: m.c.timing, Logger: logger,
@@ -112,7 +112,7 @@ func (m *member) start(join ...string) *life {
 }
 
 // run opens the node, and closes it when the process ends.
-func (l *life) run(c node.Config) {
+func (l *process) run(c node.Config) {
 	defer close(l.gone)
 	n, err := node.Open(l.ctx, c)
 	if err == nil {
@@ -132,17 +132,17 @@ func (l *life) run(c node.Config) {
 
 // crash kills a process immediately. If silent is true, the machine crashes too, so its connections are not reset
 // and its clock restarts.
-func (l *life) crash(silent bool) {
+func (l *process) crash(silent bool) {
 	m := l.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.life != l {
+	if m.process != l {
 		return
 	}
 	l.over.Store(true)
 	m.image = l.disk.crash()
 	m.c.net.kill(l.host, silent)
-	m.life = nil
+	m.process = nil
 	if silent {
 		m.boot++
 		m.offset = time.Second - time.Duration(float64(time.Since(m.c.begun))*m.rate)
@@ -152,23 +152,23 @@ func (l *life) crash(silent bool) {
 }
 
 // stop shuts a process down cleanly and waits for it to exit.
-func (l *life) stop() {
+func (l *process) stop() {
 	l.over.Store(true)
 	l.end(errGone)
 	<-l.gone
 	m := l.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.life == l {
+	if m.process == l {
 		m.image = l.disk.crash()
 		m.c.net.kill(l.host, false)
-		m.life = nil
+		m.process = nil
 	}
 }
 
 // fatal simulates the process exiting on a fatal error. Like a real exit, it does not return, because raft would
 // panic on the failed write.
-func (l *life) fatal(err error) {
+func (l *process) fatal(err error) {
 	if l.over.Load() {
 		return
 	}
@@ -184,7 +184,7 @@ func (l *life) fatal(err error) {
 }
 
 // freeze pauses a process and, if sessions is true, also its sessions.
-func (l *life) freeze(sessions bool) {
+func (l *process) freeze(sessions bool) {
 	l.io.set(true)
 	if sessions {
 		l.sessions.set(true)
@@ -192,14 +192,14 @@ func (l *life) freeze(sessions bool) {
 }
 
 // thaw resumes a paused process, starting with its sessions.
-func (l *life) thaw() {
+func (l *process) thaw() {
 	l.sessions.set(false)
 	l.proposals.set(false)
 	l.io.set(false)
 }
 
 // proposing occasionally delays a proposal, as a busy machine would.
-func (l *life) proposing() {
+func (l *process) proposing() {
 	l.io.wait()
 	l.proposals.wait()
 	if d := l.m.c.proposalDelay(); d > 0 {
@@ -210,12 +210,12 @@ func (l *life) proposing() {
 
 // dial returns the client through which package forward calls another node. The client counts failed calls, which
 // may have skipped values.
-func (l *life) dial(addr string) forward.Client {
+func (l *process) dial(addr string) forward.Client {
 	return &caller{l: l, to: l.port.Client(addr, peer.StreamRPC)}
 }
 
 type caller struct {
-	l  *life
+	l  *process
 	to *peer.Client
 }
 
@@ -230,7 +230,7 @@ func (x *caller) Call(ctx context.Context, kind byte, body []byte) ([]byte, erro
 // logHandler blocks any goroutine that logs in a frozen process. raft logs before it steps down or starts an
 // election, so a frozen node does neither.
 type logHandler struct {
-	l    *life
+	l    *process
 	part string
 }
 
@@ -257,7 +257,7 @@ func (h *logHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h *logHandler) WithGroup(string) slog.Handler      { return h }
 
 // thawLater resumes the sessions immediately, and the rest of the process after d.
-func (l *life) thawLater(d time.Duration) {
+func (l *process) thawLater(d time.Duration) {
 	l.sessions.set(false)
 	time.Sleep(d)
 	l.io.set(false)

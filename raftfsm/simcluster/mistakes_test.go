@@ -9,7 +9,7 @@ import (
 )
 
 // disorder returns the first violation of a user-visible guarantee, or "" if there was none.
-func (s *story) disorder() string {
+func (s *runResult) disorder() string {
 	for _, f := range s.failures {
 		for _, kind := range []string{"twice", "out of order", "not linearizable", "void", "locked", "orphan", "duplicate key"} {
 			if strings.Contains(f, kind) {

@@ -46,7 +46,7 @@ func allFaults() []fault {
 }
 
 // injectFaults injects random faults for the duration d.
-func (c *cluster) torment(d time.Duration, faults []fault) {
+func (c *cluster) injectFaults(d time.Duration, faults []fault) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	rng := c.random()
@@ -92,7 +92,7 @@ func (n *nemesis) other(m *member) *member {
 }
 
 // failoverTime returns the approximate duration of a failover, which scales the length of faults.
-func (n *nemesis) patience() time.Duration { return n.c.timing.Election*3 + n.c.timing.Lease }
+func (n *nemesis) failoverTime() time.Duration { return n.c.timing.Election*3 + n.c.timing.Lease }
 
 func (n *nemesis) cutFor(d time.Duration, links []link) {
 	n.c.net.setCut(true, links...)
@@ -116,7 +116,7 @@ func (n *nemesis) isolate() {
 	m := n.victim()
 	n.note("isolate %s", m.name)
 	there, back := between([]*member{m}, n.c.members)
-	n.cutFor(2*n.patience(), append(there, back...))
+	n.cutFor(2*n.failoverTime(), append(there, back...))
 	n.note("isolate %s is over", m.name)
 }
 
@@ -127,7 +127,7 @@ func (n *nemesis) oneWay() {
 		links = back
 	}
 	n.note("cut %v", links)
-	n.cutFor(2*n.patience(), links)
+	n.cutFor(2*n.failoverTime(), links)
 	n.note("cut %v is over", links)
 }
 
@@ -137,7 +137,7 @@ func (n *nemesis) split() {
 	k := 1 + n.rng.IntN(len(all)-1)
 	there, back := between(all[:k], all[k:])
 	n.note("split %v", there)
-	n.cutFor(2*n.patience(), append(there, back...))
+	n.cutFor(2*n.failoverTime(), append(there, back...))
 	n.note("split %v is over", there)
 }
 
@@ -150,7 +150,7 @@ func (n *nemesis) cutLink() {
 		links = append(links, link{x.addr, m.addr})
 	}
 	n.note("cut %v", links)
-	n.cutFor(3*n.patience(), links)
+	n.cutFor(3*n.failoverTime(), links)
 	n.note("cut %v is over", links)
 }
 
@@ -161,7 +161,7 @@ func (n *nemesis) slow() {
 	d := time.Duration(n.rng.Int64N(int64(n.c.timing.Election)))
 	n.note("slow %s by %v", m.name, d)
 	n.c.net.setSlow(d, links...)
-	n.wait(3 * n.patience())
+	n.wait(3 * n.failoverTime())
 	n.c.net.setSlow(0, links...)
 	n.note("slow %s is over", m.name)
 }
@@ -176,7 +176,7 @@ func (n *nemesis) loss() {
 	p := 0.3 * n.rng.Float64()
 	n.note("loss %.2f", p)
 	n.setLoss(p)
-	n.wait(2 * n.patience())
+	n.wait(2 * n.failoverTime())
 	n.setLoss(0)
 	n.note("loss is over")
 }
@@ -194,7 +194,7 @@ func (n *nemesis) pause() {
 	if l := m.running(); l != nil {
 		n.note("pause %s", m.name)
 		l.freeze(true)
-		n.wait(2 * n.patience())
+		n.wait(2 * n.failoverTime())
 		l.thawLater(time.Duration(n.rng.Int64N(int64(5 * time.Millisecond))))
 		n.note("pause %s is over", m.name)
 	}
@@ -207,7 +207,7 @@ func (n *nemesis) zombie() {
 	if l := m.running(); l != nil {
 		n.note("zombie %s", m.name)
 		l.freeze(false)
-		n.wait(n.patience())
+		n.wait(n.failoverTime())
 		l.thaw()
 		n.note("zombie %s is over", m.name)
 	}
@@ -227,7 +227,7 @@ func (n *nemesis) relay() {
 		}
 		n.note("relay: zombie %s", old.name)
 		l.freeze(false)
-		limit, cancel := context.WithTimeout(n.over, 2*n.patience())
+		limit, cancel := context.WithTimeout(n.over, 2*n.failoverTime())
 		n.c.until(limit, func() bool { return n.c.leader(old) != nil })
 		n.wait(n.c.timing.Election)
 		cancel()
@@ -236,7 +236,7 @@ func (n *nemesis) relay() {
 			l.thaw()
 		}
 	}
-	n.wait(n.patience())
+	n.wait(n.failoverTime())
 	n.note("relay is over")
 }
 
@@ -286,12 +286,12 @@ func (n *nemesis) relapse() {
 	})
 	n.wait(n.c.timing.Election / 2)
 	l.proposals.set(false)
-	n.wait(n.patience())
+	n.wait(n.failoverTime())
 }
 
 // successor waits a limited time for elected to return true, and reports whether it did.
 func (n *nemesis) successor(elected func() bool) bool {
-	limit, cancel := context.WithTimeout(n.over, 2*n.patience())
+	limit, cancel := context.WithTimeout(n.over, 2*n.failoverTime())
 	defer cancel()
 	return n.c.until(limit, elected)
 }
@@ -301,7 +301,7 @@ func (n *nemesis) stall() {
 	if l := m.running(); l != nil {
 		n.note("stall %s", m.name)
 		l.disk.stall()
-		n.wait(2 * n.patience())
+		n.wait(2 * n.failoverTime())
 		l.disk.set((*disk).release)
 		n.note("stall %s is over", m.name)
 	}
@@ -312,7 +312,7 @@ func (n *nemesis) full() {
 	if l := m.running(); l != nil {
 		n.note("full %s", m.name)
 		l.disk.set(func(d *disk) { d.full = true })
-		n.wait(2 * n.patience())
+		n.wait(2 * n.failoverTime())
 		l.disk.set(func(d *disk) { d.full = false })
 		n.note("full %s is over", m.name)
 	}
@@ -324,7 +324,7 @@ func (n *nemesis) broken() {
 	if l := m.running(); l != nil {
 		n.note("broken %s", m.name)
 		l.disk.set(func(d *disk) { d.broken = true })
-		n.wait(n.patience())
+		n.wait(n.failoverTime())
 		l.disk.set(func(d *disk) { d.broken = false })
 		m.start()
 		n.note("broken %s is over", m.name)
@@ -337,7 +337,7 @@ func (n *nemesis) crash() {
 		silent := n.rng.IntN(2) == 0
 		n.note("crash %s, machine %v", m.name, silent)
 		l.crash(silent)
-		n.wait(n.patience())
+		n.wait(n.failoverTime())
 		m.start()
 		n.note("crash %s is over", m.name)
 	}
@@ -351,7 +351,7 @@ func (n *nemesis) crashAll() {
 		}
 	}
 	for _, m := range n.c.members {
-		n.wait(n.patience() / 5)
+		n.wait(n.failoverTime() / 5)
 		m.start()
 	}
 	n.note("crash all is over")

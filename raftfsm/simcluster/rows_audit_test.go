@@ -51,11 +51,11 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 			fail("half a transaction: table %d has lost rows %v and got %d, by %v", c.Table, gone[c.Table], len(added[c.Table]), t)
 		}
 	}
-	x.sound(changed, t, fail)
+	x.checkConstraints(changed, t, fail)
 }
 
 // checkConstraints checks the unique and foreign keys of a pair of tables.
-func (x *executedRows) sound(p pair, t *change, fail func(string, ...any)) {
+func (x *executedRows) checkConstraints(p pair, t *change, fail func(string, ...any)) {
 	unique := func(table engine.OID) map[int]bool {
 		keys, ids := map[int]bool{}, map[uint64]bool{}
 		for _, r := range recordsOf(x.now[table]) {

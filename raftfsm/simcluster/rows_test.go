@@ -302,11 +302,11 @@ func (c *cluster) beginChange(s *session, number int) *change {
 
 // endChange records the outcome of a transaction, unless the session's process has ended.
 func (c *cluster) endChange(s *session, x *change, err error) {
-	s.life.sessions.wait()
+	s.process.sessions.wait()
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	x.err = err
-	if s.life.over.Load() {
+	if s.process.over.Load() {
 		return
 	}
 	c.history.clock++

@@ -15,15 +15,15 @@ import (
 // session uses the backend in the same way as a session of server/session. It caches a fetched block of values for
 // as long as the epoch is unchanged.
 type session struct {
-	c     *cluster
-	name  string
-	owner uint64
-	rng   *rand.Rand
-	life  *life
-	on    *forward.Backend
-	rest  map[*seq]*rest
-	tidy  []*seq // Sequences that this session created.
-	draws bool   // The session only calls nextval, so no other request can block it.
+	c           *cluster
+	name        string
+	owner       uint64
+	rng         *rand.Rand
+	process     *process
+	on          *forward.Backend
+	rest        map[*seq]*rest
+	created     []*seq // Sequences that this session created.
+	nextvalOnly bool   // The session only calls nextval, so no other request can block it.
 }
 
 type rest struct {
@@ -41,7 +41,7 @@ func (c *cluster) client(m *member, number int) {
 			time.Sleep(time.Duration(5+rng.IntN(30)) * time.Millisecond)
 			continue
 		}
-		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, life: l, on: s.backend, rest: map[*seq]*rest{}, draws: number == 0}
+		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}, nextvalOnly: number == 0}
 		for !c.quiet.Load() && !l.over.Load() {
 			l.sessions.wait()
 			x.step()
@@ -51,13 +51,13 @@ func (c *cluster) client(m *member, number int) {
 
 // step runs one request or a burst of requests, followed by a think time.
 func (s *session) step() {
-	ctx, cancel := s.life.ctx, context.CancelFunc(func() {})
-	if s.draws || s.rng.IntN(20) == 0 { // Simulate statement_timeout.
+	ctx, cancel := s.process.ctx, context.CancelFunc(func() {})
+	if s.nextvalOnly || s.rng.IntN(20) == 0 { // Simulate statement_timeout.
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(1+s.rng.IntN(300))*time.Millisecond)
 	}
 	defer cancel()
 	q := s.c.pick(s.rng)
-	if !s.draws && s.rng.IntN(100) < s.c.rows {
+	if !s.nextvalOnly && s.rng.IntN(100) < s.c.rows {
 		for range 1 + s.rng.IntN(10) {
 			s.changeRows(ctx)
 			s.readRows(ctx)
@@ -65,17 +65,17 @@ func (s *session) step() {
 		return
 	}
 	switch n := s.rng.IntN(100 + s.c.redefines); {
-	case n >= 100 && !s.draws:
+	case n >= 100 && !s.nextvalOnly:
 		s.redefine(ctx, q)
 	case n < 6:
 		for range 20 + s.rng.IntN(100) {
-			if s.life.over.Load() || s.c.quiet.Load() || !s.next(ctx, q) {
+			if s.process.over.Load() || s.c.quiet.Load() || !s.next(ctx, q) {
 				break
 			}
 		}
 	case n < 12 && q.params.Cache == 1 && s.rest[q] == nil:
 		s.nextRun(ctx, q, 2+s.rng.IntN(60))
-	case n < 78 || s.draws:
+	case n < 78 || s.nextvalOnly:
 		s.next(ctx, q)
 	case n < 86:
 		s.read(ctx, q)
@@ -87,9 +87,9 @@ func (s *session) step() {
 		s.redefine(ctx, q)
 	case n < 97:
 		s.create(ctx)
-	case n < 98 && len(s.tidy) > 0:
-		s.drop(ctx, s.tidy[0])
-		s.tidy = s.tidy[1:]
+	case n < 98 && len(s.created) > 0:
+		s.drop(ctx, s.created[0])
+		s.created = s.created[1:]
 	default:
 		s.next(ctx, q)
 	}
@@ -251,7 +251,7 @@ func (s *session) create(ctx context.Context) {
 	q := &seq{name: s.c.name(), churn: true, params: plain(1)}
 	s.make(ctx, q)
 	if q.id.Sequence != 0 {
-		s.tidy = append(s.tidy, q)
+		s.created = append(s.created, q)
 	}
 }
 

@@ -30,7 +30,7 @@ type options struct {
 const sessionsPerNode = 3
 
 // runResult holds the outcome and statistics of a run.
-type story struct {
+type runResult struct {
 	*cluster
 	ops       int
 	changes   int // Number of committed transactions that changed rows.
@@ -43,16 +43,16 @@ type story struct {
 }
 
 // simulate runs one seed and checks it.
-func simulate(t *testing.T, seed uint64, o options) *story {
+func simulate(t *testing.T, seed uint64, o options) *runResult {
 	var c *cluster
 	func() {
 		defer leftovers()
 		synctest.Test(t, func(*testing.T) {
 			c = newCluster(seed, o)
-			c.play(o)
+			c.run(o)
 		})
 	}()
-	return c.judge()
+	return c.check()
 }
 
 // leftovers suppresses the synctest panic about blocked goroutines if all of them are waiting for raft futures.
@@ -72,7 +72,7 @@ func leftovers() {
 }
 
 // run starts the cluster and its clients, injects faults, and waits for recovery.
-func (c *cluster) play(o options) {
+func (c *cluster) run(o options) {
 	defer c.close()
 	if !c.assemble() {
 		return
@@ -87,7 +87,7 @@ func (c *cluster) play(o options) {
 	if faults == nil {
 		faults = allFaults()
 	}
-	c.torment(time.Duration(5+c.random().IntN(10))*time.Second, faults)
+	c.injectFaults(time.Duration(5+c.random().IntN(10))*time.Second, faults)
 	c.heal()
 	c.recover()
 	c.quiet.Store(true)
@@ -96,8 +96,8 @@ func (c *cluster) play(o options) {
 }
 
 // check verifies the history of a finished run.
-func (c *cluster) judge() *story {
-	s := &story{cluster: c, ops: len(c.history.list)}
+func (c *cluster) check() *runResult {
+	s := &runResult{cluster: c, ops: len(c.history.list)}
 	x := c.log.replay()
 	s.entries, s.late, s.reused, s.states = x.entries, x.late, x.reused, x.states
 	a := &audit{list: c.history.list, log: x, fail: c.fail}
@@ -120,7 +120,7 @@ func (c *cluster) judge() *story {
 }
 
 // record writes the history of a run to a file.
-func (s *story) record(t *testing.T) {
+func (s *runResult) record(t *testing.T) {
 	dir := os.Getenv("SIM_OUT")
 	if dir == "" {
 		dir = os.TempDir()

@@ -28,7 +28,7 @@ func (s *session) redefine(ctx context.Context, q *seq) {
 		return
 	}
 	delete(s.rest, q)
-	drawn, left := s.drawPrivately(tx, q, s.rng.IntN(4))
+	drawn, left := s.allocatePrivately(tx, q, s.rng.IntN(4))
 	longest := []int{1, 200, 200, 5000}[s.rng.IntN(4)]
 	time.Sleep(time.Duration(s.rng.IntN(longest)) * time.Millisecond)
 	x.to = s.c.history.tick()
@@ -57,7 +57,7 @@ func (s *session) redefine(ctx context.Context, q *seq) {
 
 // allocatePrivately allocates from a sequence that the transaction has altered. The values are invisible to other
 // sessions, and count only if the transaction commits.
-func (s *session) drawPrivately(tx *engine.Tx, q *seq, n int) (drawn []*operation, left *rest) {
+func (s *session) allocatePrivately(tx *engine.Tx, q *seq, n int) (drawn []*operation, left *rest) {
 	left = &rest{private: true}
 	p, _ := tx.Private(q.id.Sequence)
 	for range n {
@@ -91,7 +91,7 @@ type exclusive struct {
 
 // lockExcludes checks that no other session gets a value, not even a cached one, while a sequence is locked. This
 // holds only while the leader is alive and in contact with the transaction's node.
-func (a *audit) keptOff(q *seq, list []*operation, times []exclusive) {
+func (a *audit) lockExcludes(q *seq, list []*operation, times []exclusive) {
 	for _, x := range times {
 		for _, o := range values(list) {
 			if x.q == q && o.session != x.by && o.call > x.from && o.ret < x.to {

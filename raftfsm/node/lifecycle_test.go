@@ -254,7 +254,7 @@ func TestCommitIsNotCancelled(t *testing.T) {
 }
 
 // TestNothingHangsAtShutdown checks that all pending requests fail when Raft shuts down.
-func TestNothingHangsAtTheEnd(t *testing.T) {
+func TestNothingHangsAtShutdown(t *testing.T) {
 	s := &stuck{}
 	n := open(t, Config{DataDir: t.TempDir(), wrapBolt: func(b bolt) bolt { s.bolt = b; return s }})
 	id := create(t, n, "s", nil)
