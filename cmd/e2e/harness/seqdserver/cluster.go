@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -249,15 +248,15 @@ func (c *Cluster) RestartAll() error {
 	return err
 }
 
-// Pause stops node i where it stands (SIGSTOP).
+// Pause stops node i with SIGSTOP, and waits until it has stopped.
 func (c *Cluster) Pause(i int) error {
 	c.setSilent(i, true)
-	return c.Nodes[i].proc.Signal(syscall.SIGSTOP)
+	return c.Nodes[i].Pause()
 }
 
 // Resume lets a paused node i go on.
 func (c *Cluster) Resume(i int) error {
-	err := c.Nodes[i].proc.Signal(syscall.SIGCONT)
+	err := c.Nodes[i].Resume()
 	c.setSilent(i, err != nil)
 	return err
 }

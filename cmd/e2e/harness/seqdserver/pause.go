@@ -1,0 +1,45 @@
+package seqdserver
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// Pause stops the process with SIGSTOP. The kernel delivers the signal asynchronously, and on a busy machine
+// the server can answer many more requests before it stops, so Pause waits until every thread has stopped.
+// On a system without /proc it only sends the signal.
+func (s *Server) Pause() error {
+	if err := s.proc.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(StopTimeout); hasRunningThread(s.PID()); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("process %d is still running %v after SIGSTOP", s.PID(), StopTimeout)
+		}
+	}
+	return nil
+}
+
+// Resume continues a paused process.
+func (s *Server) Resume() error { return s.proc.Signal(syscall.SIGCONT) }
+
+// hasRunningThread reports whether a thread of the process has neither stopped nor exited.
+func hasRunningThread(pid int) bool {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, file := range files {
+		stat, err := os.ReadFile(file)
+		if err != nil {
+			continue // the thread has exited
+		}
+		// The state is the first field after the command name, which is in parentheses.
+		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+		if len(fields) > 0 && !bytes.ContainsAny(fields[0], "TtZX") {
+			return true
+		}
+	}
+	return false
+}
