@@ -22,11 +22,11 @@ type neighbour struct {
 
 var neighbours = []neighbour{
 	{"Alone", "alone", "", 0, false},
-	{"Hot", "beside a hot client (pipelines of 1,000)", "SELECT nextval('s')", 1000, false},
-	{"Slow", "beside a slow reader", "SELECT nextval('s') FROM generate_series(1, 1000000)", 1, true},
-	{"Catalog", "beside a heavy catalog query", "SELECT count(*) FROM pg_class c, pg_type t WHERE c.relname < t.typname", 1, false},
-	{"Garbage", "beside garbage collections (5 MB a statement)", "SELECT octet_length(repeat(repeat('x', 5000), 1000))", 1, false},
-	{"Mutex", "beside who takes its mutexes (pg_stat_activity, s)", "SELECT count(last_value) FROM pg_stat_activity, s", 1, false},
+	{"Hot", "during pipelines of 1,000", "SELECT nextval('s')", 1000, false},
+	{"Slow", "while another client reads slowly", "SELECT nextval('s') FROM generate_series(1, 1000000)", 1, true},
+	{"Catalog", "during a heavy catalog query", "SELECT count(*) FROM pg_class c, pg_type t WHERE c.relname < t.typname", 1, false},
+	{"Garbage", "during garbage collection (5 MB per statement)", "SELECT octet_length(repeat(repeat('x', 5000), 1000))", 1, false},
+	{"Mutex", "during mutex contention (pg_stat_activity)", "SELECT count(last_value) FROM pg_stat_activity, s", 1, false},
 }
 
 // beside measures a light client beside each of the neighbours.

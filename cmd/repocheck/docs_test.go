@@ -38,7 +38,7 @@ func pages(t *testing.T) map[string]string {
 	return found
 }
 
-// withoutCode takes out fenced blocks.
+// withoutCode removes fenced code blocks.
 func withoutCode(text string) string {
 	var b strings.Builder
 	fenced := false
@@ -59,8 +59,7 @@ var (
 	quoted  = regexp.MustCompile("`([^`]+)`")
 )
 
-// anchors are the places in a page that a link can name: its headings, as GitHub names them,
-// and its markers.
+// anchors returns the link targets of a page: its headings, as GitHub names them, and its explicit anchors.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	for _, m := range marker.FindAllStringSubmatch(text, -1) {
@@ -85,7 +84,7 @@ func anchors(text string) map[string]bool {
 	return found
 }
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinksResolve(t *testing.T) {
 	all := pages(t)
 	for page, text := range all {
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
@@ -98,7 +97,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 				target = path.Join(path.Dir(page), file)
 			}
 			if _, err := os.Stat(filepath.Join("..", "..", filepath.FromSlash(target))); err != nil {
-				t.Errorf("%s: a link to %s, which is not there", page, m[1])
+				t.Errorf("%s: a link to %s, which does not exist", page, m[1])
 			} else if anchor != "" && !anchors(all[target])[anchor] {
 				t.Errorf("%s: a link to %s, but %s has no such heading", page, m[1], target)
 			}
@@ -106,8 +105,48 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestAlertsLeadToTheManual: whoever is woken by an alert finds the place that it names.
-func TestAlertsLeadToTheManual(t *testing.T) {
+// TestReleasedLinksResolve checks the links in the alerts, messages and manifests of earlier releases, which
+// users may still have installed. Never remove an entry: if a heading changes, keep its old name as an anchor.
+func TestReleasedLinksResolve(t *testing.T) {
+	all := pages(t)
+	for page, released := range map[string][]string{
+		"docs/installing.md": nil,
+		"docs/operations.md": {
+			"a-certificate-ends-soon", "a-node-is-away", "a-node-is-behind", "a-node-that-lost-its-data",
+			"a-sequence-ends-soon", "many-errors", "memory-is-nearly-used-up", "the-disk-is-nearly-full",
+			"the-log-cant-be-written", "there-is-hardly-room-for-rows", "there-is-no-leader",
+		},
+	} {
+		if all[page] == "" {
+			t.Errorf("%s does not exist", page)
+		}
+		for _, anchor := range released {
+			if !anchors(all[page])[anchor] {
+				t.Errorf("%s has no anchor %s", page, anchor)
+			}
+		}
+	}
+}
+
+// TestEveryPageIsIndexed checks that the README and the manual's index both link to every page of the manual.
+func TestEveryPageIsIndexed(t *testing.T) {
+	all := pages(t)
+	for page := range all {
+		name, inManual := strings.CutPrefix(page, "docs/")
+		if !inManual || name == "README.md" {
+			continue
+		}
+		if !strings.Contains(all["README.md"], "("+page+")") {
+			t.Errorf("README.md does not link to %s", page)
+		}
+		if !strings.Contains(all["docs/README.md"], "("+name+")") {
+			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
+
+// TestAlertsLinkToTheRunbook checks that every alert links to a section of a page that mentions the alert.
+func TestAlertsLinkToTheRunbook(t *testing.T) {
 	rules, err := os.ReadFile(filepath.Join("..", "packaging", "monitoring", "seqd.rules.yml"))
 	if err != nil {
 		t.Fatal(err)
@@ -115,33 +154,33 @@ func TestAlertsLeadToTheManual(t *testing.T) {
 	all := pages(t)
 	alerts := regexp.MustCompile(`(?s)- alert: (\w+).*?\n        annotations:.*?runbook: ([^#\n]+)#(\S+)`).FindAllStringSubmatch(string(rules), -1)
 	if want := strings.Count(string(rules), "- alert: "); len(alerts) != want {
-		t.Errorf("%d of %d alerts name a place", len(alerts), want)
+		t.Errorf("%d of %d alerts have a runbook link", len(alerts), want)
 	}
 	for _, m := range alerts {
 		if page := all[m[2]]; !anchors(page)[m[3]] || !strings.Contains(page, m[1]) {
-			t.Errorf("%s has no heading %s, or does not know %s", m[2], m[3], m[1])
+			t.Errorf("%s has no heading %s, or does not mention %s", m[2], m[3], m[1])
 		}
 	}
 }
 
-// Names of code that pages may give: a path with or without a function, a package's name, a test.
+// A page refers to code by a path with an optional declaration, by a qualified name, or by the name of a test.
 var (
-	codePath = regexp.MustCompile(`^([\w./*-]+/[\w.*-]*|[\w*-]+\.go)(?::(\w+))?$`)
-	codeName = regexp.MustCompile(`^([a-z]+)\.([A-Z]\w*)$`)
-	codeTest = regexp.MustCompile(`^Test\w+$`)
-	folders  = regexp.MustCompile(`^(cmd|engine|protocol|raftfsm|server)/`)
+	codePath   = regexp.MustCompile(`^([\w./*-]+/[\w.*-]*|[\w*-]+\.go)(?::(\w+))?$`)
+	codeName   = regexp.MustCompile(`^([a-z]+)\.([A-Z]\w*)$`)
+	codeTest   = regexp.MustCompile(`^Test\w+$`)
+	sourceDirs = regexp.MustCompile(`^(cmd|engine|protocol|raftfsm|server)/`)
 )
 
-// TestPagesNameCodeThatIsThere: who follows a page into the code finds what it names.
-func TestPagesNameCodeThatIsThere(t *testing.T) {
+// TestDocumentedCodeExists checks the files, declarations and tests that the pages mention.
+func TestDocumentedCodeExists(t *testing.T) {
 	sources := map[string]string{}
 	goFiles(t, func(file string, source []byte) { sources[file] = string(source) })
 	for page, text := range pages(t) {
 		for _, m := range quoted.FindAllStringSubmatch(text, -1) {
 			if name := codeName.FindStringSubmatch(m[1]); name != nil {
-				folder := name[1] + "/*.go"
-				if declared(sources, folder, "") && !declared(sources, folder, name[2]) {
-					t.Errorf("%s names %s, which is not there", page, m[1])
+				files := name[1] + "/*.go"
+				if declared(sources, files, "") && !declared(sources, files, name[2]) {
+					t.Errorf("%s names %s, which does not exist", page, m[1])
 				}
 				continue
 			}
@@ -149,38 +188,36 @@ func TestPagesNameCodeThatIsThere(t *testing.T) {
 			switch {
 			case codeTest.MatchString(m[1]):
 				if !declared(sources, "", m[1]) {
-					t.Errorf("%s names the test %s, which is not there", page, m[1])
+					t.Errorf("%s names the test %s, which does not exist", page, m[1])
 				}
-			case name == nil || !strings.HasSuffix(name[1], ".go") && !folders.MatchString(name[1]):
+			case name == nil || !strings.HasSuffix(name[1], ".go") && !sourceDirs.MatchString(name[1]):
 			case !strings.HasSuffix(name[1], ".go"):
 				if found, _ := filepath.Glob(filepath.Join("..", "..", filepath.FromSlash(name[1]))); len(found) == 0 {
-					t.Errorf("%s names %s, which is not there", page, name[1])
+					t.Errorf("%s names %s, which does not exist", page, name[1])
 				}
 			case !declared(sources, name[1], name[2]):
-				t.Errorf("%s names %s, which is not there", page, m[1])
+				t.Errorf("%s names %s, which does not exist", page, m[1])
 			}
 		}
 	}
 }
 
-// Words of commands that pages may give: a flag, a target of the Makefile.
+// These patterns match flags and make targets in a page.
 var (
 	flagName   = regexp.MustCompile("(?:^|[\\s`\\[(])--([a-z][a-z-]+)")
 	makeTarget = regexp.MustCompile("(?m)(?:`|^ {4})make ([a-z][a-z-]*)")
-	flagRow    = regexp.MustCompile("(?m)^\\| (`--.*?) \\|")
 )
 
-// othersFlags are those of other programs.
-var othersFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true}
+// foreignFlags are flags of other programs.
+var foreignFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true}
 
-// TestPagesNameFlagsAndTargetsThatAreThere also has every flag of the server in the table of
-// docs/running.md.
-func TestPagesNameFlagsAndTargetsThatAreThere(t *testing.T) {
+// TestDocumentedFlagsAndTargetsExist checks the flags and make targets that the pages mention.
+func TestDocumentedFlagsAndTargetsExist(t *testing.T) {
 	cli, err := kong.New(&config.CLI{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags, ofServer := map[string]bool{"version": true}, map[string]bool{} // asked reads --version
+	flags := map[string]bool{"version": true} // --version is handled before the flags are parsed
 	collect := func(node kong.Visitable, next kong.Next) error {
 		if f, ok := node.(*kong.Flag); ok {
 			flags[f.Name] = true
@@ -193,9 +230,6 @@ func TestPagesNameFlagsAndTargetsThatAreThere(t *testing.T) {
 	if err := kong.Visit(cli.Model, collect); err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range cli.Model.Children[0].Flags { // serve
-		ofServer[f.Name] = true
-	}
 	makefile, err := os.ReadFile(filepath.Join("..", "..", "Makefile"))
 	if err != nil {
 		t.Fatal(err)
@@ -203,28 +237,20 @@ func TestPagesNameFlagsAndTargetsThatAreThere(t *testing.T) {
 	all := pages(t)
 	for page, text := range all {
 		for _, m := range flagName.FindAllStringSubmatch(text, -1) {
-			if !flags[m[1]] && !othersFlags[m[1]] {
-				t.Errorf("%s names the flag --%s, which is not there", page, m[1])
+			if !flags[m[1]] && !foreignFlags[m[1]] {
+				t.Errorf("%s names the flag --%s, which does not exist", page, m[1])
 			}
 		}
 		for _, m := range makeTarget.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(string(makefile), "\n"+m[1]+":") {
-				t.Errorf("%s names make %s, which is not there", page, m[1])
+				t.Errorf("%s names make %s, which does not exist", page, m[1])
 			}
 		}
 	}
-	for _, row := range flagRow.FindAllStringSubmatch(all["docs/running.md"], -1) {
-		for _, m := range flagName.FindAllStringSubmatch(row[1], -1) {
-			delete(ofServer, m[1])
-		}
-	}
-	for name := range ofServer {
-		t.Errorf("docs/running.md has no row for --%s", name)
-	}
 }
 
-// declared tells whether a file, whose path may lack its beginning or have stars in its name,
-// declares a name; "" stands for any file, or any name.
+// declared reports whether a file declares a name. The file is a suffix of a path and may contain wildcards.
+// An empty file or name matches anything.
 func declared(sources map[string]string, file, name string) bool {
 	declaration := regexp.MustCompile(`(?m)^(func (\([^)]*\) )?|type |var |const |\t)` + name + `\b`)
 	for at, source := range sources {

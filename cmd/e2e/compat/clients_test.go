@@ -135,29 +135,29 @@ func hibernateJars() string {
 // hibernateOpens is what Hibernate needs to make its classes.
 const hibernateOpens = "--add-opens=java.base/java.lang=ALL-UNNAMED"
 
-const otherTypes = "geometric and range types are not supported"
+const otherTypes = "seqd does not support geometric and range types."
 
 var clients = []client{
-	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx"), notes: "all five modes"},
+	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx"), notes: "All five query modes are tested."},
 	{name: "lib/pq", version: goModule("github.com/lib/pq"), command: goProgram("pq")},
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
-	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "the version is goose's"},
+	{name: "goose, golang-migrate", version: goModule("github.com/pressly/goose/v3"), command: goProgram("migrate"), notes: "The version shown is that of goose."},
 	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py"), fast: true},
 	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py"), fast: true},
 	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), fast: true, notes: otherTypes},
-	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "an error's file, line and routine are not compared: seqd sends none"},
+	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "seqd does not send the file, line and routine of an error, so these fields are not compared."},
 	{name: "SQLAlchemy", version: python3("SQLAlchemy"), command: script(python, "sqlalchemy_client.py")},
 	{name: "Alembic", version: python3("alembic"), command: script(python, "alembic_client.py")},
 	{name: "Django", version: python3("Django"), command: script(python, "django_client.py")},
 	{name: "Django migrate", version: python3("Django"), command: script(python, "django_migrate.py")},
-	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "six sets of options; Hibernate 5's and 6's queries"},
+	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "Six combinations of options are tested, as are the queries that Hibernate 5 and 6 send."},
 	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
 	{name: "node-postgres", version: npm("pg"), command: script("node", "pg_client.js"), fast: true, notes: otherTypes},
 	{name: "postgres.js", version: npm("postgres"), command: script("node", "postgresjs_client.js"), fast: true},
 	{name: "knex", version: npm("knex"), command: script("node", "knex_client.js")},
 	{name: "node-pg-migrate", version: npm("node-pg-migrate"), command: script("node", "pg_migrate.js")},
-	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js"), notes: "findOrCreate makes a function in PL/pgSQL, which seqd has not; findCreateFind does the same without"},
+	{name: "Sequelize", version: npm("sequelize"), command: script("node", "sequelize_client.js"), notes: "findOrCreate needs PL/pgSQL, which seqd does not support. Use findCreateFind instead."},
 	{name: "TypeORM", version: npm("typeorm"), command: script("node", "typeorm_client.js")},
 	{name: "DBD::Pg", version: []string{"perl", "-MDBD::Pg", "-e", "print $DBD::Pg::VERSION"}, command: script("perl", "dbd_pg.pl"), fast: true},
 	{name: "ruby-pg", version: debian("ruby-pg"), command: script("ruby", "ruby_pg.rb")},
@@ -165,12 +165,12 @@ var clients = []client{
 	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"), command: script("ruby", "activerecord_migrate.rb")},
 	{name: "Sequel", version: debian("ruby-sequel"), command: script("ruby", "sequel.rb")},
 	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php"), fast: true},
-	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py"), notes: "without its casing file, which groups by a set-returning function"},
+	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py"), notes: "The casing file is not tested."},
 	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("session"), env: []string{"PROXY=session"}},
 	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
 	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"), through: haproxy, env: []string{"PROXY=tcp"}},
 	{name: "pg_isready", version: []string{"pg_isready", "--version"}, command: func(*testing.T) []string { return []string{"sh", "-c", "echo '# ready'; pg_isready; echo $?"} }, fast: true},
-	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), fast: true, notes: "for Prometheus"},
+	{name: "postgres_exporter", version: debian("prometheus-postgres-exporter"), command: script("sh", "exporter.sh"), fast: true, notes: "This is the Prometheus exporter."},
 	{name: "check_postgres", version: debian("check-postgres"), command: script("sh", "check_postgres.sh")},
-	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign, local: "foreign_", notes: "of a real PostgreSQL 15"},
+	{name: "postgres_fdw and dblink", version: []string{"psql", "--version"}, command: foreign, local: "foreign_", notes: "The extensions run in PostgreSQL 15 and connect to seqd."},
 }

@@ -65,7 +65,7 @@ func TestMove(t *testing.T) {
 // steps are the commands that the page shows.
 func steps(t *testing.T) (lines []string) {
 	t.Helper()
-	section := manual.Section(t, "docs/with-postgresql.md", "Move to another server")
+	section := manual.Section(t, "docs/with-postgresql.md", "Migrating to a new server")
 	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
 		lines = append(lines, m[1])
 	}

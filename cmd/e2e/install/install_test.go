@@ -42,7 +42,7 @@ func TestDebianPackage(t *testing.T) {
 		return m.run(t, append([]string{"dpkg", "--no-triggers", "--force-unsafe-io"}, args...)...)
 	}
 	const unit, data, settings = "/usr/lib/systemd/system/seqd.service", "/var/lib/seqd/raft.db", "/etc/seqd/seqd.yaml"
-	page := manual.Section(t, "docs/installing.md", "A service") + manual.Section(t, "docs/installing.md", "Back up and restore a service")
+	page := manual.Section(t, "docs/installing.md", "Running as a service") + manual.Section(t, "docs/installing.md", "Backing up and restoring a service")
 	_, written, _ := strings.Cut(page, "```yaml\n")
 	written, _, _ = strings.Cut(written, "```")
 	var s *service
