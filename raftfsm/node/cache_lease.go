@@ -47,8 +47,8 @@ func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
 // Now returns the time of a monotonic clock that keeps running while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }
 
-// Voided returns the index of the last log entry that changed the catalog or ended an epoch. next is closed when
-// another such entry is applied.
+// LastInvalidation returns the index of the last log entry that changed the catalog or ended an epoch. next is
+// closed when another such entry is applied.
 func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
 // openGrants initializes the table of cache leases for a new leadership. serve calls it after the previous leader's

@@ -15,7 +15,7 @@ import (
 )
 
 // A node that was started standalone has its own one-node cluster. If it is restarted with Config.Join, the
-// operator expects it to be part of the cluster at those addresses. It must not serve independently of that
+// operator expects it to be part of the cluster at those addresses. It must not run independently of that
 // cluster, because both would return the same values. Before Open returns, the node therefore decides which cluster
 // it belongs to:
 //
