@@ -20,11 +20,11 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// standard is the file name that stands for standard output or input.
+// stdio is the file name that means standard output or standard input.
 const standard = "-"
 
-// backup fetches a backup from a node and writes it to a file, which is there under
-// its name only when all of it was read back and found right.
+// backup runs seqd backup. It fetches a backup from a node into a temporary file, which gets its final name only
+// after the whole backup has been verified.
 func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	file := linked(c.File)
 	if err := replaceable(file); err != nil {
@@ -54,22 +54,22 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	return err
 }
 
-// runBy names the user who runs a node, unless that is the user of this command. Root can ask
-// the nodes of all users, and has to see whose backup it is.
+// runBy returns a note that names the OS user who runs the node, or "" if that is the current user. Root can
+// connect to any user's node and needs to see whose data the backup contains.
 func runBy(u loopback.User) string {
 	if u == loopback.Self() {
 		return ""
 	}
-	return ", which user " + u.String() + " runs"
+	return " (run by user " + u.String() + ")"
 }
 
-// backupReader reads a backup part after part.
+// backupReader is an io.Reader that fetches a backup from a node in chunks.
 type backupReader struct {
 	node    *peer.AdminClient
-	timeout time.Duration // of one part
+	timeout time.Duration // Timeout for each chunk.
 	begun   bool
 	part    peer.BackupPart
-	err     error // that the node gave: it is told instead of what is wrong with the incomplete backup
+	err     error // The request error, if any. It is reported instead of the resulting "truncated backup" error.
 }
 
 func (r *backupReader) Read(b []byte) (int, error) {
@@ -91,18 +91,18 @@ func (r *backupReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// copyBackup copies a backup, checks it on the way, and says in a line what it holds.
+// copyBackup copies a backup from in to out while verifying it, and returns a one-line summary.
 func copyBackup(in io.Reader, out io.Writer) (string, error) {
 	info, h, store, _, err := codec.ReadBackup(io.TeeReader(in, out))
 	if err != nil {
 		return "", err
 	}
 	sequences, _, _ := node.AtLimit(store)
-	return fmt.Sprintf("%d sequences of cluster %s, up to log entry %d, by node %s", sequences, h.Cluster, h.Index, info.Node), nil
+	return fmt.Sprintf("%d sequences of cluster %s, up to Raft log entry %d, from node %s", sequences, h.Cluster, h.Index, info.Node), nil
 }
 
-// replaceable refuses a name that something else than a backup has already. An empty file, as mktemp
-// makes it, holds nothing that could be lost.
+// replaceable returns an error if path exists and is not a backup. An empty file, such as one that mktemp created,
+// may be replaced.
 func replaceable(path string) error {
 	if path == standard {
 		return nil
@@ -115,7 +115,7 @@ func replaceable(path string) error {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a file: nothing was written (%s stands for standard output)", path, standard)
+		return fmt.Errorf("%s is not a regular file; nothing was written (use %s for standard output)", path, standard)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -123,15 +123,15 @@ func replaceable(path string) error {
 	}
 	defer f.Close()
 	if info.Size() > 0 && !codec.BeginsBackup(f) {
-		return fmt.Errorf("%s is there, and is not a backup of seqd: it was left as it is; choose another name", path)
+		return fmt.Errorf("%s exists and is not a seqd backup, so it was not overwritten; choose another name", path)
 	}
 	return nil
 }
 
-// linked follows symbolic links, also to a file that is not there yet: a backup replaces the file,
-// and not the link to it.
+// followLinks resolves symbolic links, even if the target does not exist yet, so that a backup replaces the target
+// and not the link.
 func linked(path string) string {
-	for range 40 { // as many as Linux follows
+	for range 40 { // Linux's limit on nested symbolic links.
 		to, err := os.Readlink(path)
 		if err != nil {
 			break
@@ -160,7 +160,7 @@ func writeBackup(in io.Reader, path string) (got string, err error) {
 	if err = f.Sync(); err != nil {
 		return "", err
 	}
-	if err = replaceable(path); err != nil { // it may have come meanwhile
+	if err = replaceable(path); err != nil { // Another file may have appeared during the download.
 		return "", err
 	}
 	if err = os.Rename(f.Name(), path); err != nil {
@@ -173,7 +173,7 @@ func writeBackup(in io.Reader, path string) (got string, err error) {
 	return got, errors.Join(dir.Sync(), dir.Close(), f.Close())
 }
 
-// restore makes a data folder of a backup.
+// restore runs seqd restore, which creates a data directory from a backup.
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	size := int64(-1)
 	if c.File != standard {
@@ -206,19 +206,19 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 
 // printFounded reports what a restore or a recovery did, and what the operator must check.
 func printFounded(out io.Writer, f node.Founded) error {
-	text := fmt.Sprintf("%s is node %s, the only one of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Skipped)
+	text := fmt.Sprintf("%s now holds node %s, the only member of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Skipped)
 	if path, err := f.WriteChecklist(); err != nil { // the data directory is complete without it
-		text += fmt.Sprintf("WARNING: could not write the complete lists: %v\n", err)
+		text += fmt.Sprintf("WARNING: could not write the checklist: %v\n", err)
 	} else {
 		text += fmt.Sprintf("The complete lists are in %s.\n", path)
 	}
-	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster runs, and keep clients away until you have checked the above.
-Start it with: seqd --data-dir %s (and its usual options). New nodes --join it with empty data directories.
+	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster is running. Do not let clients connect until you have checked the items above.
+Start it with: seqd --data-dir %s (and its usual options). To add nodes, start them with --join and empty data directories.
 `, text, shellWord(f.DataDir))
 	return err
 }
 
-// shellWord writes a path so that a shell, to which a command is copied, leaves it as it is.
+// shellWord quotes a path, if necessary, so that it can be pasted into a shell.
 func shellWord(path string) string {
 	plain := func(r rune) bool {
 		return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("/._-+:@%,", r)

@@ -18,10 +18,10 @@ import (
 
 const rulesFile = "pg_hba.conf"
 
-// firstRules are those that `seqd cert` makes: the administrator on this machine can
-// set passwords, everybody else needs one, and TLS.
-const firstRules = `# Who may log in, in PostgreSQL's format; the first line that fits decides.
-# After a change: SELECT pg_reload_conf(), or kill -HUP the server.
+// initialRules is the pg_hba.conf that seqd cert creates. Local connections need no password, so that the
+// administrator can set passwords. All other connections need a password and TLS.
+const firstRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
+# To reload this file, run SELECT pg_reload_conf() or send SIGHUP to the server.
 #
 # TYPE    DATABASE  USER  ADDRESS       METHOD
 local     all       all                 trust
@@ -30,7 +30,7 @@ host      all       all   ::1/128       trust
 hostssl   all       all   all           scram-sha-256
 `
 
-// makeCertificates is `seqd cert`.
+// makeCertificates runs seqd cert.
 func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if len(cfg.ClusterNode) > 0 {
 		return makeNodeCertificates(cfg, out)
@@ -39,30 +39,30 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	report := []string{fmt.Sprintf("In %s:", cfg.Dir)}
+	report := []string{fmt.Sprintf("Files in %s:", cfg.Dir)}
 	say := func(file, what string) { report = append(report, fmt.Sprintf("  %-12s %s", file, what)) }
-	authority := "the authority that was there; clients need it (sslrootcert)"
+	authority := "existing CA certificate; clients need it (sslrootcert)"
 	if set.Created {
-		authority = "a new authority, for ten years; clients need it (sslrootcert)"
+		authority = "new CA certificate, valid for ten years; clients need it (sslrootcert)"
 	}
 	say(certs.CACert, authority)
-	say(certs.CAKey, "its private key, for seqd cert alone: keep it, away from the server if you can")
+	say(certs.CAKey, "CA private key, used only by seqd cert; keep it safe, preferably not on the server")
 	hosts := serverNames(cfg.Hosts)
 	if _, err := os.Stat(set.Path(certs.ServerCert)); len(cfg.Client) == 0 || len(cfg.Hosts) > 0 || errors.Is(err, fs.ErrNotExist) {
 		cert, err := set.Server(hosts)
 		if err != nil {
 			return err
 		}
-		say(certs.ServerCert, "certificate of the server "+names(cert)+", "+until(cert))
-		say(certs.ServerKey, "its private key")
+		say(certs.ServerCert, "server certificate for "+names(cert)+", "+until(cert))
+		say(certs.ServerKey, "server private key")
 	}
 	for _, user := range cfg.Client {
 		cert, err := set.Client(user)
 		if err != nil {
 			return err
 		}
-		say(user+".pem", "certificate of the user "+user+", "+until(cert)+" (sslcert)")
-		say(user+".key", "its private key (sslkey); for Java "+user+".pk8")
+		say(user+".pem", "client certificate for user "+user+", "+until(cert)+" (sslcert)")
+		say(user+".key", "client private key (sslkey); for Java, use "+user+".pk8")
 	}
 	made, err := writeRules(set.Path(rulesFile))
 	if err != nil {
@@ -73,20 +73,20 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if len(cfg.Client) > 0 {
 		clientCA = " --tls-client-ca " + shellWord(set.Path(certs.CACert))
 	}
-	report = append(report, "", "The server:",
+	report = append(report, "", "To start the server, run:",
 		fmt.Sprintf("  seqd --listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s%s",
 			shellWord(set.Path(rulesFile)), shellWord(set.Path(certs.ServerCert)), shellWord(set.Path(certs.ServerKey)), clientCA),
-		"A role for them, made on the server's machine:",
+		"To create a role for clients, run this on the server's machine:",
 		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
-		"Clients, with "+certs.CACert+":",
+		"To connect from a client that has a copy of "+certs.CACert+", run:",
 		"  psql "+shellText(fmt.Sprintf("host=%s port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=%s",
 			servedName(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
 }
 
-// servedName is a name by which clients find the server: one that its certificate has, which may be
-// of an earlier call.
+// exampleHost returns the host name for the example psql command. It prefers a name from the server certificate,
+// which an earlier run may have created for other hosts.
 func servedName(set *certs.Set, given string) string {
 	pair, err := certs.LoadPair(set.Path(certs.ServerCert), set.Path(certs.ServerKey))
 	if err != nil || pair.Leaf.VerifyHostname(given) == nil && given != machineName() {
@@ -105,7 +105,7 @@ func servedName(set *certs.Set, given string) string {
 	return given
 }
 
-// connectionValue writes a value of a libpq connection string.
+// connectionValue quotes text as a value in a libpq connection string.
 func connectionValue(text string) string {
 	if text != "" && !strings.ContainsAny(text, ` '\`) {
 		return text
@@ -113,7 +113,7 @@ func connectionValue(text string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text) + "'"
 }
 
-// shellText writes a text with blanks for a shell, in double quotes if it can be.
+// shellText quotes text that contains spaces for a shell, using double quotes where that is safe.
 func shellText(text string) string {
 	if strings.ContainsAny(text, "\\\"$`!") {
 		return shellWord(text)
@@ -126,7 +126,7 @@ func machineName() string {
 	return name
 }
 
-// serverNames are the names given and those that this machine has anyway.
+// serverNames returns the given names plus this machine's host name and the loopback names.
 func serverNames(given []string) []string {
 	all := append([]string(nil), given...)
 	if name := machineName(); name != "" {
@@ -135,7 +135,7 @@ func serverNames(given []string) []string {
 	return withLoopback(all)
 }
 
-// withLoopback adds what every machine calls itself, and leaves out what is there twice.
+// withLoopback appends localhost and the loopback addresses to given, and removes duplicates.
 func withLoopback(given []string) (names []string) {
 	for _, name := range append(slices.Clone(given), "localhost", "127.0.0.1", "::1") {
 		if !slices.Contains(names, name) {
@@ -154,18 +154,19 @@ func names(cert *x509.Certificate) string {
 }
 
 func until(cert *x509.Certificate) string {
-	return "good until " + cert.NotAfter.Format(time.DateOnly)
+	return "valid until " + cert.NotAfter.Format(time.DateOnly)
 }
 
-// writeRules makes rules to begin with, where there are none.
+// writeRules creates the initial pg_hba.conf unless the file exists. It returns a description of the file for the
+// report.
 func writeRules(path string) (string, error) {
 	f, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return "rules for who may log in, as they were", nil
+		return "existing authentication rules, unchanged", nil
 	}
 	if err != nil {
 		return "", err
 	}
 	_, err = f.WriteString(firstRules)
-	return "rules for who may log in: a password and TLS, but not on the server's own machine", errors.Join(err, f.Close())
+	return "authentication rules: remote clients need a password and TLS, local clients need neither", errors.Join(err, f.Close())
 }

@@ -11,25 +11,25 @@ import (
 	"seqd/server/certs"
 )
 
-// nodesDir is the folder of a set for the nodes' certificates. They have an authority of their own:
-// whoever shows a certificate of it commands the cluster, and clients must not.
+// nodesDir is the subdirectory for node certificates. They have a separate CA because any certificate from that CA
+// gives full control of the cluster, which clients must not have.
 const nodesDir = "cluster"
 
-// makeNodeCertificates is `seqd cert --cluster-node`. The certificates are also good for loopback,
-// so that the commands about a cluster can ask the node of their own machine.
+// makeNodeCertificates runs seqd cert --cluster-node. The certificates are also valid for the loopback addresses,
+// so that the cluster commands can connect to the local node.
 func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	set, err := certs.OpenSet(filepath.Join(cfg.Dir, nodesDir), cfg.Days)
 	if err != nil {
 		return err
 	}
-	var report strings.Builder // complete, or not shown
+	var report strings.Builder // Buffered, so that a failure prints no partial report.
 	w := tabwriter.NewWriter(&report, 0, 0, 2, ' ', 0)
-	authority := "the authority that was there; every node needs it"
+	authority := "existing CA certificate; every node needs it"
 	if set.Created {
-		authority = "a new authority, for ten years; every node needs it"
+		authority = "new CA certificate, valid for ten years; every node needs it"
 	}
-	fmt.Fprintf(w, "In %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
-	fmt.Fprintf(w, "  %s\tits private key, for seqd cert alone: keep it away from the nodes\n", certs.CAKey)
+	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
+	fmt.Fprintf(w, "  %s\tCA private key, used only by seqd cert; do not copy it to the nodes\n", certs.CAKey)
 	var commands strings.Builder
 	first := ""
 	for _, node := range cfg.ClusterNode {
@@ -38,8 +38,8 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "  %s\tcertificate of the node %s, %s\n", certFile, names(cert), until(cert))
-		fmt.Fprintf(w, "  %s\tits private key\n", keyFile)
+		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, names(cert), until(cert))
+		fmt.Fprintf(w, "  %s\tnode private key\n", keyFile)
 		host := hosts[0]
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
@@ -51,7 +51,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 			first = " --join " + host + ":5533"
 		}
 	}
-	fmt.Fprintf(w, "\nEach node, with its own two files and %s:\n%s", certs.CACert, commands.String())
+	fmt.Fprintf(w, "\nCopy %s and each node's certificate and key to that node. Then start the nodes:\n%s", certs.CACert, commands.String())
 	if err := w.Flush(); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// administer runs one of the cluster commands.
+// administer runs a subcommand of seqd cluster, other than recover.
 func administer(command string, c *config.Cluster, out io.Writer) error {
 	t, _, err := dialer(c.TLS())
 	if err != nil {
@@ -41,7 +41,7 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		}
 	case "cluster transfer", "cluster transfer <to>":
 		if err = node.Transfer(ctx, c.Transfer.To); err == nil {
-			_, err = fmt.Fprintln(out, "leadership handed over")
+			_, err = fmt.Fprintln(out, "leadership transferred")
 		}
 	case "cluster join <address>":
 		err = join(ctx, node, &c.Join, out)
@@ -54,16 +54,16 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		return fmt.Errorf("unknown command %q", command)
 	}
 	if errors.Is(err, peer.ErrLost) {
-		return fmt.Errorf("%w: look with `seqd cluster status`", err)
+		return fmt.Errorf("%w; check the outcome with `seqd cluster status`", err)
 	}
 	return err
 }
 
-// printSkipped tells what was set ahead, and what it used up.
+// printSkipped reports how far the sequences were advanced, and which of them that exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
-	_, err := fmt.Fprintf(out, "%d sequences set %d values ahead\n", r.Sequences, r.Steps)
+	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values\n", r.Sequences, r.Steps)
 	if r.AtLimits > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "%d sequences are at their limit now, and give no value until setval or ALTER SEQUENCE:\n", r.AtLimits)
+		_, err = fmt.Fprintf(out, "%d sequences are now exhausted and return no values until you run setval or ALTER SEQUENCE:\n", r.AtLimits)
 		for _, name := range r.AtLimit {
 			_, err = fmt.Fprintf(out, "  %s\n", name)
 		}
@@ -74,8 +74,8 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	return err
 }
 
-// dialer calls other nodes without being one, with the certificates that are given.
-// runs is the user whose node has answered last, if it is another than this command's.
+// dialer returns a transport for connecting to cluster ports as an administrator. It takes the results of
+// Certificates.TLS. After a connection, *runs is the OS user who runs the node; it starts as the current user.
 func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopback.User, err2 error) {
 	if err != nil {
 		return nil, nil, err
@@ -89,7 +89,7 @@ func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopb
 	return t, runs, err
 }
 
-// printStatus renders what the cluster says of itself.
+// printStatus prints the output of seqd cluster status.
 func printStatus(out io.Writer, s peer.Status) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	lease := "none"
@@ -99,7 +99,7 @@ func printStatus(out io.Writer, s peer.Status) error {
 	for _, row := range [][2]string{
 		{"cluster", or(s.ClusterID, "none yet")}, {"leader", or(s.Leader, "none")}, {"term", fmt.Sprint(s.Term)},
 		{"committed", fmt.Sprint(s.Commit)}, {"applied", fmt.Sprint(s.Applied)}, {"lease", lease},
-		{"format", fmt.Sprintf("%d (this node knows up to %d)", max(1, s.Format), s.Version)}, {"as seen by", s.Node},
+		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, s.Format), s.Version)}, {"as seen by", s.Node},
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
 	}

@@ -21,7 +21,7 @@ term:        0
 committed:   0
 applied:     0
 lease:       none
-format:      1 (this node knows up to 1)
+format:      1 (this node supports up to 1)
 as seen by:  n3
 `},
 		{peer.Status{
@@ -39,7 +39,7 @@ term:        7
 committed:   12
 applied:     11
 lease:       n1, 1.23s left
-format:      2 (this node knows up to 3)
+format:      2 (this node supports up to 3)
 as seen by:  n1
 
 NODE    ADDRESS  ROLE                  LAG      VERSION

@@ -11,7 +11,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// join has a node join another cluster, and waits until it is there.
+// join asks a node to join another cluster and waits until the node is a member.
 func join(ctx context.Context, n *peer.AdminClient, c *config.Join, out io.Writer) error {
 	reply, err := n.Enter(ctx, peer.EnterRequest{Addr: c.Addr, NonVoter: c.NonVoter})
 	if err != nil && !errors.Is(err, peer.ErrLost) {
@@ -26,7 +26,7 @@ func join(ctx context.Context, n *peer.AdminClient, c *config.Join, out io.Write
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the node is on its way, but has not arrived: look at its log (%w)", errors.Join(ctx.Err(), err))
+			return fmt.Errorf("the node has started to join, but is not a member yet; check its server log (%w)", errors.Join(ctx.Err(), err))
 		}
 	}
 }

@@ -11,9 +11,8 @@ import (
 	"golang.org/x/term"
 )
 
-// progress returns a writer that shows on a terminal how many bytes of total have been written to
-// it. With total -1 their number is unknown. If errOut is no terminal the writer shows nothing,
-// since a log has no use for a bar.
+// progress returns a writer that shows a progress bar for the bytes written to it. total is the expected number of
+// bytes, or -1 if unknown. If errOut is not a terminal, no bar is shown.
 func progress(what string, total int64, errOut io.Writer) (w io.Writer, done func()) {
 	f, ok := errOut.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -21,20 +20,20 @@ func progress(what string, total int64, errOut io.Writer) (w io.Writer, done fun
 	}
 	bar := progressbar.NewOptions64(total, progressbar.OptionSetDescription(what), progressbar.OptionSetWriter(f),
 		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
-	return bar, func() { _ = bar.Finish() } // what it can't show is no loss
+	return bar, func() { _ = bar.Finish() } // A failure to draw the bar is harmless.
 }
 
-// counter shows how many steps of something are done: on a terminal as a bar with the
-// time that is left, elsewhere as a line now and then.
+// counter shows the progress of a task that has many steps. On a terminal it draws a bar with the remaining time.
+// Otherwise it prints a line every few seconds.
 type counter struct {
 	mu    sync.Mutex
 	out   io.Writer
-	bar   *progressbar.ProgressBar // nil: not on a terminal
+	bar   *progressbar.ProgressBar // Nil if out is not a terminal.
 	began time.Time
-	next  time.Time // when the next line is due
+	next  time.Time // Earliest time of the next progress line.
 }
 
-// lineEvery is the time between two lines where there is no terminal.
+// lineEvery is the interval between progress lines when the output is not a terminal.
 const lineEvery = 5 * time.Second
 
 func newCounter(out io.Writer) *counter {
@@ -46,7 +45,7 @@ func newCounter(out io.Writer) *counter {
 	return c
 }
 
-// at shows that done of total steps are done, and what the next step is.
+// at records that done of total steps are complete. what describes the next step.
 func (c *counter) at(done, total int, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +55,7 @@ func (c *counter) at(done, total int, what string) {
 	if c.bar != nil {
 		c.bar.ChangeMax(total)
 		c.bar.Describe(fit(what, columns(c.out)-barColumns))
-		_ = c.bar.Set(done) // what it can't show is no loss
+		_ = c.bar.Set(done) // A failure to draw the bar is harmless.
 		return
 	}
 	if now := time.Now(); !now.Before(c.next) {
@@ -69,11 +68,10 @@ func (c *counter) at(done, total int, what string) {
 	}
 }
 
-// barColumns is what the bar takes beside what it describes.
+// barColumns is the width of the progress bar without its description.
 const barColumns = 48
 
-// fit cuts a text to that many columns: a bar that is wider than its line leaves
-// pieces behind.
+// fit truncates text to the given width. A bar that wraps to a second line cannot be erased cleanly.
 func fit(text string, columns int) string {
 	runes := []rune(text)
 	if len(runes) <= max(columns, 0) {
@@ -82,7 +80,7 @@ func fit(text string, columns int) string {
 	return string(runes[:max(columns-1, 0)]) + "…"
 }
 
-// say writes a line, without tearing the bar apart.
+// say prints a line of text, erasing the bar first.
 func (c *counter) say(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +98,7 @@ func (c *counter) end() {
 	}
 }
 
-// left is how long the rest takes if it goes on as before.
+// left estimates the remaining time from the average speed so far.
 func left(began time.Time, done, total int) time.Duration {
 	return (time.Since(began) * time.Duration(total-done) / time.Duration(done)).Round(time.Second)
 }

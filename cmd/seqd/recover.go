@@ -16,17 +16,18 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// probeTimeout limits the connection to a member of the old cluster, and then the request for its status.
+// probeTimeout is the timeout for connecting to a member of the old cluster, and again for requesting its status.
 var probeTimeout = 3 * time.Second
 
-// recoverCluster makes a new cluster from the data of one node. Without --yes it only shows what it would do.
+// recoverCluster runs seqd cluster recover, which creates a new cluster from one node's data. Without --yes, it
+// only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
 	s, err := node.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	fmt.Fprintf(out, "%s: node %s of cluster %s, log up to entry %d of term %d, %d sequences\n",
+	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
 		s.DataDir, s.Node, s.Cluster, s.Index, s.Term, s.Sequences)
 	t, _, err := dialer(c.TLS())
 	if err != nil {
@@ -46,7 +47,7 @@ data directory. The result would be:
 
 %s
 `, s.Node, s.Preview(c.Recover.Skip).Skipped)
-		return errors.New("nothing was changed: say --yes to do it")
+		return errors.New("nothing was changed; pass --yes to perform the recovery")
 	}
 	founded, err := s.Recover(c.Recover.Skip)
 	if err != nil {
@@ -57,13 +58,14 @@ data directory. The result would be:
 
 // probe is the result of contacting one member.
 type probe struct {
-	accepts bool // its address accepted a TCP connection
+	accepts bool // The member's address accepted a TCP connection.
 	status  peer.Status
-	err     error // of the connection, or of the request for the status
+	err     error // The error from connecting or from requesting the status.
 }
 
-// probeMember decides by a plain TCP connection whether a member is up. The status only improves the
-// message: a running member fails the handshake if the certificates or the local user differ, or if it is paused.
+// probeMember uses a plain TCP connection to decide whether a member is up. The handshake cannot decide this,
+// because a running member fails it if the member is paused or if the certificates or OS users differ. The status
+// is requested only to improve the message.
 func probeMember(t *peer.Transport, addr string) probe {
 	conn, err := net.DialTimeout("tcp", addr, probeTimeout)
 	if err != nil {
@@ -118,8 +120,8 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 	}
 	switch {
 	case leader != "":
-		return fmt.Errorf("the cluster has a leader, node %s: it works, and nothing has to be recovered. "+
-			"Start this node as usual, or see \"A node that lost its data\" in docs/backup.md", leader)
+		return fmt.Errorf("the cluster has a leader, node %s: it is working and needs no recovery. "+
+			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup.md", leader)
 	case len(up) > 0:
 		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+
 			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s", strings.Join(up, ", "), hint)

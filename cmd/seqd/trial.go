@@ -17,11 +17,11 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// trialNodes is how many nodes `seqd trial` runs.
+// trialNodes is the number of nodes that seqd trial runs.
 const trialNodes = 3
 
-// trial runs three nodes as processes of their own until Ctrl-C, or until one of
-// them can't start.
+// trial runs seqd trial. It starts three nodes as child processes and runs until Ctrl-C, or until a node fails to
+// start.
 func trial(c *config.Trial, out io.Writer) error {
 	ctx, stop := untilSignal()
 	defer stop()
@@ -53,14 +53,14 @@ func trial(c *config.Trial, out io.Writer) error {
 		select {
 		case <-n.ready:
 		case <-n.ended:
-			return fmt.Errorf("node %d has ended; if a port is taken, choose others with --port (now %d): that and the next %d, and those %d above",
+			return fmt.Errorf("node %d exited during startup; if a port is in use, change --port (currently %d). The trial uses that port, the next %d, and the ports %d above each of them",
 				i+1, c.Port, trialNodes-1, trialPeerPort(0, 0))
 		case <-ctx.Done():
 			return nil
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%d nodes are ready; Ctrl-C stops them and throws their data away.\n", trialNodes)
+	fmt.Fprintf(&b, "\n%d nodes are ready; press Ctrl-C to stop them and delete their data.\n", trialNodes)
 	for i := range trialNodes {
 		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", c.Port+i)
 	}
@@ -79,13 +79,13 @@ func trialPeerPort(port, i int) int { return port + 100 + i }
 
 type trialNode struct {
 	*exec.Cmd
-	ready chan struct{} // closed at the ready line
+	ready chan struct{} // Closed when the node prints its ready line.
 	ended chan struct{}
-	// console is the address of the node's page, known once the node is ready.
+	// console is the URL of the node's web console. It is set before ready is closed.
 	console string
 }
 
-// consoleIn finds that address in a line of the log.
+// consoleIn extracts the console URL from a line of the server log.
 var consoleIn = regexp.MustCompile(`\bconsole"?[=:]"?(http://[^\s"]+)`)
 
 func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, error) {
@@ -94,15 +94,15 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
 		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i),
 		"--cluster-listen", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, i)),
-		"--admin-listen", "127.0.0.1:0", // nobody has to keep another port free for it
+		"--admin-listen", "127.0.0.1:0", // Any free port, so that the trial needs no further fixed ports.
 	}
 	if i > 0 {
 		args = append(args, "--join", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, 0)))
 	}
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), ended: make(chan struct{})}
-	// A group of its own: Ctrl-C at the terminal reaches the nodes through us, once.
+	// Use a separate process group, so that Ctrl-C reaches only this process, which signals each node once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // for example when the terminal closes
+	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // This covers a closed terminal, for example.
 	pipe, err := n.StderrPipe()
 	if err != nil {
 		return nil, err
@@ -126,14 +126,14 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 		if err := n.Wait(); err != nil {
 			var exit *exec.ExitError
 			if errors.As(err, &exit) {
-				fmt.Fprintf(out, "%s | ended: %v\n", name, err)
+				fmt.Fprintf(out, "%s | exited: %v\n", name, err)
 			}
 		}
 	}()
 	return n, nil
 }
 
-// lineWriter keeps lines of several writers apart.
+// lineWriter serializes writes, so that lines from different nodes do not interleave.
 type lineWriter struct {
 	mu sync.Mutex
 	to io.Writer

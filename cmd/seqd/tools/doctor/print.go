@@ -41,7 +41,7 @@ func (r *Report) Print(out io.Writer) error {
 			fmt.Fprintf(&b, "          and %d more (use --json to list all)\n", more)
 		}
 		if slices.ContainsFunc(r.Unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
-			b.WriteString("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --rights ROLE\n")
+			b.WriteString("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --print-grants ROLE\n")
 		}
 	}
 	_, err := io.WriteString(out, b.String())
