@@ -18,15 +18,16 @@ import (
 	"seqd/server/certs"
 )
 
-// access decides who may log in, by the rules, roles and certificates of this node.
+// access authenticates clients, using this node's rules, roles and certificates.
 type access struct {
 	*auth.Authenticator
 	audit        audit.Sink
-	certificates *certs.Store // nil: no TLS
-	member       *member      // serveOnce sets it before it lets the first client in
+	certificates *certs.Store // Nil if TLS is not configured.
+	member       *member      // Set by serveOnce before the first client is accepted.
 }
 
-// openAccess reads the files, before a port or the data folder is touched.
+// openAccess loads the authentication rules and certificates. It runs before any port or the data directory is
+// opened.
 func openAccess(cfg *config.Serve, logger *slog.Logger) (*access, error) {
 	a := &access{audit: audit.Log{Logger: logger}}
 	var err error
@@ -44,7 +45,7 @@ func openAccess(cfg *config.Serve, logger *slog.Logger) (*access, error) {
 	return a, err
 }
 
-// tls returns the certificates in the form that wire.Config takes; nil without TLS.
+// tls returns the TLS configuration in the form that wire.Config takes, or nil if TLS is not configured.
 func (a *access) tls() func() *tls.Config {
 	if a.certificates == nil {
 		return nil
@@ -52,7 +53,8 @@ func (a *access) tls() func() *tls.Config {
 	return a.certificates.Config
 }
 
-// Reload reads the rules and certificates again. SIGHUP and pg_reload_conf() call it.
+// Reload reloads the rules and certificates, and reports whether all files were valid. It is called for SIGHUP and
+// pg_reload_conf().
 func (a *access) Reload() bool {
 	ok := a.Authenticator.Reload()
 	if a.certificates != nil {
@@ -77,18 +79,18 @@ func (a *access) reloadOnSignal(signals <-chan os.Signal) (stop func()) {
 	return func() { close(done) }
 }
 
-// mockSecret returns what package auth makes up salts of unknown users from. It must be the same
-// on all nodes of a cluster, and unknown to clients: it is made of the random name of the
-// cluster, which no statement shows.
+// mockSecret returns the secret from which package auth derives fake salts for unknown users. The secret must be
+// the same on all nodes and unknown to clients, so it is derived from the random cluster ID, which no SQL statement
+// reveals.
 func (a *access) mockSecret() []byte {
 	mac := hmac.New(sha256.New, []byte(a.member.node.Status().ClusterID))
 	mac.Write([]byte("mock authentication"))
 	return mac.Sum(nil)
 }
 
-// Authenticate implements server.Authenticator. A member that has just started knows the
-// roles and passwords of its last snapshot: what came after it the leader has to say again.
-// So nobody gets in before that.
+// Authenticate implements server.Authenticator. After a restart, a node has only the roles and passwords of its
+// last snapshot, so logins wait until it has caught up with the leader. The console's in-process connections need
+// no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
 	if err := a.member.forward.Arrive(ctx); err != nil {
 		return err
@@ -96,12 +98,12 @@ func (a *access) Authenticate(ctx context.Context, client *server.Client) error 
 	if _, ok := client.Conn.NetConn().(*inside); ok {
 		return nil
 	}
-	a.member.forward.TryCurrent(ctx) // A node that is cut off uses the roles that it knows.
+	a.member.forward.TryCurrent(ctx) // If the leader is unreachable, use the roles in the local catalog.
 	return a.Authenticator.Authenticate(ctx, client)
 }
 
-// Role implements auth.Roles with this node's catalog. The leader is not asked: it
-// would take longer for unknown users.
+// Role implements auth.Roles using the local catalog. It never asks the leader, because the extra delay would
+// reveal which users do not exist.
 func (a *access) Role(name string, now time.Time) (auth.Role, bool) {
 	r, ok := a.member.backend.Catalog().Role(name)
 	if !ok {
@@ -121,19 +123,19 @@ func (a *access) Member(user, role string) bool {
 	return ok && ok2 && engine.Access{Catalog: catalog}.IsMemberNotSuper(u.OID, r.OID)
 }
 
-// postgresTime counts microseconds from 2000-01-01, as engine.Time does.
+// postgresTime converts t to microseconds since 2000-01-01, the unit of engine.Time.
 func postgresTime(t time.Time) int64 {
 	return t.UnixMicro() - time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
 }
 
-// warnIfLocked tells the administrator who has no way in: new servers have no passwords, and the
-// pg_hba.conf of a PostgreSQL may want one everywhere.
+// warnIfLocked logs a warning if no superuser can log in. This happens when a new server, which has no passwords,
+// uses a pg_hba.conf that always requires one.
 func (a *access) warnIfLocked(logger *slog.Logger) {
 	for role := range a.member.backend.Catalog().Roles {
 		if role.Superuser && a.CanLogIn(role.Name) {
 			return
 		}
 	}
-	logger.Warn("no superuser can log in by the rules of --hba-file",
-		"hint", `start once without --hba-file, and set a password: ALTER ROLE postgres PASSWORD '…'`)
+	logger.Warn("no superuser can log in with the rules in --hba-file",
+		"hint", `restart without --hba-file and set a password: ALTER ROLE postgres PASSWORD '…'`)
 }

@@ -17,28 +17,28 @@ import (
 	"seqd/server/session"
 )
 
-// watch is the port for operators; nil if there is none. It is opened before the node, so that
-// operators see a node that waits for others at its start.
+// adminServer connects the admin port to the running server. A nil *adminServer means that the port is disabled.
+// The port opens before the node does, so that operators can see a node that is waiting for its cluster.
 type watch struct {
 	version string
 	server  *admin.Server
 	ring    *console.Ring
 	of      atomic.Pointer[watched]
-	waits   atomic.Pointer[string] // what the node waits for at its start, once that takes long
+	waits   atomic.Pointer[string] // What the node is waiting for, if startup is slow.
 }
 
-// watched is a server that runs.
+// running holds the parts of a started server that the admin port reports on.
 type watched struct {
 	node      *node.Node
 	server    *server.Server
 	directory *session.Directory
-	// tableMemory is how many bytes the rows of all tables may take, 0: there is no limit.
+	// tableMemory is the memory limit for the rows of all tables, in bytes; 0 means no limit.
 	tableMemory int64
-	memory      int64 // what the machine has
+	memory      int64 // Memory available to the process, in bytes.
 	access      *access
 	fullness    *fullness
-	psql        string        // the command that connects to this server
-	asked       atomic.Uint64 // statements of the console itself, which it does not show
+	psql        string        // A psql command that connects to this server.
+	asked       atomic.Uint64 // Number of statements that the console has run; it excludes them from its statistics.
 }
 
 func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console.Ring, logger *slog.Logger) (*watch,
@@ -46,10 +46,10 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	if cfg.AdminListen == "" {
 		return nil, nil
 	}
-	host, _, _ := net.SplitHostPort(cfg.AdminListen) // validated
+	host, _, _ := net.SplitHostPort(cfg.AdminListen) // Package config has validated the address.
 	l, err := net.Listen(server.TCPNetwork(host), cfg.AdminListen)
 	if err != nil {
-		return nil, fmt.Errorf("the port for operators: %w (choose another with --admin-listen)", err)
+		return nil, fmt.Errorf("cannot open the admin port: %w (choose another address with --admin-listen)", err)
 	}
 	w := &watch{version: cfg.Version, ring: ring}
 	w.server = admin.New(admin.Config{
@@ -58,15 +58,15 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	})
 	go func() {
 		if err := w.server.Serve(l); err != nil {
-			logger.Error("the port for operators has failed", "error", err)
+			logger.Error("admin port failed", "error", err)
 		}
 	}()
-	logger.Info("metrics, health and profiles", "address", "http://"+l.Addr().String(), "console",
+	logger.Info("admin port listening", "address", "http://"+l.Addr().String(), "console",
 		"http://"+l.Addr().String()+"/console")
 	return w, nil
 }
 
-// follow has the port show this server from now on. It fills in what the configuration tells.
+// attach makes the admin port report on x. It fills in the memory limits of x.
 func (w *watch) follow(cfg *config.Serve, x *watched) {
 	if w != nil {
 		x.tableMemory, x.memory = int64(cfg.TableMemory), availableMemory("/")
@@ -74,7 +74,7 @@ func (w *watch) follow(cfg *config.Serve, x *watched) {
 	}
 }
 
-// waitForOthers hears what the node waits for.
+// waitForOthers records what the node is waiting for during startup.
 func (w *watch) waitForOthers(what string) {
 	if w != nil {
 		w.waits.Store(&what)
@@ -83,7 +83,7 @@ func (w *watch) waitForOthers(what string) {
 
 func (w *watch) close() {
 	if w != nil {
-		_ = w.server.Close() // nobody is left to be told
+		_ = w.server.Close() // The server is shutting down, so an error does not matter.
 	}
 }
 
@@ -93,8 +93,8 @@ func (w *watch) logWritten(d time.Duration) {
 	}
 }
 
-// state returns what the port shows. Package admin calls it for each scrape and each question of a
-// load balancer.
+// state returns the current state of the server. Package admin calls it for each metrics scrape and each readiness
+// check.
 func (w *watch) state() (s admin.State) {
 	x := w.of.Load()
 	if x == nil {

@@ -35,7 +35,7 @@ func TestClusterKeyIsPrivate(t *testing.T) {
 		if err := port.Close(); err != nil {
 			t.Error(err)
 		}
-		if strings.Contains(log.String(), "whoever can read it") != warned {
+		if strings.Contains(log.String(), "anyone who can read it") != warned {
 			t.Errorf("mode %v: %s", mode, log.String())
 		}
 	}

@@ -15,51 +15,51 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// fullness finds, on the node that leads, the sequences that will have no more values soon. It warns of
-// them in the log, and has the metrics of the fullest and the busiest ones.
+// exhaustionMonitor finds sequences that are close to exhaustion. On the leader, it logs warnings about them and
+// provides the metrics for the most used and the busiest sequences.
 type fullness struct {
 	uses    func(database engine.OID) []engine.SequenceUse
 	catalog func() *engine.Catalog
 	leads   func() bool
-	warned  func(id engine.SequenceID, left uint64) // remembers what was left when it was warned of
-	used    float64                                 // the share from which on a sequence is nearly full; 0: never
-	within  time.Duration                           // a sequence that ends sooner ends soon; 0: never
+	warned  func(id engine.SequenceID, left uint64) // Stores SequenceUse.Warned.
+	used    float64                                 // Warning threshold as the used fraction of a sequence; 0 disables it.
+	within  time.Duration                           // Warning threshold as the time until exhaustion; 0 disables it.
 	log     *slog.Logger
-	swept   int // how many sequences of the catalog lie before the next sweep
+	swept   int // Number of catalog sequences that the next sweep skips.
 
 	mu   sync.Mutex
-	at   time.Time // when list was made
+	at   time.Time // When list was computed.
 	list []fillLevel
 }
 
-// fillLevel is how full a sequence is.
+// fillLevel describes how close a sequence is to exhaustion.
 type fillLevel struct {
 	engine.SequenceUse
 	engine.Room
 	database, schema, name string
 	seq                    *engine.Sequence
-	by                     string        // what sets the limit
-	lasts                  time.Duration // until no value is left; 0: nobody can tell
-	ending                 bool          // it is past a threshold
-	ended                  bool          // no value is left
+	by                     string        // Source of the limit: MAXVALUE, MINVALUE or a column.
+	lasts                  time.Duration // Estimated time until exhaustion; 0 if unknown.
+	ending                 bool          // The sequence has passed a warning threshold.
+	ended                  bool          // The sequence has no values left.
 }
 
 const (
-	// fullnessEvery is how often sequences are looked at for warnings, and fullnessAge how old the
-	// metrics may be.
+	// checkInterval is the interval between checks for warnings. levelsMaxAge is how long a computed list of levels
+	// is reused.
 	fullnessEvery = time.Minute
 	fullnessAge   = 5 * time.Second
-	// A rate foretells an end only after it was watched for rateKnown.
+	// minRateHistory is how long a sequence must be observed before its rate is used to predict exhaustion.
 	rateKnown = time.Hour
-	// shownSequences is how many of the fullest and of the busiest sequences the metrics have, and shownEnding
-	// of those that end soon.
+	// The metrics include the shownSequences most used sequences, as many of the busiest, and up to shownEnding
+	// sequences that have passed a warning threshold.
 	shownSequences = 10
 	shownEnding    = 1000
-	// warnedMost is how many sequences get a line of their own in the log at one look.
+	// maxWarnings is the maximum number of sequences that one check logs individually.
 	warnedMost = 20
 )
 
-// watchFullness watches the sequences of a node until it is closed.
+// monitorExhaustion starts an exhaustionMonitor, which runs until m is closed.
 func watchFullness(cfg *config.Serve, m *member, logger *slog.Logger) *fullness {
 	f := &fullness{
 		uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
@@ -69,7 +69,7 @@ func watchFullness(cfg *config.Serve, m *member, logger *slog.Logger) *fullness 
 	return f
 }
 
-// watch looks now and then until the node is closed.
+// run checks the sequences periodically while this node is the leader. It returns when m is closed.
 func (f *fullness) watch(m *member) {
 	tick := time.NewTicker(fullnessEvery)
 	defer tick.Stop()
@@ -86,7 +86,7 @@ func (f *fullness) watch(m *member) {
 	}
 }
 
-// levels returns the sequences in use, the fullest first. It is empty on nodes that don't lead.
+// levels returns the sequences in use, most used first. It returns nil on a follower.
 func (f *fullness) levels() []fillLevel {
 	if !f.leads() {
 		return nil
@@ -94,7 +94,7 @@ func (f *fullness) levels() []fillLevel {
 	return f.known()
 }
 
-// known is levels on any node. One that does not lead knows what the leader has told it.
+// known is like levels, but also works on a follower, where it uses the statistics received from the leader.
 func (f *fullness) known() []fillLevel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,12 +130,12 @@ func (f *fullness) known() []fillLevel {
 	return f.list
 }
 
-// full tells whether a sequence is worth a warning, whatever its rate is.
+// full reports whether a sequence has used enough of its values for a warning, regardless of its rate.
 func (f *fullness) full(r engine.Room) bool {
 	return r.Ends && (f.used > 0 && r.Used >= f.used || r.Left == 0 && f.within > 0)
 }
 
-// gone is the share that is used for good, which is none of a sequence that begins again.
+// gone returns the fraction of values that is permanently used. It is 0 for a sequence that cycles.
 func (l *fillLevel) gone() float64 {
 	if !l.Ends {
 		return 0
@@ -143,8 +143,10 @@ func (l *fillLevel) gone() float64 {
 	return l.Used
 }
 
-// warn writes a line to the log for each sequence that has passed a threshold, and then again only when
-// half of what was left is gone, and when it has ended. SequenceUse.Warned is one more than what was left.
+// warn logs each sequence that has passed a threshold. It logs a sequence again only when half of the remaining
+// values have been used, and when it is exhausted.
+//
+// SequenceUse.Warned is the number of values left at the last warning plus one, so that 0 means no warning.
 func (f *fullness) warn() {
 	due := 0
 	for _, l := range f.levels() {
@@ -154,25 +156,25 @@ func (f *fullness) warn() {
 			if due++; due > warnedMost {
 				continue
 			}
-			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f %%", 100*l.Used), "left", l.Left, "limit", l.by}
+			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f%%", 100*l.Used), "left", l.Left, "limit", l.by}
 			if l.lasts > 0 {
 				args = append(args, "ends", time.Now().Add(l.lasts).Format(time.DateOnly))
 			}
 			args = append(args, "remedy", l.remedy())
 			if l.ended {
-				f.log.Error("a sequence has ended: it has no value left", args...)
+				f.log.Error("sequence is exhausted", args...)
 			} else {
-				f.log.Warn("a sequence ends soon", args...)
+				f.log.Warn("sequence is nearly exhausted", args...)
 			}
 		case l.Warned == 0 || l.Left <= 2*l.Warned:
 		case l.ending:
-			f.warned(l.ID, l.Left+1) // somebody has made some room
+			f.warned(l.ID, l.Left+1) // The sequence has gained values since the last warning.
 		default:
 			f.warned(l.ID, 0)
 		}
 	}
 	if due > warnedMost {
-		f.log.Warn("more sequences end soon, or have ended", "count", due-warnedMost, "remedy", "seqd.stat_sequences() lists them")
+		f.log.Warn("more sequences are exhausted or nearly exhausted", "count", due-warnedMost, "remedy", "query seqd.stat_sequences() for the full list")
 	}
 }
 
@@ -180,22 +182,24 @@ func (l *fillLevel) title() string {
 	return parser.QuoteIdent(l.schema) + "." + parser.QuoteIdent(l.name)
 }
 
-// remedy returns the SQL that makes room, or what else helps.
+// remedy returns advice on how to give the sequence more values, as SQL where possible.
 func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
-		return "give the column the type bigint, in every database that has it, and the sequence, too"
-	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1): // any other limit would stay
-		return "ALTER SEQUENCE " + l.title() + " AS bigint, if its columns have room"
+		return "change the column to bigint in every database that has it, and change the sequence to bigint"
+	// AS bigint raises the limit only if it is the type's own.
+	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
+		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:
-		return "ALTER SEQUENCE " + l.title() + " NO MAXVALUE, if its columns have room"
+		return "ALTER SEQUENCE " + l.title() + " NO MAXVALUE, if the columns that use it can hold the values"
 	case l.Limit > math.MinInt64 && l.seq.Params.Increment < 0:
-		return "ALTER SEQUENCE " + l.title() + " NO MINVALUE, if its columns have room"
+		return "ALTER SEQUENCE " + l.title() + " NO MINVALUE, if the columns that use it can hold the values"
 	}
-	return "find out who uses so many values"
+	return "the limit cannot be raised; find out what is consuming so many values"
 }
 
-// metrics returns the sequences that end soon, the fullest and the busiest, and how many end soon.
+// metrics returns the sequences that have passed a warning threshold, the most used and the busiest ones. ending is
+// the total number that have passed a threshold.
 func (f *fullness) metrics() (list []admin.Sequence, ending int) {
 	levels := slices.Clone(f.levels())
 	chosen := map[engine.SequenceID]bool{}

@@ -2,16 +2,17 @@ package daemon
 
 import "seqd/engine"
 
-// The statistics have only the sequences that somebody has drawn from. Others may be near their end as well:
-// setval, a dump or a restore has put them there. So the leader goes through the catalog, a part at each look.
+// The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
+// leave an unused sequence close to exhaustion, so the leader also scans a part of the catalog at each check.
 
 const (
-	// sweptMost is how many sequences one look reads, and foundMost how many it adds to the statistics.
+	// One sweep reads at most maxSwept sequences and adds at most maxFound of them to the statistics.
 	sweptMost = 20_000
 	foundMost = 1000
 )
 
-// sweep reads the next most sequences, and has the statistics take up those that are past a threshold.
+// sweep scans the next limit sequences of the catalog and adds those that have passed a threshold to the usage
+// statistics.
 func (f *fullness) sweep(m *member, most int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
@@ -36,7 +37,9 @@ all:
 		}
 	}
 	if found > 0 {
-		m.usage.Count(m.node.Uses) // of one that was first used just now, the log has the end of a reservation
+		// Refresh the exact positions: for a sequence that has just come into use, the Raft log has only the end of
+		// its reservation.
+		m.usage.Count(m.node.Uses)
 		f.mu.Lock()
 		f.list = nil
 		f.mu.Unlock()

@@ -8,17 +8,15 @@ import (
 	"sync"
 )
 
-// Go lets a heap grow to twice what is in use before it collects garbage. That suits a
-// small heap. With a million sequences it would be as much again as they take, for
-// garbage that a server of sequences hardly makes: the larger the heap, the less of it
-// is kept for garbage.
+// By default, Go lets the heap grow to twice the live data before it collects garbage. With a million sequences
+// that wastes a lot of memory, because seqd creates little garbage. So GOGC is lowered as the live heap grows.
 const (
-	smallHeap  = 48 << 20 // up to here as Go has it
-	spareShare = 8        // beyond, an eighth of it
-	minChange  = 5        // percent points that are worth telling the runtime
+	smallHeap  = 48 << 20 // Up to this many live bytes, GOGC is 100.
+	spareShare = 8        // Above smallHeap, the headroom grows by an eighth of the live data.
+	minChange  = 5        // Smallest change of GOGC that is applied.
 )
 
-// gcPercent is GOGC for a heap of which live bytes are in use.
+// gcPercent returns the GOGC value for a heap with the given number of live bytes.
 func gcPercent(live uint64) int {
 	if live <= smallHeap {
 		return 100
@@ -27,15 +25,15 @@ func gcPercent(live uint64) int {
 	return int(spare * 100 / live)
 }
 
-// collector sets GOGC after each garbage collection, by the size of the heap that was left.
+// collector adjusts GOGC after each garbage collection, based on the size of the live heap.
 type collector struct {
 	sample  [1]metrics.Sample
 	percent int
 	set     func(int) int
 }
 
-// tuneCollector starts a collector, which then works for as long as the process lives. If GOGC is
-// set in the environment, that value stays.
+// tuneCollector starts a collector for the lifetime of the process. It does nothing if GOGC is set in the
+// environment.
 var tuneCollector = sync.OnceFunc(func() {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -45,10 +43,11 @@ var tuneCollector = sync.OnceFunc(func() {
 	c.await()
 })
 
-// await has the next garbage collection call collected. It makes an object that nobody uses,
-// whose finalizer runs when the collection has found it.
+// await arranges for collected to be called after the next garbage collection, by setting a finalizer on an
+// unreachable object.
 func (c *collector) await() {
-	// It has pointers, so that it shares its memory with no other object.
+	// The object contains a pointer so that the tiny allocator does not combine it with others, which could delay
+	// the finalizer.
 	runtime.SetFinalizer(&struct{ self *collector }{c}, func(*struct{ self *collector }) {
 		c.collected()
 		c.await()

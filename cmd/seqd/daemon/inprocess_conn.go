@@ -8,11 +8,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// inside is the server's end of a connection that has never left this process. The console asks SQL by it.
-// Who asks has proved that he may see everything, so access lets it in.
+// inProcessConn is the server's end of an in-process connection, which the console uses to run SQL. It needs no
+// authentication, because the console has already authorized its user.
 type inside struct {
 	net.Conn
-	from net.Addr // the browser
+	from net.Addr // The browser's address.
 }
 
 // RemoteAddr implements net.Conn.
@@ -21,12 +21,13 @@ func (c *inside) RemoteAddr() net.Addr { return c.from }
 // LocalAddr implements net.Conn.
 func (c *inside) LocalAddr() net.Addr { return c.from }
 
-// insideTimeout bounds each statement of the console, in milliseconds.
+// consoleStatementTimeout is the statement_timeout of the console's queries, in milliseconds.
 const insideTimeout = "1500"
 
-// connectInside connects to this server as a superuser, without a socket, to read.
+// connectInProcess opens a read-only superuser session on this server, without a socket.
 func (x *watched) connectInside(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
-	// What variables and files of the environment add to this is replaced below.
+	// ParseConfig also reads the PG* environment variables and files. The settings that matter are overridden
+	// below.
 	cfg, err := pgx.ParseConfig("host=127.0.0.1 port=1 user=x password=x dbname=x sslmode=disable")
 	if err != nil {
 		return nil, err
@@ -48,9 +49,9 @@ func (x *watched) connectInside(ctx context.Context, from net.Addr) (*pgx.Conn, 
 	return pgx.ConnectConfig(ctx, cfg)
 }
 
-// closeInside ends a connection. Its session must not outlive the look for long.
+// closeInProcess closes a console connection, waiting at most one second.
 func closeInside(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = conn.Close(ctx) // it was only read from
+	_ = conn.Close(ctx) // The session was read-only, so an error loses nothing.
 }

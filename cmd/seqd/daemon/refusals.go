@@ -11,18 +11,18 @@ import (
 	"seqd/server/audit"
 )
 
-// refusals writes into the audit log which users of the machine have tried what only the server's
-// own user may. A user who tries all the time gets one line a minute.
+// refusals writes audit log entries for local OS users who try to access something that is restricted to the
+// server's user. It logs at most one entry per minute for each user and port.
 type refusals struct {
 	audit audit.Sink
 	now   func() time.Time
 	told  logthrottle.Repeats[refusal]
 }
 
-// refusal is who was refused, and where: each gets lines of its own.
+// refusal is the key by which audit entries are rate limited.
 type refusal struct{ port, who string }
 
-// at returns a function for the server of a port to call when it has refused somebody.
+// at returns the callback that the named port calls when it refuses a peer.
 func (r *refusals) at(port string) func(string, error) {
 	return func(from string, why error) {
 		address, _, _ := net.SplitHostPort(from)

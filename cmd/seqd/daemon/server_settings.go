@@ -8,8 +8,8 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-// showAccess adds what SHOW tells of who gets in, and how. What is as PostgreSQL's default is left
-// out, since every session keeps the list.
+// showAccess adds the authentication and TLS settings to shown, for SHOW. It omits values that equal PostgreSQL's
+// defaults, to save memory in every session.
 func showAccess(cfg *config.Serve, shown map[string]string) {
 	if cfg.TLSCert != "" {
 		shown["ssl"] = "on"
@@ -27,7 +27,7 @@ func showAccess(cfg *config.Serve, shown map[string]string) {
 	}
 }
 
-// seconds writes a time as SHOW does for a setting in seconds: in the largest unit that fits.
+// seconds formats d as SHOW does for a setting in seconds: rounded up, in the largest unit that divides it evenly.
 func seconds(d time.Duration) string {
 	n := int64((d + time.Second - 1) / time.Second)
 	for _, unit := range []struct {

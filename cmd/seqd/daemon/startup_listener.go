@@ -14,9 +14,8 @@ import (
 	"seqd/server"
 )
 
-// lobby tells clients that the node is not ready, when it has to wait for other nodes.
-// Before that, and if it is never opened, they wait in the listener's queue: most starts
-// are over in a moment.
+// startupListener rejects logins with 57P03 (cannot_connect_now) while the node waits for other nodes. It opens
+// only if startup is slow. Until then, clients wait in the listen backlog.
 type lobby struct {
 	listeners server.Listeners
 	wire      wire.Config
@@ -24,50 +23,51 @@ type lobby struct {
 
 	mu     sync.Mutex
 	closed bool
-	why    string // what the node waits for
+	why    string // What the node is waiting for.
 	server *server.Server
-	served sync.WaitGroup // until nobody accepts any more
+	served sync.WaitGroup // Tracks the accept loops.
 }
 
-// borrowed is a listener that outlives its server: Close only makes the server stop accepting.
+// borrowed wraps a listener that outlives its server. Close interrupts Accept but leaves the socket open.
 type borrowed struct{ net.Listener }
 
 // Close implements net.Listener.
 func (b borrowed) Close() error { return setDeadline(b.Listener, time.Unix(1, 0)) }
 
 func setDeadline(l net.Listener, t time.Time) error {
-	return l.(interface{ SetDeadline(time.Time) error }).SetDeadline(t) // as all of package net have
+	return l.(interface{ SetDeadline(time.Time) error }).SetDeadline(t) // The TCP and Unix listeners of package net have this method.
 }
 
-// open lets clients in, who are told why they can't log in yet. It may be called again with
-// another reason.
+// open starts accepting clients and rejecting their logins with the reason why. Later calls update the reason.
 func (l *lobby) open(why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.why = why; l.closed || l.server != nil {
+	l.why = why
+	if l.closed || l.server != nil {
 		return
 	}
 	l.server = server.New(server.Config{Authenticator: l, Wire: l.wire, Logger: l.logger})
 	for _, listener := range l.listeners {
-		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // it ends by close
+		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // Serve returns when close is called.
 	}
 }
 
-// waitForOthers opens the lobby, and tells systemd that the server has started: who starts one
-// machine after the other must not have to wait for the last of them.
+// waitForOthers opens the listener and tells systemd that the service is ready. Otherwise systemctl start would
+// block until the other nodes are up, which would stall a script that starts them one by one.
 func (l *lobby) waitForOthers(what string) {
 	l.open(what)
 	tellSystemd(l.logger, sdnotify.Ready, sdnotify.Status(what))
 }
 
-// close turns the last clients away, and leaves the listeners to the server that serves them.
+// close disconnects the remaining clients and releases the listeners for the real server.
 func (l *lobby) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed = true; l.server == nil {
+	l.closed = true
+	if l.server == nil {
 		return nil
 	}
-	_ = l.server.Close() // nobody in there has begun anything
+	_ = l.server.Close() // These clients have no sessions, so nothing is lost.
 	l.served.Wait()
 	errs := make([]error, len(l.listeners))
 	for i, listener := range l.listeners {

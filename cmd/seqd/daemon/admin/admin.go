@@ -1,6 +1,5 @@
-// Package admin is the port for whoever runs the server: metrics for Prometheus, what a
-// load balancer asks, the console, and Go's profiles. It knows nothing of the server but what it is
-// told in a State; it changes nothing.
+// Package admin implements the HTTP admin port: Prometheus metrics, health checks, the console and Go's profiles.
+// It is read-only, and it sees the server only through a State.
 package admin
 
 import (
@@ -25,90 +24,92 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// State is how the server is doing at a moment.
+// State is a snapshot of the server's health and statistics.
 type State struct {
 	Term, LastIndex, Commit, Applied, Snapshot uint64
-	Leader                                     string // node ID, "" if unknown
-	Leads                                      bool   // this node leads, and serves
-	Lease                                      bool   // it may hand out values from memory now
-	Stalled                                    bool   // it waits for disk space
+	Leader                                     string // The leader's node ID; "" if unknown.
+	Leads                                      bool   // This node is the leader and is serving.
+	Lease                                      bool   // This node holds the leader lease, so it may allocate values from memory.
+	Stalled                                    bool   // The Raft log is waiting for disk space.
 	Silence                                    time.Duration
-	Trouble                                    string // why the cluster gets nothing done, "" if it does
+	Trouble                                    string // Why the cluster is making no progress; "" if it is healthy.
 
 	Sessions, Pending    int
-	Accepted             uint64 // connections, since the start
-	Statements, Values   uint64 // since the start
+	Accepted             uint64 // Connections accepted since startup.
+	Statements, Values   uint64 // Totals since startup.
 	Errors               map[string]uint64
-	LogEntries, LogBytes int64 // written since the start
+	LogEntries, LogBytes int64 // Written to the Raft log since startup.
 	LogSyncs             int64
-	Refills, Reserved    uint64 // reservations made as leader, and the values in them
-	// TableBytes is what the rows of all tables take, and TableLimit what they may take; 0: there is no
-	// limit.
+	Refills, Reserved    uint64 // Reservations made as leader, and the number of values in them.
+	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
-	// Sequences returns those that end soon, the fullest and the busiest, and how many end soon. Only a leader has
-	// them. It takes long if many are in use, so /readyz does not ask. It is nil while the server starts.
+	// Sequences returns the nearly exhausted, the most used and the busiest sequences, and the number that are
+	// nearly exhausted. It returns nothing on a follower. It is a function because it is slow when many sequences
+	// are in use, and /readyz does not need it. It is nil during startup.
 	Sequences   func() (list []Sequence, ending int)
-	ending      int   // what Sequences has told a scrape
-	MemoryLimit int64 // what the machine has for the process
-	// DiskFree and DiskSize are those of the data folder's file system; DiskSize 0: there is none.
+	ending      int   // The count returned by Sequences, set during a scrape.
+	MemoryLimit int64 // Memory available to the process, in bytes.
+	// DiskFree and DiskSize describe the file system of the data directory, in bytes. DiskSize is 0 if there is no
+	// data directory.
 	DiskFree, DiskSize uint64
-	Followers          []Follower    // of this node as the leader
-	Certificates       []Certificate // that this node shows
+	Followers          []Follower    // Empty unless this node is the leader.
+	Certificates       []Certificate // The certificates that this node presents.
 }
 
-// Follower is another node, as the leader knows it.
+// Follower is the leader's view of another node.
 type Follower struct {
 	Node    string
 	Answers bool
-	Behind  uint64 // entries of the log
+	Behind  uint64 // Replication lag in Raft log entries.
 }
 
-// Certificate is one of the node's own.
+// Certificate describes one of the node's TLS certificates.
 type Certificate struct {
-	For  string // clients or cluster
+	For  string // "clients" or "cluster".
 	Ends time.Time
 }
 
-// Sequence is how full a sequence is.
+// Sequence describes how close a sequence is to exhaustion.
 type Sequence struct {
 	Database, Schema, Name string
-	Used                   float64 // the share that is gone
+	Used                   float64 // Fraction of the values that is used.
 	Left                   uint64
 	PerSecond              float64
-	Lasts                  time.Duration // until no value is left; 0: nobody can tell
-	Ending                 bool          // it is past a threshold
-	Ended                  bool          // no value is left
+	Lasts                  time.Duration // Estimated time until exhaustion; 0 if unknown.
+	Ending                 bool          // The sequence has passed a warning threshold.
+	Ended                  bool          // The sequence has no values left.
 }
 
-// Config is what a Server needs.
+// Config configures a Server.
 type Config struct {
 	Version string
 	State   func() State
-	// TurnedAway hears of those who asked for what is the server's own user's.
+	// TurnedAway is called when a request for a profile or the console is refused because it does not come from the
+	// server's OS user or root.
 	TurnedAway func(from string, why error)
 	Logger     *slog.Logger
-	// Console is the page for people; nil: there is none.
+	// Console is the web console; nil disables it.
 	Console *console.Console
-	// TLS is the configuration for a new connection; nil: the port is in the clear only.
+	// TLS returns the TLS configuration for a new connection. If it is nil, the port serves only plain HTTP.
 	TLS func() *tls.Config
 }
 
-// Server is the port.
+// Server is the HTTP server of the admin port.
 type Server struct {
 	http   *http.Server
 	writes prometheus.Histogram
-	tls    func() *tls.Config // nil: in the clear only
+	tls    func() *tls.Config // Nil if the port serves only plain HTTP.
 }
 
-// silenceMax is how long a node may hear nothing from a leader before it says that it is not
-// ready. An election takes less, so that load balancers send no client away for one.
+// silenceMax is how long a node can be without contact to a leader before /readyz fails. It is longer than an
+// election, so that load balancers do not remove nodes during a failover.
 const silenceMax = 5 * time.Second
 
-// New returns a Server that does not listen yet.
+// New returns a Server. Call Serve to start it.
 func New(c Config) *Server {
 	s := &Server{writes: prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "seqd_log_write_seconds", Help: "Time of a write to the Raft log, made durable.",
-		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 18), // to 6.5 s
+		Name: "seqd_log_write_seconds", Help: "Duration of writes to the Raft log, including fsync.",
+		Buckets: prometheus.ExponentialBuckets(50e-6, 2, 18), // 50 µs to 6.5 s.
 	})}
 	r := prometheus.NewRegistry()
 	r.MustRegister(s.writes, collector{c}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -127,16 +128,16 @@ func New(c Config) *Server {
 	if c.TLS != nil {
 		s.tls = browsers(c.TLS)
 	}
-	// No time limit on an answer: a profile takes as long as was asked for.
+	// There is no write timeout, because a profile runs for as long as the client requests.
 	s.http = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 		ConnContext: withConnection, ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug)}
 	return s
 }
 
-// LogWritten hears of a write to the Raft log.
+// LogWritten records the duration of a write to the Raft log.
 func (s *Server) LogWritten(d time.Duration) { s.writes.Observe(d.Seconds()) }
 
-// Serve answers until Close.
+// Serve serves requests on l until Close is called.
 func (s *Server) Serve(l net.Listener) error {
 	if s.tls != nil {
 		l = listener{l, s.tls}
@@ -147,50 +148,49 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Close ends it: answers that are under way get a moment.
+// Close stops the server. It waits up to one second for requests in progress.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if err := s.http.Shutdown(ctx); err != nil {
-		return s.http.Close() // a profile
+		return s.http.Close() // A long request, such as a profile, is still running.
 	}
 	return nil
 }
 
-// userTimeout is how long it may take to know who asks.
+// userTimeout is the timeout for identifying the OS user who sent a request.
 const userTimeout = time.Second
 
-// trust returns nil if a request comes from the user who runs the server, or from root.
+// trust returns nil if a request comes from root or from the OS user who runs the server.
 func trust(r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), userTimeout)
 	defer cancel()
 	return loopback.Trust(ctx, socket(r))
 }
 
-// own lets only those in who can read the memory of the process anyway, for that is what
-// profiles and command lines tell of: the user who runs it, and root.
+// ownerOnly restricts h to root and the OS user who runs the server. Profiles and the command line can reveal the
+// process's memory, which only these users can read anyway.
 func own(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := trust(r); err != nil {
 			turnedAway(r.RemoteAddr, err)
-			http.Error(w, "no profiles: "+err.Error(), http.StatusForbidden)
+			http.Error(w, "access to profiles denied: "+err.Error(), http.StatusForbidden)
 			return
 		}
 		if !encrypted(r) && borrowed(r) {
-			http.Error(w, "no profiles: "+errName.Error(), http.StatusForbidden)
+			http.Error(w, "access to profiles denied: "+errName.Error(), http.StatusForbidden)
 			return
 		}
 		h(w, r)
 	})
 }
 
-// errName is the error for a page that calls this machine by a name of its own.
-var errName = errors.New("the page was asked for by a name that others may have given to this machine; " +
+// errHostName rejects a request whose Host header could come from a DNS rebinding attack.
+var errName = errors.New("the host name in the request is not allowed, to prevent DNS rebinding; " +
 	"use 127.0.0.1 or localhost")
 
-// here is trust for a page that is read in a browser. The browser belongs to the user, but what runs in
-// it comes from anywhere: a site whose name leads to this machine could read all that its user may. So
-// only names count that nobody can give.
+// trustBrowser is like trust, but it also requires a loopback name in the Host header. This prevents DNS rebinding,
+// in which a website points its own name at this machine and reads the page through the user's browser.
 func here(r *http.Request, turnedAway func(string, error)) error {
 	if err := trust(r); err != nil {
 		var stranger *loopback.Stranger
@@ -206,7 +206,7 @@ func here(r *http.Request, turnedAway func(string, error)) error {
 	return nil
 }
 
-// asked returns the name by which a request calls this machine, and its address if that is what it is.
+// requestHost returns the host in the request's Host header, and its IP address if the host is one.
 func asked(r *http.Request) (host string, ip net.IP) {
 	host = r.Host
 	if name, _, err := net.SplitHostPort(host); err == nil {
@@ -215,25 +215,26 @@ func asked(r *http.Request) (host string, ip net.IP) {
 	return host, net.ParseIP(strings.Trim(host, "[]"))
 }
 
-// borrowed tells whether a site may have given this machine the name in a request, and so have a browser ask.
-// An address is no such name, nor is the machine's own. By TLS the certificate proves the name.
+// mayBeRebound reports whether the request's host name could come from a DNS rebinding attack. IP addresses,
+// localhost and the machine's own name are safe. TLS requests need no check, because the browser verifies the name
+// against the certificate.
 func borrowed(r *http.Request) bool {
 	host, ip := asked(r)
 	own, err := os.Hostname()
 	return ip == nil && host != "" && !strings.EqualFold(host, "localhost") && (err != nil || !strings.EqualFold(host, own))
 }
 
-// ready tells whether clients are well served here.
+// ready writes the response of /readyz: 200 if this node can serve clients, and otherwise 503 with the reason.
 func ready(w http.ResponseWriter, s State) {
 	switch {
 	case s.Stalled:
-		http.Error(w, "the log waits for disk space", http.StatusServiceUnavailable)
+		http.Error(w, "disk full: the Raft log is waiting for free space", http.StatusServiceUnavailable)
 	case s.Trouble != "":
 		http.Error(w, s.Trouble, http.StatusServiceUnavailable)
 	case s.Leads:
 		fmt.Fprintln(w, "ok: leads")
 	case s.Silence > silenceMax:
-		http.Error(w, "nothing was heard of a leader for "+heard(s.Silence), http.StatusServiceUnavailable)
+		http.Error(w, "no contact with a leader "+heard(s.Silence), http.StatusServiceUnavailable)
 	case s.Leader == "":
 		fmt.Fprintln(w, "ok: waits for an election")
 	default:
@@ -243,7 +244,7 @@ func ready(w http.ResponseWriter, s State) {
 
 func heard(d time.Duration) string {
 	if d > 1000*time.Hour {
-		return "as long as the node runs"
+		return "since startup"
 	}
-	return d.Round(time.Second).String()
+	return "for " + d.Round(time.Second).String()
 }

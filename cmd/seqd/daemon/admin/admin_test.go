@@ -80,9 +80,9 @@ func TestServer(t *testing.T) {
 		{"/readyz", func() { state.Leads = false }, 200, "ok: follows a\n"},
 		{"/readyz", func() { state.Leader = "" }, 200, "ok: waits for an election\n"},
 		{"/readyz", func() { state.Trouble = "node a leads, and has committed nothing for 4s" }, 503, "node a leads, and has committed nothing for 4s\n"},
-		{"/readyz", func() { state.Trouble, state.Silence = "", time.Minute }, 503, "nothing was heard of a leader for 1m0s\n"},
-		{"/readyz", func() { state.Silence = math.MaxInt64 }, 503, "nothing was heard of a leader for as long as the node runs\n"},
-		{"/readyz", func() { state.Leads, state.Stalled = true, true }, 503, "the log waits for disk space\n"},
+		{"/readyz", func() { state.Trouble, state.Silence = "", time.Minute }, 503, "no contact with a leader for 1m0s\n"},
+		{"/readyz", func() { state.Silence = math.MaxInt64 }, 503, "no contact with a leader since startup\n"},
+		{"/readyz", func() { state.Leads, state.Stalled = true, true }, 503, "disk full: the Raft log is waiting for free space\n"},
 		{"/debug/pprof/goroutine?debug=1", func() {}, 200, ""},
 		{"/else", func() {}, 404, ""},
 	} {

@@ -9,20 +9,20 @@ import (
 	"sync/atomic"
 )
 
-// either is a connection that is encrypted if its client begins with a TLS handshake. So one port
-// serves both: what has always asked it in the clear, and browsers that send a password.
+// optionalTLSConn is a connection that uses TLS if the client starts with a TLS handshake. This lets one port serve
+// both plain HTTP for monitoring and HTTPS for browsers that send a password.
 type either struct {
 	net.Conn
 	config func() *tls.Config
 	once   sync.Once
-	secure atomic.Pointer[tls.Conn] // nil as long as the client has not begun, and if it is in the clear
-	first  []byte                   // was read to find that out
+	secure atomic.Pointer[tls.Conn] // Nil before the first read, and for plain HTTP.
+	first  []byte                   // The byte that was read to detect TLS.
 }
 
-// handshake is the first byte of every TLS connection. No request in the clear begins with it.
+// handshake is the first byte of every TLS connection. No HTTP request starts with it.
 const handshake = 0x16
 
-// Read implements net.Conn. The server reads before it writes, so the first Read decides.
+// Read implements net.Conn. The first Read detects TLS, which works because an HTTP server reads before it writes.
 func (e *either) Read(b []byte) (n int, err error) {
 	e.once.Do(func() {
 		first := make([]byte, 1)
@@ -63,7 +63,7 @@ func (e *either) Close() error {
 	return e.Conn.Close()
 }
 
-// resumed gives back what was read already.
+// prefixedConn is a connection whose reads first return bytes that were already consumed.
 type resumed struct {
 	net.Conn
 	first []byte
@@ -79,7 +79,7 @@ func (r *resumed) Read(b []byte) (int, error) {
 	return r.Conn.Read(b)
 }
 
-// listener accepts connections of both kinds.
+// listener accepts both TLS and plain connections.
 type listener struct {
 	net.Listener
 	config func() *tls.Config
@@ -94,7 +94,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return &either{Conn: conn, config: l.config}, nil
 }
 
-// browsers makes a configuration for HTTP of one that is for clients of PostgreSQL.
+// httpsConfig derives a TLS configuration for HTTPS from the one for PostgreSQL clients.
 func browsers(config func() *tls.Config) func() *tls.Config {
 	return func() *tls.Config {
 		c := config().Clone()
@@ -103,14 +103,14 @@ func browsers(config func() *tls.Config) func() *tls.Config {
 	}
 }
 
-// connection is the key of a request's context for the connection that it came by.
+// connection is the context key for a request's connection.
 type connection struct{}
 
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connection{}, conn)
 }
 
-// socket returns the connection of a request as it was accepted, nil if there is none.
+// socket returns the underlying TCP connection of a request, or nil if there is none.
 func socket(r *http.Request) net.Conn {
 	conn, _ := r.Context().Value(connection{}).(net.Conn)
 	if e, ok := conn.(*either); ok {
@@ -119,7 +119,7 @@ func socket(r *http.Request) net.Conn {
 	return conn
 }
 
-// encrypted tells whether a request came by TLS.
+// encrypted reports whether the request arrived over TLS.
 func encrypted(r *http.Request) bool {
 	e, ok := r.Context().Value(connection{}).(*either)
 	return ok && e.secure.Load() != nil

@@ -1,6 +1,5 @@
-// Package console is the page for people at the port for operators: who leads, which sequences end,
-// who waits for whom, and what has happened. It shows, and changes nothing. Who may see it is for the
-// caller to say, and what there is to see.
+// Package console implements the read-only web console on the admin port. It shows the nodes, sequence exhaustion,
+// lock waits and recent events. The caller provides the data and decides who may see it.
 package console
 
 import (
@@ -22,13 +21,13 @@ var files embed.FS
 
 var templates = template.Must(template.ParseFS(files, "*.html"))
 
-// Login is a role of SQL, and the password that somebody has typed.
+// Login is the SQL role name and password from an HTTP Basic authentication header.
 type Login struct{ User, Password string }
 
-// Denied is the error for a login that may not see the page. Text says why, for whoever asks.
+// Denied is the error for a request that may not see the page. Text is the reason that is shown to the user.
 type Denied struct {
 	Text string
-	// Again: another name or password may help.
+	// Again makes the browser prompt for credentials, because different ones may succeed.
 	Again bool
 }
 
@@ -36,20 +35,20 @@ func (d *Denied) Error() string { return d.Text }
 
 // Console serves the page.
 type Console struct {
-	// Look returns what is to be seen from an address. Login is nil for the user who runs the server. The error is a
-	// *Denied if the login may not see it.
+	// Fetch returns the data for a request from the given address. login is nil for the OS user who runs the
+	// server. If the login may not see the page, the error is a *Denied.
 	Look func(ctx context.Context, from net.Addr, login *Login) (*Data, error)
-	// TLS tells whether the port serves TLS, so that others can log in.
+	// TLS reports whether the port supports TLS, which password logins require.
 	TLS bool
 
 	counted samples
 }
 
-// lookTimeout bounds how long the page waits for what it shows.
+// fetchTimeout is the timeout for collecting the page's data.
 const lookTimeout = 5 * time.Second
 
-// Register has a port serve the page. own tells whether a request is that of the user who runs the
-// server, and why not; encrypted whether it came by TLS.
+// Register adds the console's routes to mux. own returns nil if a request comes from the OS user who runs the
+// server, and otherwise the reason why not. encrypted reports whether a request arrived over TLS.
 func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, encrypted func(*http.Request) bool) {
 	mux.Handle("GET /{$}", http.RedirectHandler("/console", http.StatusFound))
 	mux.HandleFunc("GET /console", func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +72,8 @@ func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, en
 	}
 }
 
-// protect keeps other sites from using the page, and the page from using anything but itself.
+// protect sets security headers that stop other sites from embedding the page, and the page from loading external
+// resources.
 func protect(w http.ResponseWriter) {
 	for name, value := range map[string]string{
 		"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
@@ -97,7 +97,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	}
 	data, err := c.Look(ctx, from, login)
 	if err == nil && c.counted.none(data.Now) {
-		// A first look has no rates yet: they need two.
+		// Rates need two samples, so the first request takes a second one after a short pause.
 		c.counted.add(data)
 		time.Sleep(firstPause)
 		data, err = c.Look(ctx, from, login)
@@ -113,7 +113,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	}
 }
 
-// refuse says who may see the page, and lets those try who could.
+// refuse renders the access denied page, with a login prompt or an HTTPS link if logging in could help.
 func (c *Console) refuse(w http.ResponseWriter, r *http.Request, why *Denied) {
 	status := http.StatusForbidden
 	if why.Again {
@@ -138,10 +138,10 @@ func render(w http.ResponseWriter, status int, name string, data any) {
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // who has gone does not need it
+	_, _ = w.Write(b.Bytes()) // An error means that the client has disconnected.
 }
 
-// Rates are counted over up to ratesOver. Older counts are of no use.
+// Rates are averaged over at most ratesOver. firstPause is the time between the first two samples.
 const (
 	ratesOver  = 10 * time.Second
 	firstPause = 250 * time.Millisecond
@@ -154,7 +154,7 @@ type sample struct {
 
 type rates struct{ values, statements, errors float64 }
 
-// samples are the counters at the last looks, of whomever.
+// samples holds the counters from recent requests of all clients.
 type samples struct {
 	mu   sync.Mutex
 	list []sample
@@ -166,7 +166,7 @@ func (s *samples) none(now time.Time) bool {
 	return len(s.list) == 0 || now.Sub(s.list[len(s.list)-1].at) > ratesOver
 }
 
-// add notes the counters, and returns how fast they have grown lately.
+// add records the counters in d and returns their recent rates per second.
 func (s *samples) add(d *Data) (r rates) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

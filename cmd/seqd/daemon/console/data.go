@@ -2,38 +2,38 @@ package console
 
 import "time"
 
-// Data is what the page shows, as the server knows it.
+// Data is the server state that the page shows.
 type Data struct {
 	Node, Version string
 	Now           time.Time
-	// Starting says that the server has no data yet. Trouble is then what it waits for, if that is known.
+	// Starting is true while the node is opening. Trouble then says what it is waiting for, if that is known.
 	Starting bool
-	Leader   string        // "" if there is none
-	Silence  time.Duration // since this node has heard from a leader
-	Stalled  bool          // the log waits for disk space
-	Trouble  string        // why the cluster gets nothing done, "" if it does
+	Leader   string        // The leader's node ID; "" if there is none.
+	Silence  time.Duration // Time since this node last heard from a leader.
+	Stalled  bool          // The Raft log is waiting for disk space.
+	Trouble  string        // Why the cluster is making no progress; "" if it is healthy.
 
 	Nodes []Node
-	// Values, Statements and Errors are counted since the start.
+	// Values, Statements and Errors are totals since startup.
 	Values, Statements, Errors uint64
 	Sessions                   int
-	TableBytes, TableLimit     int64  // TableLimit 0: there is none
-	DiskFree, DiskSize         uint64 // DiskSize 0: there is none
+	TableBytes, TableLimit     int64  // In bytes; a TableLimit of 0 means no limit.
+	DiskFree, DiskSize         uint64 // In bytes; DiskSize is 0 without a data directory.
 	Certificates               []Certificate
 
-	Sequences []Sequence // that somebody has used
-	Defined   int        // how many sequences there are
+	Sequences []Sequence // The sequences that have been used.
+	Defined   int        // Total number of sequences.
 	Waits     []Wait
-	// Unanswered is why SQL has told nothing of Waits, "" if it has.
+	// Unanswered is the reason why Waits could not be queried; "" on success.
 	Unanswered string
-	// Psql connects to this server.
+	// Psql is a psql command that connects to this server.
 	Psql   string
 	Events []Event
 }
 
-// Certificate is one that this node shows.
+// Certificate describes one of the node's TLS certificates.
 type Certificate struct {
-	For  string // clients, or the cluster
+	For  string // "clients" or "cluster".
 	Ends time.Time
 }
 
@@ -41,8 +41,8 @@ type Certificate struct {
 type Node struct {
 	ID, Address string
 	Voter       bool
-	// Lag is how many entries of the log the node is behind the leader. Away: it does not answer; Heard is
-	// when it did so last, if that is known.
+	// Lag is the replication lag in Raft log entries. Away is true if the node is unreachable, and Heard is the
+	// time of its last response, if known.
 	Lag      int64
 	Away     bool
 	Heard    time.Time
@@ -51,32 +51,32 @@ type Node struct {
 	Started  time.Time
 }
 
-// Sequence is one that has been used.
+// Sequence describes a sequence that has been used.
 type Sequence struct {
 	Database, Name string
 	Last           string
-	Left           float64 // how many values are left
-	Used           float64 // 0 to 1: how much of the way to the limit is gone
+	Left           float64 // Number of values left.
+	Used           float64 // Fraction of the values that is used, from 0 to 1.
 	PerSecond      float64
-	LimitedBy      string    // MAXVALUE, MINVALUE, or a column
-	Ends           time.Time // when no value is left at the rate of about a day; zero: not in sight
-	Ending         bool      // the log warns of it
-	Cycle          bool      // it begins again at its limit, if that is its own
+	LimitedBy      string    // MAXVALUE, MINVALUE or a column.
+	Ends           time.Time // Predicted time of exhaustion at the last day's rate; zero if there is no prediction.
+	Ending         bool      // The sequence has passed a warning threshold.
+	Cycle          bool      // The sequence wraps around before it reaches any column's limit.
 }
 
-// Wait is a session that waits for another one.
+// Wait describes a session that is waiting for a lock, and the session that blocks it.
 type Wait struct {
 	PID         int32
-	Application string // "" if it has none
-	Elsewhere   bool   // it is a session of another node, of which no more is known
+	Application string // The session's application_name; may be empty.
+	Elsewhere   bool   // The session is on another node, so only its PID is known.
 	Query       string
-	For         string // what is locked
+	For         string // Name of the locked relation, or else the lock type.
 	Since       time.Duration
 
-	HolderPID         int32 // 0 if it is not known
+	HolderPID         int32 // 0 if unknown.
 	HolderElsewhere   bool
 	HolderApplication string
 	HolderState       string
 	HolderQuery       string
-	HolderSince       time.Duration // of its transaction
+	HolderSince       time.Duration // Age of the blocking transaction.
 }

@@ -10,28 +10,27 @@ import (
 	"time"
 )
 
-// ringMax is how many events a Ring keeps. A new one takes the place of the oldest.
+// ringMax is the number of events that a Ring keeps. A new event replaces the oldest.
 const ringMax = 50
 
-// Event is a line of the log that the page shows.
+// Event is a message from the server log that the page shows.
 type Event struct {
 	Time    time.Time
 	Level   slog.Level
 	Text    string
 	Details string
-	Times   int // how often it has come in a row; Time is that of the last one
+	Times   int // Number of consecutive repetitions; Time is the time of the last one.
 }
 
-// Ring keeps the last events that are worth a look: warnings, errors, and whatever a part of the
-// server logs whose logger was made by Tell. The audit log is left out: it has names that somebody
-// typed, and people type passwords there.
+// Ring keeps the most recent messages of the loggers returned by Tee. It omits audit messages, because they contain
+// user names as typed, and users sometimes type a password there.
 type Ring struct {
 	mu     sync.Mutex
 	events []Event
 }
 
-// Tell returns a logger that writes to where the other one does, and tells the Ring of all lines
-// from a level on. The level of the other logger does not matter for that.
+// Tee returns a logger that writes to logger's handler and also adds messages of level from or higher to the Ring,
+// regardless of logger's own level.
 func (r *Ring) Tell(logger *slog.Logger, from slog.Level) *slog.Logger {
 	inner := logger.Handler()
 	if t, ok := inner.(*tap); ok {
@@ -40,7 +39,7 @@ func (r *Ring) Tell(logger *slog.Logger, from slog.Level) *slog.Logger {
 	return slog.New(&tap{Handler: inner, ring: r, from: from})
 }
 
-// Events returns the events, the newest first.
+// Events returns the events, newest first.
 func (r *Ring) Events() []Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +64,7 @@ func (r *Ring) add(e Event) {
 	r.events = append(r.events, e)
 }
 
-// tap is a Handler that passes everything on, and some of it to a Ring.
+// tap is a slog.Handler that wraps another handler and copies some records to a Ring.
 type tap struct {
 	slog.Handler
 	ring  *Ring
@@ -96,14 +95,14 @@ func (t *tap) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &next
 }
 
-// WithGroup implements slog.Handler. The page shows no groups.
+// WithGroup implements slog.Handler. The page ignores groups.
 func (t *tap) WithGroup(name string) slog.Handler {
 	next := *t
 	next.Handler = t.Handler.WithGroup(name)
 	return &next
 }
 
-// detailMax is how much of a value the page shows.
+// detailMax is the maximum length of an attribute value on the page, in bytes.
 const detailMax = 300
 
 func (t *tap) details(r slog.Record) string {

@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// A sequence that the log warns of is in a bad way when so much of it is used, or when it ends so soon.
+// A sequence that has passed a warning threshold is shown as critical if it has used the fraction badUsed of its
+// values, or will be exhausted within badEnds.
 const (
 	badUsed = 0.95
 	badEnds = 7 * day
 )
 
-// The disk and the room for rows are worth a warning at these shares. The alerts for Prometheus have them,
-// too.
+// Warning thresholds for free disk space and table memory. The Prometheus alerts use the same values.
 const (
 	diskLeft = 0.1
-	diskMost = 5e9 // bytes that are enough, however large the disk is
+	diskMost = 5e9 // This many free bytes never cause a warning, however large the disk is.
 	rowsUsed = 0.8
 )
 
-// namedMax is how many sequences the summary names. More would fill the screen of a telephone.
+// namedMax is the maximum number of sequences that the summary names. More would fill a mobile screen.
 const namedMax = 3
 
-// certificateLeft is how long before its end a certificate is worth a warning.
+// certificateLeft is how long before its expiry a certificate causes a warning.
 const certificateLeft = 14 * day
 
-// problem is something that somebody should know, in a few words and some more.
+// problem is an entry of the summary, with a state, a headline and an optional detail.
 type problem struct{ state, says, more string }
 
 func severity(state string) int { return slices.Index([]string{good, warn, bad}, state) }
 
-// summarize says the worst that the page knows, and then the rest.
+// summarize uses the most severe problem as the headline and lists the others as details.
 func (v *view) summarize(d *Data) {
 	all := problems(d, v)
 	slices.SortStableFunc(all, func(a, b problem) int { return severity(b.state) - severity(a.state) })
-	v.State, v.Headline = good, "All is well"
+	v.State, v.Headline = good, "Healthy"
 	if len(all) > 0 {
 		v.State, v.Headline = all[0].state, all[0].says
 		if all[0].more != "" {
@@ -49,13 +49,13 @@ func (v *view) summarize(d *Data) {
 	switch {
 	case d.Leader == "":
 	case len(d.Nodes) > 1:
-		v.Details = append(v.Details, fmt.Sprintf("%s leads %d nodes.", d.Leader, len(d.Nodes)))
+		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.", d.Leader, len(d.Nodes)))
 	default:
-		v.Details = append(v.Details, "This server leads, and is alone.")
+		v.Details = append(v.Details, "This server is running as a single node.")
 	}
 }
 
-// sentence makes one of words from the log.
+// sentence capitalizes a log message and ends it with a period.
 func sentence(words string) string {
 	return strings.ToUpper(words[:1]) + strings.TrimSuffix(words[1:], ".") + "."
 }
@@ -63,7 +63,7 @@ func sentence(words string) string {
 func problems(d *Data, v *view) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
-		more := "It reads its data, or waits for other nodes."
+		more := "It is loading its data or waiting for other nodes."
 		if d.Trouble != "" {
 			more = sentence(d.Trouble)
 		}
@@ -71,16 +71,16 @@ func problems(d *Data, v *view) (all []problem) {
 		return all
 	}
 	if d.Stalled {
-		add(bad, "The disk is full", "The log waits for space. No value can be reserved until there is some.")
+		add(bad, "The disk is full", "The Raft log cannot be written. Sequences cannot reserve more values until space is freed.")
 	}
 	switch {
 	case d.Trouble != "":
-		add(bad, "The cluster gets nothing done", sentence(d.Trouble))
+		add(bad, "The cluster is unavailable", sentence(d.Trouble))
 		return all
 	case d.Leader == "":
-		more := "Sequences give no values until more than half of the voting nodes reach each other."
+		more := "Sequences return no values until a majority of the voters can reach each other."
 		if d.Silence < year*time.Second {
-			more = "This node has heard from one " + span(d.Silence) + " ago. " + more
+			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more
 		}
 		add(bad, "There is no leader", more)
 		return all
@@ -92,12 +92,12 @@ func problems(d *Data, v *view) (all []problem) {
 	}
 	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
 		if s.Ended {
-			add(bad, "The sequence "+s.Name+" has ended", strings.TrimSuffix("No value is left for "+s.Column, " for ")+".")
+			add(bad, "Sequence "+s.Name+" is exhausted", strings.TrimSuffix("No values are left for "+s.Column, " for ")+".")
 			continue
 		}
-		says := map[string]string{bad: " ends soon", warn: " runs low"}[s.State]
+		says := map[string]string{bad: " is nearly exhausted", warn: " is running low"}[s.State]
 		if says != "" {
-			add(s.State, "The sequence "+s.Name+says, strings.TrimSuffix("Values left: "+s.Left+", "+s.End, ", ")+".")
+			add(s.State, "Sequence "+s.Name+says, strings.TrimSuffix("Values left: "+s.Left+", "+s.End, ", ")+".")
 		}
 	}
 	low := 0
@@ -107,26 +107,26 @@ func problems(d *Data, v *view) (all []problem) {
 		}
 	}
 	if low > namedMax {
-		add(warn, "In all, "+count(float64(low))+" sequences run low or have ended", "seqd.stat_sequences() lists them.")
+		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
 	return append(all, shortages(d)...)
 }
 
-// shortages are what this node will lack.
+// shortages returns warnings about this node's disk space, table memory and certificates.
 func shortages(d *Data) (all []problem) {
 	if !d.Stalled && d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
-		all = append(all, problem{warn, "The disk is nearly full", size(float64(d.DiskFree)) + " are left."})
+		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
 	if d.TableLimit > 0 && float64(d.TableBytes) > rowsUsed*float64(d.TableLimit) {
-		all = append(all, problem{warn, "There is hardly room for rows", "Sequences go on without."})
+		all = append(all, problem{warn, "Table memory is nearly full", "At the limit, INSERT fails. Sequences are not affected."})
 	}
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)
 		switch {
 		case left <= 0:
-			all = append(all, problem{bad, "The certificate for " + c.For + " has ended", ""})
+			all = append(all, problem{bad, "The certificate for " + c.For + " has expired", ""})
 		case left < certificateLeft:
-			all = append(all, problem{warn, "The certificate for " + c.For + " ends in " + span(left), ""})
+			all = append(all, problem{warn, "The certificate for " + c.For + " expires in " + span(left), ""})
 		}
 	}
 	return all

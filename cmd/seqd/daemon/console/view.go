@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// view is the page in words. State is good, warn or bad wherever it stands: a colour, which never says
-// something that no word says.
+// page holds the formatted text for the page template. Each State field is good, warn or bad and selects a color.
+// Color is never the only indicator: the text says the same.
 type view struct {
 	Node, Version, Now string
 	State, Headline    string
@@ -21,10 +21,10 @@ type view struct {
 	Unanswered         string
 	Sequences          []sequenceView
 	Waits              []waitView
-	WaitsElsewhere     string // who knows the waiters, if this node does not
+	WaitsElsewhere     string // The leader's ID if this node is a follower. Only the leader knows all lock waits.
 	Events             []eventView
 	Psql               string
-	Defined            string // how many sequences there are, "" if none
+	Defined            string // Total number of sequences; "" if there are none.
 }
 
 type figure struct{ Name, Value, Unit string }
@@ -33,8 +33,8 @@ type nodeView struct{ ID, Address, Role, State, Says, About string }
 
 type sequenceView struct {
 	Name, Database, Last, Left, End, Rate, State string
-	Column                                       string // whose type is the limit, if that matters
-	Used                                         string // percent, for the bar
+	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
+	Used                                         string // Percentage used, for the bar.
 	Ended                                        bool
 }
 
@@ -54,11 +54,11 @@ const (
 	bad  = "bad"
 )
 
-// SequencesMax is how many sequences the page shows because they end first, and how many because they are
+// SequencesMax is the number of sequences that the page shows for being closest to exhaustion, and again for being
 // the busiest.
 const SequencesMax = 8
 
-// queryMax is how much of a query the page shows.
+// queryMax is the maximum length of a query on the page, in bytes.
 const queryMax = 200
 
 func newView(d *Data, r rates) *view {
@@ -87,7 +87,7 @@ func newView(d *Data, r rates) *view {
 		{"Sessions", count(float64(d.Sessions)), "connected"},
 	}
 	if d.TableBytes > 0 && d.TableLimit > 0 {
-		v.Figures = append(v.Figures, figure{"Rows of tables", size(float64(d.TableBytes)),
+		v.Figures = append(v.Figures, figure{"Table memory", size(float64(d.TableBytes)),
 			"of " + size(float64(d.TableLimit))})
 	}
 	if d.Defined > 0 {
@@ -97,32 +97,32 @@ func newView(d *Data, r rates) *view {
 	return v
 }
 
-// behindMax is how many entries a node may be behind before the page points at it: a busy leader
-// writes as many in a moment.
+// behindMax is the replication lag, in entries, above which the page warns. A busy leader briefly causes smaller
+// lags.
 const behindMax = 1000
 
 func viewNode(d *Data, n Node) nodeView {
-	v := nodeView{ID: n.ID, Address: n.Address, Role: "follows", State: good, Says: "up to date"}
+	v := nodeView{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
 	switch {
 	case n.ID == d.Leader:
-		v.Role, v.Says = "leads", ""
+		v.Role, v.Says = "leader", ""
 	case !n.Voter:
-		v.Role = "reads along"
+		v.Role = "non-voter"
 	case d.Leader == "":
 		v.Role = ""
 	}
 	switch {
 	case n.Away:
-		v.State, v.Says = bad, "does not answer"
+		v.State, v.Says = bad, "is unreachable"
 		if !n.Heard.IsZero() {
-			v.Says = "has not answered for " + span(d.Now.Sub(n.Heard))
+			v.Says = "has been unreachable for " + span(d.Now.Sub(n.Heard))
 		}
 	case n.DiskFull:
 		v.State, v.Says = bad, "has a full disk"
 	case n.Lag > behindMax:
 		v.State, v.Says = warn, "is "+count(float64(n.Lag))+" entries behind"
 	case d.Leader == "":
-		v.State, v.Says = warn, "waits for a leader"
+		v.State, v.Says = warn, "is waiting for a leader"
 	}
 	var about []string
 	if n.Release != "" {
@@ -135,7 +135,7 @@ func viewNode(d *Data, n Node) nodeView {
 	return v
 }
 
-// worthALook returns the most urgent sequences and the busiest ones, in the order of their urgency.
+// selectSequences returns the most urgent and the busiest sequences, most urgent first.
 func worthALook(all []Sequence, now time.Time) []Sequence {
 	order := make([]*Sequence, len(all))
 	for i := range all {
@@ -159,7 +159,7 @@ func worthALook(all []Sequence, now time.Time) []Sequence {
 	return list
 }
 
-// state returns how a sequence is: good, warn or bad.
+// state returns good, warn or bad for the sequence.
 func (s *Sequence) state(now time.Time) string {
 	switch seconds, _ := s.lasts(now); {
 	case s.ended(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
@@ -170,7 +170,7 @@ func (s *Sequence) state(now time.Time) string {
 	return good
 }
 
-// concern is the greater the worse a sequence is, and the least for one that never ends.
+// concern ranks a sequence by urgency. A sequence that cycles ranks lowest.
 func (s *Sequence) concern(now time.Time) int {
 	if s.Cycle {
 		return -1
@@ -178,11 +178,12 @@ func (s *Sequence) concern(now time.Time) int {
 	return severity(s.state(now))
 }
 
-// ended tells whether a sequence has no value left, and will have none.
+// exhausted reports whether the sequence has no values left and does not cycle.
 func (s *Sequence) ended() bool { return !s.Cycle && s.Left < 1 }
 
-// lasts returns for how many seconds there are values, and at which rate: that of now, which the page shows
-// beside it, or that of about a day if nobody draws now. It is infinite if no end is in sight.
+// lasts returns the number of seconds until exhaustion, or +Inf if there is no prediction, and a phrase that names
+// the rate used. It uses the current rate, which the page also shows, or the last day's rate if the sequence is
+// idle.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.ended():
@@ -192,7 +193,7 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	case s.PerSecond > 0:
 		return s.Left / s.PerSecond, " at this rate"
 	}
-	return s.Ends.Sub(now).Seconds(), " at the rate of the last day"
+	return s.Ends.Sub(now).Seconds(), " at the last day's rate"
 }
 
 func viewSequence(s Sequence, now time.Time) sequenceView {
@@ -204,9 +205,9 @@ func viewSequence(s Sequence, now time.Time) sequenceView {
 	}
 	switch {
 	case s.Cycle:
-		v.End = "then it begins again"
+		v.End = "then wraps around"
 	case s.ended():
-		v.Ended, v.Left, v.End = true, "none", "it has ended"
+		v.Ended, v.Left, v.End = true, "none", "exhausted"
 	}
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {
 		v.Column = visible(s.LimitedBy)
@@ -214,10 +215,10 @@ func viewSequence(s Sequence, now time.Time) sequenceView {
 	return v
 }
 
-// who names a session.
+// who returns the display name of a session.
 func who(application string, elsewhere bool) string {
 	if elsewhere {
-		return "A session of another node"
+		return "A session on another node"
 	}
 	return cmp.Or(visible(application), "A session")
 }
@@ -230,7 +231,7 @@ func viewWait(w Wait) waitView {
 		HolderElsewhere: w.HolderElsewhere, HolderQuery: shorten(w.HolderQuery, queryMax),
 	}
 	if w.HolderState != "" {
-		v.HolderState = w.HolderState + ", its transaction is " + span(w.HolderSince) + " old"
+		v.HolderState = w.HolderState + ", transaction open for " + span(w.HolderSince)
 	}
 	return v
 }

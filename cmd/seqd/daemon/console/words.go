@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// count writes a number as people say it: 999, 12,345, 3.1 million.
+// count formats a number for reading: 999, 12,345 or 3.1 million.
 func count(n float64) string {
 	for _, unit := range []struct {
 		size float64
@@ -23,7 +23,7 @@ func count(n float64) string {
 	return grouped(strconv.FormatFloat(math.Floor(n), 'f', 0, 64))
 }
 
-// grouped puts commas into a whole number.
+// grouped inserts thousands separators into an integer.
 func grouped(n string) string {
 	sign, n := n[:len(n)-len(strings.TrimPrefix(n, "-"))], strings.TrimPrefix(n, "-")
 	for i := len(n) - 3; i > 0; i -= 3 {
@@ -32,7 +32,7 @@ func grouped(n string) string {
 	return sign + n
 }
 
-// digits writes a number in two or three digits that count.
+// digits formats n with one decimal place if it is below 10, and otherwise with none.
 func digits(n float64) string {
 	if n < 9.95 {
 		return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0")
@@ -40,7 +40,7 @@ func digits(n float64) string {
 	return strconv.FormatFloat(n, 'f', 0, 64)
 }
 
-// rate writes how often something happens in a second.
+// rate formats a rate of events.
 func rate(perSecond float64) string {
 	switch {
 	case perSecond <= 0:
@@ -53,7 +53,7 @@ func rate(perSecond float64) string {
 	return count(math.Round(perSecond))
 }
 
-// size writes a number of bytes.
+// size formats a number of bytes.
 func size(n float64) string {
 	for _, unit := range []struct {
 		size float64
@@ -68,13 +68,13 @@ func size(n float64) string {
 
 const (
 	day  = 24 * time.Hour
-	year = 365.25 * 24 * 3600 // seconds
+	year = 365.25 * 24 * 3600 // In seconds.
 )
 
-// span writes how long something takes, in one unit: 12 s, 5 min, 3 days, 41 years.
+// span formats a duration in a single unit: 12 s, 5 min, 3 days or 41 years.
 func span(d time.Duration) string { return long(d.Seconds()) }
 
-// long is span for times that a Duration can't hold.
+// long is like span, but takes seconds, so it can format times that overflow a Duration.
 func long(seconds float64) string {
 	switch {
 	case seconds < 1:
@@ -93,8 +93,8 @@ func long(seconds float64) string {
 	return "over 1,000 years"
 }
 
-// visible writes a name so that people see each character of it: those that have no look, or that turn
-// others round, by their numbers, and spaces at an end between quotes.
+// visible makes every character of a name visible. It escapes unprintable characters, including bidirectional
+// controls, and quotes a name with leading or trailing spaces.
 func visible(name string) string {
 	var b strings.Builder
 	for _, r := range name {
@@ -110,7 +110,7 @@ func visible(name string) string {
 	return `"` + b.String() + `"`
 }
 
-// shorten cuts a text to at most so many bytes, and never within a letter.
+// shorten collapses white space in s and truncates it to at most limit bytes, without splitting a character.
 func shorten(s string, most int) string {
 	s = visible(strings.Join(strings.Fields(s), " "))
 	if len(s) <= most {

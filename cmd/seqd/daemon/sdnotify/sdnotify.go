@@ -1,5 +1,5 @@
-// Package sdnotify tells systemd, or whatever has started the process in its manner, how it is
-// doing: the protocol of sd_notify(3).
+// Package sdnotify implements the sd_notify(3) protocol, by which a service reports its state to systemd or a
+// compatible service manager.
 package sdnotify
 
 import (
@@ -9,22 +9,23 @@ import (
 	"strings"
 )
 
-// What a service says.
+// State changes that a service can report.
 const (
 	Ready    = "READY=1"
 	Stopping = "STOPPING=1"
 )
 
-// Status is a line for people, which systemctl status shows.
+// Status returns the assignment that sets the text shown by systemctl status.
 func Status(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", " ") }
 
-// Send sends the assignments in one message. If nobody has asked to be told, it does nothing.
+// Send sends the assignments in one message. It does nothing if NOTIFY_SOCKET is not set.
 func Send(assignments ...string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}) // @ is an abstract name there, too
+	// Package net also treats a leading @ as an abstract socket name.
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		return err
 	}
