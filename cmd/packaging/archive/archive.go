@@ -1,5 +1,5 @@
-// Package archive writes what seqd is handed out in: tar.gz, .deb, .rpm and an OCI image. Equal
-// content gives equal bytes.
+// Package archive writes the formats in which seqd is distributed: tar.gz, .deb, .rpm and OCI images. The same
+// input always produces the same bytes.
 package archive
 
 import (
@@ -13,16 +13,16 @@ import (
 	"time"
 )
 
-// File is a file, or a folder, in an archive.
+// File is a file or directory in an archive.
 type File struct {
-	Path   string // without a slash before it
+	Path   string // Relative path, without a leading slash.
 	Mode   fs.FileMode
 	Body   []byte
-	Owner  int  // its user and group, by number
-	Config bool // an upgrade keeps what the user has made of it
+	Owner  int  // Numeric user and group ID.
+	Config bool // A configuration file, whose local changes survive an upgrade.
 }
 
-// withFolders returns the files and all folders that they are in, in order.
+// withDirs returns files plus all their parent directories, sorted by path.
 func withFolders(files []File) []File {
 	known := map[string]bool{}
 	for _, f := range files {
@@ -39,7 +39,7 @@ func withFolders(files []File) []File {
 	return all
 }
 
-// writeTar writes the files, with a prefix before each path, as if made at one moment.
+// writeTar writes files as a tar archive. It adds prefix to each path and sets all modification times to when.
 func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 	t := tar.NewWriter(w)
 	for _, f := range withFolders(files) {
@@ -64,12 +64,12 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 	return t.Close()
 }
 
-// TarGz writes the files below a folder of that name.
+// TarGz writes a gzipped tar archive that contains files under the directory dir.
 func TarGz(w io.Writer, folder string, files []File, when time.Time) error {
 	return compressed(w, func(z io.Writer) error { return writeTar(z, folder+"/", files, when) })
 }
 
-// compressed writes what content writes, as gzip.
+// compressed calls content with a writer that compresses to w with gzip.
 func compressed(w io.Writer, content func(io.Writer) error) error {
 	z := gzip.NewWriter(w)
 	if err := content(z); err != nil {

@@ -9,25 +9,26 @@ import (
 	"time"
 )
 
-// Package is what a system's package manager installs.
+// Package describes a .deb or .rpm package.
 type Package struct {
 	Name, Version        string
-	Architecture         string // as Go calls it
+	Architecture         string // A GOARCH value.
 	Summary, Description string
 	Maintainer, License  string
-	Section              string // of Debian's archive
+	Section              string // Section of the Debian archive.
 	Depends, Recommends  []string
 	Files                []File
 	When                 time.Time
-	// Scripts are run at an installation and a removal, by the names that Debian or RPM has for them.
+	// Scripts holds the installation and removal scripts, keyed by their Debian or RPM names.
 	Scripts map[string]string
 }
 
-// managed is how package managers write a version: what comes before a release is less than it.
+// packageVersion returns the version with "~" in place of "-", so that package managers sort a prerelease before
+// the release.
 func (p *Package) managed() string { return strings.Replace(p.Version, "-", "~", 1) }
 
-// Deb writes a package as deb(5) has it. It is written here, and not by a packaging tool, so that
-// every run of the tests can install one: to build such a tool takes longer than all of them may.
+// Deb writes a package in the format of deb(5). It uses no packaging tool so that every test run can install a
+// package: building such a tool would exceed the tests' time budget.
 func Deb(w io.Writer, p *Package) error {
 	var control, data bytes.Buffer
 	if err := compressed(&data, func(z io.Writer) error { return writeTar(z, "./", p.Files, p.When) }); err != nil {
@@ -55,7 +56,7 @@ func Deb(w io.Writer, p *Package) error {
 	return nil
 }
 
-// control returns what dpkg wants to know of a package.
+// control returns the files of the package's control archive.
 func (p *Package) control() []File {
 	var sums, kept strings.Builder
 	size := 0

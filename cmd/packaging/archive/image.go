@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Image is a container image of one layer.
+// Image is a container image with a single layer.
 type Image struct {
 	Name, Tag    string
 	Architecture string
@@ -18,7 +18,7 @@ type Image struct {
 	Run          Run
 }
 
-// Run is how a container of an image is run: "config" in the specification of OCI images.
+// Run holds the container's runtime settings, the "config" object of the OCI image specification.
 type Run struct {
 	User         string              `json:"User"`
 	ExposedPorts map[string]struct{} `json:"ExposedPorts"`
@@ -28,11 +28,11 @@ type Run struct {
 	WorkingDir   string              `json:"WorkingDir"`
 	Labels       map[string]string   `json:"Labels"`
 	StopSignal   string              `json:"StopSignal"`
-	// Healthcheck is Docker's addition. Others leave it alone.
+	// Healthcheck is a Docker extension, which other runtimes ignore.
 	Healthcheck Healthcheck `json:"Healthcheck"`
 }
 
-// Healthcheck is a command that ends with 0 if all is well, and its times.
+// Healthcheck is a command that exits with 0 if the container is healthy, and its schedule.
 type Healthcheck struct {
 	Test        []string
 	Interval    time.Duration
@@ -40,7 +40,7 @@ type Healthcheck struct {
 	StartPeriod time.Duration
 }
 
-// descriptor names a blob.
+// descriptor is an OCI content descriptor, which refers to a blob.
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
 	Digest      string            `json:"digest"`
@@ -49,7 +49,7 @@ type descriptor struct {
 	Platform    map[string]string `json:"platform,omitempty"`
 }
 
-// blobs are the content of an image, each file named by its hash.
+// blobs holds the content of an image. Each file is named after its hash.
 type blobs []File
 
 func (b *blobs) add(kind string, content []byte) descriptor {
@@ -58,7 +58,7 @@ func (b *blobs) add(kind string, content []byte) descriptor {
 	return descriptor{MediaType: "application/vnd.oci.image." + kind, Digest: "sha256:" + hash, Size: len(content)}
 }
 
-// SHA256 returns the hash of a content, in hexadecimal digits.
+// SHA256 returns the SHA-256 hash of content in hexadecimal.
 func SHA256(content []byte) string {
 	hash := sha256.Sum256(content)
 	return hex.EncodeToString(hash[:])
@@ -67,13 +67,13 @@ func SHA256(content []byte) string {
 func asJSON(x any) []byte {
 	text, err := json.Marshal(x)
 	if err != nil {
-		panic(err) // only texts, numbers and maps of them are written here
+		panic(err) // The values here are plain data, which always marshals.
 	}
 	return text
 }
 
-// WriteImage writes an image as an archive of the OCI image layout. It also has the list by which
-// older Dockers load it.
+// WriteImage writes an image as a tar archive in the OCI image layout. It includes a manifest.json, which older
+// versions of Docker need.
 func WriteImage(w io.Writer, image *Image) error {
 	var layer, plain bytes.Buffer
 	if err := writeTar(&plain, "", image.Files, image.When); err != nil {

@@ -6,12 +6,12 @@ import (
 	"github.com/google/rpmpack"
 )
 
-// RPMArchitecture returns RPM's name for an architecture of Go.
+// RPMArchitecture returns RPM's name for a GOARCH value.
 func RPMArchitecture(name string) string {
 	return map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[name]
 }
 
-// RPM writes a package for RPM.
+// RPM writes a package in the RPM format.
 func RPM(w io.Writer, p *Package) error {
 	recommends := rpmpack.Relations{}
 	for _, name := range p.Recommends {

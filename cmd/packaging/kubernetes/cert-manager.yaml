@@ -1,5 +1,5 @@
-# The two secrets of seqd.yaml, if cert-manager is to make them. Clients and nodes have authorities of
-# their own: who has a certificate from that of the nodes commands the cluster.
+# Creates the two TLS secrets for seqd.yaml with cert-manager. The client port and the cluster port use
+# separate CAs, because any certificate from the cluster's CA gives full control of the cluster.
 
 apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -27,8 +27,8 @@ metadata:
 spec:
   ca: {secretName: seqd-nodes-authority}
 ---
-# Nodes read it when they start. It is good for five years and renewed after three, so that two years
-# are left for a restart.
+# Nodes load the cluster certificate only at startup. It is valid for five years and renewed after three,
+# which leaves two years to restart the nodes.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -62,14 +62,14 @@ metadata:
 spec:
   ca: {secretName: seqd-clients-authority}
 ---
-# A running server reads it again when it is renewed.
+# A running server reloads this certificate automatically when it is renewed.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: seqd-server
 spec:
   secretName: seqd-server
-  dnsNames: [seqd, seqd.default.svc, localhost]  # default is the namespace
+  dnsNames: [seqd, seqd.default.svc, localhost]  # Replace "default" with your namespace.
   ipAddresses: [127.0.0.1, "::1"]
   usages: [digital signature, server auth]
   privateKey: {algorithm: ECDSA, size: 256}

@@ -1,5 +1,5 @@
-# Three nodes of seqd. docs/installing.md tells how to make the two secrets, and what to do when
-# nodes come, go, or lose their volumes.
+# A three-node seqd cluster. docs/installing.md explains how to create the two TLS secrets, add and
+# remove nodes, and replace a lost volume.
 
 apiVersion: v1
 kind: ConfigMap
@@ -7,15 +7,15 @@ metadata:
   name: seqd
   labels: {app.kubernetes.io/name: seqd}
 data:
-  # Who may log in. Connections from within the pod, such as those of kubectl port-forward, need no
-  # password; all others need one, and TLS.
+  # Authentication rules. Connections from inside the pod, which include kubectl port-forward, need no
+  # password. All other connections need a password and TLS.
   pg_hba.conf: |
     local    all  all                trust
     host     all  all  127.0.0.1/32  trust
     host     all  all  ::1/128       trust
     hostssl  all  all  all           scram-sha-256
 ---
-# For clients: any node that is ready.
+# The service for clients. It routes to any node that is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,8 +26,8 @@ spec:
   ports:
   - {name: postgresql, port: 5433, targetPort: postgresql}
 ---
-# For the nodes: it gives each of them a name, such as seqd-0.seqd-nodes. They have to find each
-# other before they are ready.
+# The headless service gives each node a DNS name, such as seqd-0.seqd-nodes. It includes pods that are
+# not ready, because the nodes must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -40,7 +40,7 @@ spec:
   ports:
   - {name: cluster, port: 5533, targetPort: cluster}
 ---
-# A cluster works while more than half of its nodes do, so only one may be taken away at a time.
+# The cluster needs a majority of its nodes, so only one pod may be evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -59,7 +59,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: seqd-nodes
-  podManagementPolicy: Parallel  # no node is ready before most of them run
+  podManagementPolicy: Parallel  # No node becomes ready until a majority is running.
   selector:
     matchLabels: {app.kubernetes.io/name: seqd}
   template:
@@ -68,7 +68,7 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9433"}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false  # SEQD_… variables are settings
+      enableServiceLinks: false  # seqd would read the injected SEQD_* variables as settings.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -87,7 +87,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: seqd}
       containers:
       - name: seqd
-        image: registry.example.org/seqd  # where your machines find it
+        image: registry.example.org/seqd  # Replace with the image in your registry.
         args: [serve]
         env:
         - name: POD_NAME
@@ -105,14 +105,14 @@ spec:
         - {name: SEQD_CLUSTER_CERT, value: /etc/seqd/nodes/tls.crt}
         - {name: SEQD_CLUSTER_KEY, value: /etc/seqd/nodes/tls.key}
         - {name: SEQD_CLUSTER_CA, value: /etc/seqd/nodes/ca.crt}
-        # New nodes find each other, or a cluster that is there. Members need neither line.
+        # New nodes use these two settings to form or join a cluster. Existing members ignore them.
         - {name: SEQD_JOIN, value: "seqd-0.seqd-nodes:5533,seqd-1.seqd-nodes:5533,seqd-2.seqd-nodes:5533"}
         - {name: SEQD_BOOTSTRAP_EXPECT, value: "3"}
         ports:
         - {name: postgresql, containerPort: 5433}
         - {name: cluster, containerPort: 5533}
         - {name: admin, containerPort: 9433}
-        startupProbe:  # it answers before it has read its log
+        startupProbe:  # /healthz responds even while the Raft log is still loading.
           httpGet: {path: /healthz, port: admin}
           periodSeconds: 1
           failureThreshold: 60

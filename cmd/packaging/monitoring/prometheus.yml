@@ -1,8 +1,8 @@
-# The part of Prometheus' configuration that is for seqd. Each node runs with --admin-listen, which needs
-# --admin-remote if Prometheus runs elsewhere.
+# Prometheus configuration for seqd. Start each node with --admin-listen, and add --admin-remote if
+# Prometheus runs on another machine.
 rule_files: [seqd.rules.yml]
 scrape_configs:
-  - job_name: seqd # one for each cluster
+  - job_name: seqd # Use one job per cluster.
     scrape_interval: 15s
     static_configs:
       - targets: ["db1.example.org:9433", "db2.example.org:9433", "db3.example.org:9433"]

@@ -1,8 +1,9 @@
-# promtool test rules seqd.rules.test.yml: each alert for its reason, and none for a cluster that is well.
+# Checks that each alert fires for its cause and that none fires for a healthy cluster.
+# Run with: promtool test rules seqd.rules.test.yml
 rule_files: [seqd.rules.yml]
 evaluation_interval: 15s
 tests:
-  - name: all is well
+  - name: healthy cluster
     interval: 15s
     input_series:
       - {series: 'up{job="seqd", instance="a"}', values: '1x80'}
@@ -38,7 +39,7 @@ tests:
       - {eval_time: 15m, alertname: SeqdCertificateEndsSoon}
       - {eval_time: 15m, alertname: SeqdManyErrors}
 
-  - name: a follower is away, and told of once
+  - name: a follower is down and causes only one alert
     interval: 15s
     input_series:
       - {series: 'up{job="seqd", instance="a"}', values: '1x80'}
@@ -52,12 +53,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, node: b}
             exp_annotations:
-              summary: 'seqd: b does not answer its leader'
-              description: The cluster works while more than half of its nodes do.
-              runbook: docs/operations.md#a-node-is-away
+              summary: 'seqd: b is unreachable from the leader'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/operations.md#node-down
       - {eval_time: 10m, alertname: SeqdNodeBehind}
 
-  - name: a sequence ends soon
+  - name: a sequence is nearly exhausted
     interval: 15s
     input_series:
       - {series: 'seqd_sequence_ending{job="seqd", instance="a", database="shop", schema="public", sequence="orders_id_seq"}', values: '0x8 1x72'}
@@ -70,19 +71,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, database: shop, schema: public, sequence: orders_id_seq}
             exp_annotations:
-              summary: 'seqd: the sequence public.orders_id_seq in shop ends soon'
-              description: When it has no values left, nextval fails, and so does every INSERT that needs it.
-              runbook: docs/operations.md#a-sequence-ends-soon
+              summary: 'seqd: sequence public.orders_id_seq in shop is nearly exhausted'
+              description: When the sequence is exhausted, nextval and every INSERT that uses it will fail.
+              runbook: docs/operations.md#sequence-exhaustion
       - eval_time: 10m
         alertname: SeqdSequenceEnded
         exp_alerts:
           - exp_labels: {severity: critical, job: seqd, instance: a, database: shop, schema: public, sequence: lines_id_seq}
             exp_annotations:
-              summary: 'seqd: the sequence public.lines_id_seq in shop has no values left'
-              description: Every INSERT that needs it fails.
-              runbook: docs/operations.md#a-sequence-ends-soon
+              summary: 'seqd: sequence public.lines_id_seq in shop is exhausted'
+              description: Every INSERT that uses the sequence fails.
+              runbook: docs/operations.md#sequence-exhaustion
 
-  - name: a server that is alone is away
+  - name: a single node is down
     interval: 15s
     input_series:
       - {series: 'up{job="seqd", instance="a"}', values: '1x8 0x72'}
@@ -93,11 +94,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: 'seqd: a does not answer'
-              description: The cluster works while more than half of its nodes do.
-              runbook: docs/operations.md#a-node-is-away
+              summary: 'seqd: a is down'
+              description: The cluster stays available as long as a majority of its voters is up.
+              runbook: docs/operations.md#node-down
 
-  - name: everything else that can be wrong
+  - name: all other alerts
     interval: 15s
     input_series:
       - {series: 'seqd_raft_leader{job="seqd", instance="a"}', values: '0x80'}
@@ -122,56 +123,56 @@ tests:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
               summary: seqd has no leader
-              description: Sequences give no new values, and nothing can be changed.
-              runbook: docs/operations.md#there-is-no-leader
+              description: Sequences return no new values, and all writes fail.
+              runbook: docs/operations.md#no-leader
       - eval_time: 15m
         alertname: SeqdNodeBehind
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, node: b}
             exp_annotations:
               summary: 'seqd: b is 20k entries behind'
-              description: It counts for no majority while it catches up, or it is too slow.
-              runbook: docs/operations.md#a-node-is-behind
+              description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
+              runbook: docs/operations.md#replication-lag
       - eval_time: 15m
         alertname: SeqdLogStalled
         exp_alerts:
           - exp_labels: {severity: critical, job: seqd, instance: a}
             exp_annotations:
-              summary: a can't write its log
+              summary: a cannot write to its Raft log
               description: The disk is full.
-              runbook: docs/operations.md#the-log-cant-be-written
+              runbook: docs/operations.md#raft-log-write-failure
       - eval_time: 15m
         alertname: SeqdDiskNearlyFull
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: a has 1GiB of disk left
-              runbook: docs/operations.md#the-disk-is-nearly-full
+              summary: a has 1GiB of free disk space
+              runbook: docs/operations.md#low-disk-space
       - eval_time: 15m
         alertname: SeqdMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: a takes 1GiB of memory, nearly all there is
-              runbook: docs/operations.md#memory-is-nearly-used-up
+              summary: a uses 1GiB of memory, over 90% of the limit
+              runbook: docs/operations.md#high-memory-usage
       - eval_time: 15m
         alertname: SeqdTableMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: 'a: the rows of tables take 60MiB, and there is soon no room for more'
-              runbook: docs/operations.md#there-is-hardly-room-for-rows
+              summary: 'a: table rows use 60MiB, over 80% of --table-memory'
+              runbook: docs/operations.md#table-memory-nearly-full
       - eval_time: 15m
         alertname: SeqdCertificateEndsSoon
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, for: clients}
             exp_annotations:
-              summary: 'a: the certificate for clients ends in 1d 0h 0m 0s'
-              runbook: docs/operations.md#a-certificate-ends-soon
+              summary: 'a: the certificate for clients expires in 1d 0h 0m 0s'
+              runbook: docs/operations.md#certificate-expiry
       - eval_time: 15m
         alertname: SeqdManyErrors
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
-              summary: a tells clients 10 errors a second
-              runbook: docs/operations.md#many-errors
+              summary: a is returning 10 errors per second to clients
+              runbook: docs/operations.md#high-error-rate

@@ -1,10 +1,10 @@
-# Alerts for seqd, for Prometheus: name this file under rule_files. They expect one job for each cluster, as
-# in prometheus.yml beside it. "runbook" is the place in seqd's documentation that says what to do.
+# Prometheus alerting rules for seqd. Add this file to rule_files. The rules expect one scrape job per
+# cluster, as in prometheus.yml. Each "runbook" annotation names the section of the manual to follow.
 groups:
   - name: seqd
     rules:
       - alert: SeqdNoLeader
-        # When all nodes are down, none is left to say that it does not lead.
+        # The second condition covers the case that all nodes are down and report no metrics.
         expr: |
           max by (job) (seqd_raft_leader) == 0
           or max by (job) (up) == 0 and on (job) last_over_time(seqd_info[1d])
@@ -12,8 +12,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader"
-          description: Sequences give no new values, and nothing can be changed.
-          runbook: docs/operations.md#there-is-no-leader
+          description: Sequences return no new values, and all writes fail.
+          runbook: docs/operations.md#no-leader
 
       - alert: SeqdNodeAway
         expr: |
@@ -22,9 +22,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }} does not answer its leader{{ else }}{{ $labels.instance }} does not answer{{ end }}"
-          description: The cluster works while more than half of its nodes do.
-          runbook: docs/operations.md#a-node-is-away
+          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
+          description: The cluster stays available as long as a majority of its voters is up.
+          runbook: docs/operations.md#node-down
 
       - alert: SeqdNodeBehind
         expr: seqd_follower_behind_entries > 10000 and on (job, instance, node) seqd_follower_answers == 1
@@ -32,67 +32,67 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.node }} is {{ $value | humanize }} entries behind"
-          description: It counts for no majority while it catches up, or it is too slow.
-          runbook: docs/operations.md#a-node-is-behind
+          description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
+          runbook: docs/operations.md#replication-lag
 
       - alert: SeqdLogStalled
         expr: seqd_log_stalled == 1
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't write its log"
+          summary: "{{ $labels.instance }} cannot write to its Raft log"
           description: The disk is full.
-          runbook: docs/operations.md#the-log-cant-be-written
+          runbook: docs/operations.md#raft-log-write-failure
 
       - alert: SeqdSequenceEnded
         expr: seqd_sequence_ending == 1 and seqd_sequence_values_left == 0
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: the sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} has no values left"
-          description: Every INSERT that needs it fails.
-          runbook: docs/operations.md#a-sequence-ends-soon
+          summary: "{{ $labels.job }}: sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} is exhausted"
+          description: Every INSERT that uses the sequence fails.
+          runbook: docs/operations.md#sequence-exhaustion
 
       - alert: SeqdSequenceEndsSoon
         expr: seqd_sequence_ending == 1 unless seqd_sequence_values_left == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: the sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} ends soon"
-          description: When it has no values left, nextval fails, and so does every INSERT that needs it.
-          runbook: docs/operations.md#a-sequence-ends-soon
+          summary: "{{ $labels.job }}: sequence {{ $labels.schema }}.{{ $labels.sequence }} in {{ $labels.database }} is nearly exhausted"
+          description: When the sequence is exhausted, nextval and every INSERT that uses it will fail.
+          runbook: docs/operations.md#sequence-exhaustion
 
       - alert: SeqdDiskNearlyFull
         expr: seqd_disk_free_bytes < 0.1 * seqd_disk_size_bytes and seqd_disk_free_bytes < 5e9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
-          runbook: docs/operations.md#the-disk-is-nearly-full
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
+          runbook: docs/operations.md#low-disk-space
 
       - alert: SeqdMemoryNearLimit
         expr: process_resident_memory_bytes > 0.9 * seqd_memory_limit_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} takes {{ $value | humanize1024 }}B of memory, nearly all there is"
-          runbook: docs/operations.md#memory-is-nearly-used-up
+          summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory, over 90% of the limit"
+          runbook: docs/operations.md#high-memory-usage
 
       - alert: SeqdTableMemoryNearLimit
         expr: seqd_table_memory_bytes > 0.8 * seqd_table_memory_limit_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the rows of tables take {{ $value | humanize1024 }}B, and there is soon no room for more"
-          runbook: docs/operations.md#there-is-hardly-room-for-rows
+          summary: "{{ $labels.instance }}: table rows use {{ $value | humanize1024 }}B, over 80% of --table-memory"
+          runbook: docs/operations.md#table-memory-nearly-full
 
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the certificate for {{ $labels.for }} ends in {{ $value | humanizeDuration }}"
-          runbook: docs/operations.md#a-certificate-ends-soon
+          summary: "{{ $labels.instance }}: the certificate for {{ $labels.for }} expires in {{ $value | humanizeDuration }}"
+          runbook: docs/operations.md#certificate-expiry
 
       - alert: SeqdManyErrors
         expr: |
@@ -102,5 +102,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} tells clients {{ $value | humanize }} errors a second"
-          runbook: docs/operations.md#many-errors
+          summary: "{{ $labels.instance }} is returning {{ $value | humanize }} errors per second to clients"
+          runbook: docs/operations.md#high-error-rate

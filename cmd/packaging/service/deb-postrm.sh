@@ -9,9 +9,9 @@ if [ "$1" = purge ]; then
     deb-systemd-helper purge seqd.service >/dev/null || true
     deb-systemd-helper unmask seqd.service >/dev/null || true
   fi
-  # Positions of sequences that are lost come again as values that are given twice. So the data
-  # stays, and with it its user, until somebody says otherwise.
+  # Losing the sequence positions would cause duplicate values, so even a purge keeps the data
+  # directory and the user who owns it.
   if ! rmdir /var/lib/seqd 2>/dev/null && [ -d /var/lib/seqd ]; then
-    echo "The data in /var/lib/seqd stays. To delete it, too: rm -r /var/lib/seqd; userdel seqd" >&2
+    echo "The data in /var/lib/seqd was kept. To delete it, run: rm -r /var/lib/seqd; userdel seqd" >&2
   fi
 fi
