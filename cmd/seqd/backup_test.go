@@ -12,7 +12,8 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// TestCommandToCopy: what `seqd restore` says to type names the folder that it has made.
+// TestCommandToCopy checks that the start command printed by seqd restore quotes the data directory correctly for a
+// shell.
 func TestCommandToCopy(t *testing.T) {
 	t.Chdir(t.TempDir())
 	skipped := skip.Plan{}.Apply(engine.NewStore(), 1)

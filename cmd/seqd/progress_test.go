@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A log is told now and then, not of every step.
+// TestCounterInALog checks that, without a terminal, progress is printed periodically and not for every step.
 func TestCounterInALog(t *testing.T) {
 	var out bytes.Buffer
 	c := newCounter(&out)

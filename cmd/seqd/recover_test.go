@@ -9,7 +9,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// TestRecoverRequiresMembersDown has members that accept a connection but do not complete the handshake.
+// TestRecoverRequiresMembersDown checks that a member counts as up if it accepts a connection, even without
+// completing the handshake.
 func TestRecoverRequiresMembersDown(t *testing.T) {
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -19,13 +20,14 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		t.Cleanup(func() { _ = l.Close() })
 		return l
 	}
-	paused, rejecting := listen(), listen() // the kernel accepts connections for a paused process
+	paused, rejecting := listen(), listen() // The kernel accepts connections even for a paused process.
 	go func() {
 		for conn, err := rejecting.Accept(); err == nil; conn, err = rejecting.Accept() {
 			_ = conn.Close()
 		}
 	}()
-	// The local address of a connection is in use, so no other test gets it, but nothing listens there.
+	// Use the local address of an open connection as the member that is down: nothing listens there, and no other
+	// test can take the port.
 	down, err := net.Dial("tcp", paused.Addr().String())
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestEqualContentGivesEqualBytes: whoever builds a release again can compare it.
+// TestEqualContentGivesEqualBytes checks that all formats are reproducible.
 func TestEqualContentGivesEqualBytes(t *testing.T) {
 	files := []File{
 		{Path: "usr/bin/seqd", Mode: 0o755, Body: bytes.Repeat([]byte("program"), 1000)},

@@ -19,7 +19,7 @@ func TestClusterAddress(t *testing.T) {
 		{[]string{"--listen", "127.0.0.1:0"}, "127.0.0.1:0"},
 		{[]string{"--listen", "127.0.0.1:65435"}, "127.0.0.1:65535"},
 		{[]string{"--listen", "127.0.0.1:65436"}, "127.0.0.1:65336"},
-		// Who serves clients of a network does not by that talk to strange nodes.
+		// Listening for clients on a network does not expose the cluster port.
 		{[]string{"--listen", "0.0.0.0:5433", "--allow-unauthenticated"}, "127.0.0.1:5533"},
 		{[]string{"--cluster-listen", "127.0.0.1:7"}, "127.0.0.1:7"},
 		{[]string{"--cluster-listen", "off"}, ""},
@@ -108,7 +108,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 }
 
-// A bad file is named before a port is opened.
+// TestCertificateFiles checks that the error for an unreadable certificate names the flag.
 func TestCertificateFiles(t *testing.T) {
 	if c, err := (&Certificates{}).TLS(); c != nil || err != nil {
 		t.Error(c, err)

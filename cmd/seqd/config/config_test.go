@@ -41,7 +41,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-// Every refusal names what is wrong.
+// TestRejected checks that each error names the invalid flag or value.
 func TestRefused(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -98,7 +98,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// Addresses may be typed in the brackets that they have before a port.
+// TestHostsOfCertificates checks that IPv6 addresses are accepted with and without brackets.
 func TestHostsOfCertificates(t *testing.T) {
 	cli, _, err := parse(t, "cert", "[::1]", "::2", "db.example.org")
 	if want := []string{"::1", "::2", "db.example.org"}; err != nil || !slices.Equal(cli.Cert.Hosts, want) {
@@ -109,7 +109,7 @@ func TestHostsOfCertificates(t *testing.T) {
 	}
 }
 
-// Several addresses can be named in each place, in the ways that are usual there.
+// TestSeveralAddresses checks the list syntax of --listen on the command line, in a file and in the environment.
 func TestSeveralAddresses(t *testing.T) {
 	want := []string{"127.0.0.1:1", "[::1]:2", "localhost:3"}
 	check := func(how string, args ...string) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestAtHome: no shell has read a variable or a file.
+// TestExpandHome checks the expansion of ~ in values that have not passed through a shell.
 func TestAtHome(t *testing.T) {
 	self, err := user.Current()
 	if err != nil {
@@ -28,8 +28,7 @@ func TestAtHome(t *testing.T) {
 	}
 }
 
-// TestPathsAtHome: a ~ means the same in all ways to name a folder or a file. In --dir=~/x no shell
-// has replaced it.
+// TestPathsExpandHome checks that all path flags and arguments expand ~. A shell does not expand it in --dir=~/x.
 func TestPathsAtHome(t *testing.T) {
 	t.Setenv("HOME", "/somewhere")
 	cli, _, err := parse(t, "serve", "--data-dir=~/d", "--socket-dir=~/s,/run/s", "--hba-file=~/h")

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// withFile reads a configuration file with this text.
+// withFile parses a configuration file that contains text.
 func withFile(t *testing.T, text string, args ...string) (*Serve, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "seqd.yaml")
@@ -23,7 +23,7 @@ func withFile(t *testing.T, text string, args ...string) (*Serve, error) {
 	return &cli.Serve, nil
 }
 
-// TestFilesAsPeopleWriteThem: each text says the same.
+// TestEquivalentFiles checks that different encodings and spellings of a configuration give the same settings.
 func TestFilesAsPeopleWriteThem(t *testing.T) {
 	plain := "# Für alle\njoin: a:5533,b:5533\nmax-connections: 100\nauth-timeout: 5m\nephemeral: true\nlog-level: info\nmax-message-size: 67108864\n"
 	var wide strings.Builder
@@ -62,7 +62,7 @@ func TestFilesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// TestEmptyIsNotSet: a key or a variable without a value is as if it were not there.
+// TestEmptyIsNotSet checks that an empty key or environment variable counts as unset.
 func TestEmptyIsNotSet(t *testing.T) {
 	t.Setenv("SEQD_MAX_CONNECTIONS", "")
 	t.Setenv("SEQD_TLS_CERT", " ")
@@ -80,7 +80,7 @@ func TestEmptyIsNotSet(t *testing.T) {
 	}
 }
 
-// TestRefusedLines: an error names the file, the line and the key, and what was meant.
+// TestRejectedLines checks that an error names the file, the line and the key, and suggests a correction.
 func TestRefusedLines(t *testing.T) {
 	for text, want := range map[string]string{
 		"listen: 127.0.0.1:1\nlisen: 127.0.0.1:1": "line 2: unknown setting lisen, did you mean listen?",
@@ -116,7 +116,7 @@ func TestRefusedLines(t *testing.T) {
 	}
 }
 
-// TestNumbers: a leading zero makes no octal number; what was read before is.
+// TestNumbers checks the accepted number formats. A leading zero does not make a number octal.
 func TestNumbers(t *testing.T) {
 	for text, want := range map[string]uint64{"010000": 10000, "08": 8, "0": 0, "00": 0, "1e6": 1000000, "0x10": 16, "1_000": 1000, " 5 ": 5} {
 		cli, _, err := parse(t, "restore", "--skip", text, "b")
@@ -151,8 +151,8 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-// TestDataFolder: ~ and quotes are what a shell makes of them, unless there is a folder that
-// release 0.1.0 made of the text as it was.
+// TestDataDir checks that ~ and quotes are treated as in a shell, unless a directory with the literal name exists,
+// as created by release 0.1.0.
 func TestDataFolder(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/joe")

@@ -11,8 +11,7 @@ import (
 	"seqd/server/certs"
 )
 
-// TestClusterKeyIsPrivate: a key that others can read works, as it always did, and the
-// log says what that means.
+// TestClusterKeyIsPrivate checks that a cluster key that others can read is accepted with a warning.
 func TestClusterKeyIsPrivate(t *testing.T) {
 	set, err := certs.OpenSet(t.TempDir(), 1)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"seqd/engine/sequence"
 )
 
-// TestSequencesThatEnd: the log warns once, again when half of what was left is gone, and when it has ended.
-// Metrics name the sequence.
+// TestExhaustionWarnings checks that a warning is logged at the threshold, again when half of the remaining values
+// are used, and at exhaustion. It also checks that the metrics include the sequence.
 func TestSequencesThatEnd(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
@@ -55,7 +55,7 @@ func TestSequencesThatEnd(t *testing.T) {
 	}{
 		{1, 79, 0}, {1, 80, 1}, {1, 81, 0}, {1, 91, 1}, {1, 20, 0}, {1, 85, 1},
 		{1, 99, 1}, {1, 100, 1}, {1, 100, 0}, {1, 85, 0},
-		{most - 40*24*3600, 85, 1}, // nearly all is used, and it lasts for 40 days
+		{most - 40*24*3600, 85, 1}, // Almost all values are used, and the rest last for 40 days.
 		{most - 29*24*3600, 85, 0}, {most - 19*24*3600, 85, 1},
 	} {
 		if n := look(c.first, c.second); n != c.lines {
@@ -73,8 +73,8 @@ func TestSequencesThatEnd(t *testing.T) {
 	}
 }
 
-// TestManyThatEnd: the metrics have each sequence that ends, those without values first, also if it is one of
-// many, and an idle one.
+// TestManyNearlyExhausted checks that the metrics include every nearly exhausted sequence, even if there are many
+// and they are idle. Exhausted sequences come first.
 func TestManyThatEnd(t *testing.T) {
 	f := &fullness{leads: func() bool { return true }, at: time.Now()}
 	for i := range 40 {
@@ -88,15 +88,15 @@ func TestManyThatEnd(t *testing.T) {
 	}
 }
 
-// fullnessOf returns what watches a server's sequences, and its log. It looks only when it is told to.
+// manualMonitor returns an exhaustionMonitor that has no background goroutine, and the buffer that it logs to.
 func fullnessOf(m *member) (*fullness, *bytes.Buffer) {
 	log := &bytes.Buffer{}
 	return &fullness{uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
 		used: 0.8, log: slog.New(slog.NewTextHandler(log, nil))}, log
 }
 
-// TestQuietSequencesThatEnd: sequences that nobody has drawn from are found, a part at each look, and a crowd of
-// them does not flood the log.
+// TestUnusedSequencesNearExhaustion checks that successive sweeps find sequences on which nextval was never called,
+// and that many of them do not flood the log.
 func TestQuietSequencesThatEnd(t *testing.T) {
 	s := startSQL(t)
 	sql := "CREATE SEQUENCE well;"
@@ -120,7 +120,8 @@ func TestQuietSequencesThatEnd(t *testing.T) {
 	}
 }
 
-// TestRemedies: what a warning says to type makes room. A sequence that begins again is not among the fullest.
+// TestRemedies checks that the SQL suggested by a warning gives the sequence more values, and that a sequence with
+// CYCLE sorts last.
 func TestRemedies(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")

@@ -28,10 +28,10 @@ func TestCollectorIsToldOfChangesOnly(t *testing.T) {
 	}
 }
 
-// Every collection is seen, not only the first.
+// TestCollectorSeesCollections checks that the collector runs after every garbage collection, not only the first.
 func TestCollectorSeesCollections(t *testing.T) {
 	seen := make(chan int, 100)
-	const far = -1000 // from every answer, so that each is told
+	const far = -1000 // Far from any real GOGC value, so that every collection calls set.
 	c := &collector{percent: far}
 	c.set = func(p int) int {
 		c.percent = far

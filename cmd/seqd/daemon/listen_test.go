@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// TestSilentListener: a session whose client has been silent for long hears of notifications at
-// once, and is silent again afterwards.
+// TestSilentListener checks that a session that has been idle for a long time receives notifications immediately
+// and then becomes idle again.
 func TestSilentListener(t *testing.T) {
 	s := startSQL(t)
 	sender := s.connect("postgres")
@@ -37,7 +37,7 @@ func TestSilentListener(t *testing.T) {
 		if err := execute(sender, fmt.Sprintf("NOTIFY c, '%d'", i)); err != nil {
 			t.Fatal(err)
 		}
-		if i%3 == 0 { // a statement of its own brings it, too
+		if i%3 == 0 { // Running a statement also delivers the notification.
 			if err := execute(listener, "SELECT 1"); err != nil {
 				t.Fatal(err)
 			}

@@ -9,7 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// TestNextvalRange: PostgreSQL has no such function to compare with.
+// TestNextvalRange tests seqd.nextval_range. It is not a scenario because PostgreSQL has no such function to
+// compare with.
 func TestNextvalRange(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
@@ -34,7 +35,7 @@ func TestNextvalRange(t *testing.T) {
 	})
 }
 
-// TestLeases: what is leased is told from raftfsm/workers; here it is SQL.
+// TestLeases tests the SQL interface of worker ID leases. The leasing logic is tested in raftfsm/workers.
 func TestLeases(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
@@ -59,7 +60,7 @@ func TestLeases(t *testing.T) {
 	})
 }
 
-// TestStatSequences: what the numbers are made of is told from raftfsm/usage; here it is SQL.
+// TestStatSequences tests the SQL interface of the usage statistics. The counting is tested in raftfsm/usage.
 func TestStatSequences(t *testing.T) {
 	s := startSQL(t)
 	conn, other := s.connect("postgres"), s.connect("postgres")
@@ -79,7 +80,7 @@ func TestStatSequences(t *testing.T) {
 		{"SELECT setval('c', 100); " + row("values_given, skipped_by_setval, skipped", "c"), "11 80 89"},
 	})
 	answers(t, other, []answer{
-		{"SELECT nextval('c')", "101"}, // the cached ones are void
+		{"SELECT nextval('c')", "101"}, // setval has invalidated the cached values.
 		{row("values_given, skipped_by_sessions, skipped_by_setval, last_value", "c"), "12 9 89 110"},
 		{"DISCARD SEQUENCES; " + row("values_given + skipped = last_value", "c"), "t"},
 	})
@@ -94,7 +95,7 @@ func TestStatSequences(t *testing.T) {
 	})
 }
 
-// TestWho: whom a value was given to, and why nobody got it.
+// TestWho checks that seqd.who reports which session received a value, or why no session did.
 func TestWho(t *testing.T) {
 	s := startSQL(t)
 	conn, other := s.connect("postgres"), s.connect("postgres")
@@ -112,7 +113,7 @@ func TestWho(t *testing.T) {
 		{who("6"), "not reached yet     "},
 		{who("0"), "not a value of the sequence     "},
 		{"SELECT first FROM seqd.nextval_range('orders', 100)", "6"},
-		{who("105"), "given 1 105" + pid(conn)}, // what a session takes in one go is one run
+		{who("105"), "given 1 105" + pid(conn)}, // Adjacent values of one session form one allocation record.
 	})
 	answers(t, other, []answer{
 		{"SELECT nextval('orders')", "106"},
@@ -128,7 +129,8 @@ func TestWho(t *testing.T) {
 		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS NULL; SELECT count(*) FROM pg_seclabels", "0"},
 		{who("1"), "55000"},
 	})
-	// What a transaction takes after it has altered or emptied is not skipped, and neither is what is given again.
+	// A value that a transaction allocates after its own ALTER or TRUNCATE does not count as skipped. Neither does
+	// a value that is allocated a second time.
 	outcomes := func(sequence, value string) string {
 		return "SELECT string_agg(outcome, ', ') FROM seqd.who('" + sequence + "', " + value + ")"
 	}
@@ -143,7 +145,7 @@ func TestWho(t *testing.T) {
 		{"SELECT setval('i_id_seq', 100); SELECT setval('i_id_seq', 9); SELECT nextval('i_id_seq')", "10"},
 		{outcomes("i_id_seq", "10"), set + ", given"},
 		{"BEGIN; ALTER SEQUENCE i_id_seq RESTART WITH 21; INSERT INTO i (x) VALUES (1), (2), (3); COMMIT; " + outcomes("i_id_seq", "23"), set + ", given"},
-		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "101"}, // 10 to 100, and 11 to 20
+		{"SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 'i_id_seq'", "101"}, // The values 10 to 100 and 11 to 20.
 		{"CREATE SEQUENCE laps INCREMENT 5 MINVALUE 1 MAXVALUE 12 CYCLE; SECURITY LABEL FOR seqd ON SEQUENCE laps IS 'audit=blocks'; SELECT 1", "1"},
 		{"SELECT max(nextval('laps')) FROM generate_series(1, 5)", "11"},
 		{outcomes("laps", "6"), "given, given"},
@@ -156,8 +158,8 @@ func TestWho(t *testing.T) {
 	}
 }
 
-// answer is the first row that a text of SQL leads to, its columns with a space between them, or the
-// SQLSTATE.
+// answer is a SQL text and its expected result: the first row of the last statement, with spaces between the
+// columns, or a SQLSTATE.
 type answer struct{ sql, want string }
 
 func answers(t *testing.T, conn *pgconn.PgConn, list []answer) {

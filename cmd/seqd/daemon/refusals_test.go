@@ -13,7 +13,8 @@ type events []audit.Event
 
 func (e *events) Record(x audit.Event) { *e = append(*e, x) }
 
-// TestRefusalsDoNotFlood: one line for each user and port in a minute, which counts.
+// TestRefusalsDoNotFlood checks that each user and port gets at most one audit entry per minute, and that the entry
+// counts the attempts.
 func TestRefusalsDoNotFlood(t *testing.T) {
 	var told events
 	now := time.Unix(0, 0)
@@ -27,7 +28,7 @@ func TestRefusalsDoNotFlood(t *testing.T) {
 	try("cluster", 123457)
 	now = now.Add(time.Minute)
 	try("cluster", 123456)
-	for u := range loopback.User(1000) { // a user may have many numbers
+	for u := range loopback.User(1000) { // One person may control many user IDs.
 		try("cluster", 200000+u)
 	}
 	if len(told) != 4+100-1 {

@@ -9,10 +9,10 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// keyed is a client of two tables with rows, one of which refers to the other.
+// keyed is a client with two populated tables, one of which has a foreign key to the other.
 type keyed struct {
 	*wireClient
-	next int // a key that no row has
+	next int // The next unused key.
 }
 
 func connectKeyed(t testing.TB, rows int) *keyed {
@@ -43,14 +43,14 @@ func (c *keyed) run(name string, key int) {
 	}
 }
 
-// BenchmarkKeys measures statements that look for one row by its key, in tables of three sizes. Each
-// statement is a transaction. There is no disk.
+// BenchmarkKeys measures statements that access one row by its key, for three table sizes. Each statement is its
+// own transaction, and nothing is written to disk.
 func BenchmarkKeys(b *testing.B) {
 	for _, rows := range []int{10, 10_000, 100_000} {
 		c := connectKeyed(b, rows)
 		for _, x := range []struct {
 			name, sql string
-			fresh     bool // the key is a new one
+			fresh     bool // Each execution needs an unused key.
 		}{
 			{"select", "SELECT n FROM parent WHERE id = $1", false},
 			{"update", "UPDATE parent SET n = n + 1 WHERE id = $1", false},

@@ -16,8 +16,8 @@ import (
 	"seqd/server"
 )
 
-// Clients of a node that waits for others are told so, and so is systemd; then the listener is whole
-// again.
+// TestStartupListener checks that clients and systemd learn what the node is waiting for, and that the listener is
+// usable again afterward.
 func TestLobby(t *testing.T) {
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
 	if err != nil {

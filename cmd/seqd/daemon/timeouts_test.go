@@ -18,7 +18,7 @@ func code(err error) string {
 	return ""
 }
 
-// TestIdleTimeouts: a client that says nothing for too long has to go, but not in the middle of a pipeline.
+// TestIdleTimeouts checks that the idle timeouts close an idle session, but not one in the middle of a pipeline.
 func TestIdleTimeouts(t *testing.T) {
 	t.Parallel()
 	s := startSQL(t)
@@ -56,7 +56,8 @@ func TestIdleTimeouts(t *testing.T) {
 	}
 }
 
-// TestStatementTimeout: each statement of a Query has the whole time, by the setting as it is then.
+// TestStatementTimeout checks that each statement in a Query message gets the full timeout, using the setting's
+// value when that statement starts.
 func TestStatementTimeout(t *testing.T) {
 	t.Parallel()
 	s := startSQL(t)

@@ -2,8 +2,8 @@ package daemon
 
 import "testing"
 
-// TestStatSequencesAtTheEdges: counts do not wrap around, a position follows each setval, and a numeric column
-// is a limit.
+// TestStatSequencesAtTheEdges checks that counts do not overflow, that the position follows each setval, and that a
+// numeric column counts as a limit.
 func TestStatSequencesAtTheEdges(t *testing.T) {
 	row := func(columns, sequence string) string {
 		return "; SELECT " + columns + " FROM seqd.stat_sequences() WHERE sequencename = '" + sequence + "'"
@@ -20,7 +20,7 @@ func TestStatSequencesAtTheEdges(t *testing.T) {
 	})
 }
 
-// TestWhoWithOrderPerNode: nobody is told that records are missing where a node may just have the value in stock.
+// TestWhoWithOrderPerNode checks that seqd.who mentions the node cache as a possible reason for a missing record.
 func TestWhoWithOrderPerNode(t *testing.T) {
 	answers(t, startSQL(t).connect("postgres"), []answer{
 		{"CREATE SEQUENCE s; SELECT setval('s', 10)", "10"},

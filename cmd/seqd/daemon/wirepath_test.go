@@ -18,7 +18,7 @@ import (
 	"seqd/server/session"
 )
 
-// startPlain runs a server without a log on disk or a port, that believes everybody.
+// startPlain starts an ephemeral server that has no listener and requires no password.
 func startPlain(t testing.TB) *server.Server {
 	t.Helper()
 	srv, _ := startDirectory(t)
@@ -64,8 +64,8 @@ func startMember(t testing.TB) (*server.Server, *session.Directory, *member) {
 
 var localAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}
 
-// wireClient is the server's end of a connection without sockets, and the client's: it
-// counts reads and writes, and allocates nothing.
+// wireClient is both ends of an in-memory connection. It counts the server's reads and writes, and it does not
+// allocate.
 type wireClient struct {
 	t             testing.TB
 	in            chan []byte
@@ -118,7 +118,7 @@ func (c *wireClient) SetDeadline(time.Time) error      { return nil }
 func (c *wireClient) SetReadDeadline(time.Time) error  { return nil }
 func (c *wireClient) SetWriteDeadline(time.Time) error { return nil }
 
-// ask sends and waits until the server is ready that many times.
+// ask sends b and returns the response, up to the given number of ReadyForQuery messages.
 func (c *wireClient) ask(b []byte, ready int) []byte {
 	c.in <- b
 	c.got.Reset()
@@ -129,7 +129,7 @@ func (c *wireClient) ask(b []byte, ready int) []byte {
 	return c.got.Bytes()
 }
 
-// readies counts ReadyForQuery. (Writes end between two messages.)
+// readies counts the ReadyForQuery messages received. It relies on each write ending at a message boundary.
 func (c *wireClient) readies() (n int) {
 	for b := c.got.Bytes(); len(b) > 0; b = b[1+binary.BigEndian.Uint32(b[1:]):] {
 		if b[0] == 'Z' {
@@ -150,8 +150,7 @@ func encode(t testing.TB, messages ...interface{ Encode([]byte) ([]byte, error) 
 	return b
 }
 
-// loads are what clients send by the million. Each is asked for as often as it has
-// parts, and answered by as many ReadyForQuery.
+// loads returns the most common requests by name, each with the number of ReadyForQuery messages in its response.
 func loads(t testing.TB) map[string]struct {
 	bytes []byte
 	ready int
@@ -190,7 +189,8 @@ func loads(t testing.TB) map[string]struct {
 	}
 }
 
-// pipelineOfNames is what pgbench sends of a script: each statement has a name.
+// pipelineOfNames returns a pipeline like the one that pgbench sends for a script, in which each statement has its
+// own name.
 func pipelineOfNames(t testing.TB) (b []byte) {
 	for i := range 100 {
 		b = append(b, encode(t, &pgproto3.Bind{PreparedStatement: manyName(i)}, &pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})...)
@@ -200,7 +200,8 @@ func pipelineOfNames(t testing.TB) (b []byte) {
 
 func manyName(i int) string { return fmt.Sprintf("P_%d", i) }
 
-// prepareLoads makes what the loads use, and has each answered the general way once.
+// prepareLoads creates the sequences and statements that the loads use, and warms up each load, whose first
+// execution takes the slow path.
 func prepareLoads(t testing.TB, c *wireClient, options string) {
 	c.ask(encode(t, &pgproto3.Query{String: "CREATE SEQUENCE s" + options + "; CREATE SEQUENCE t" + options}), 1)
 	for i := range 100 {
@@ -219,14 +220,14 @@ func prepareLoads(t testing.TB, c *wireClient, options string) {
 	}
 }
 
-// TestHotPathCosts: what comes by the million allocates nothing, and a round trip, or a
-// whole pipeline, is one read and one write.
+// TestHotPathCosts checks that common requests do not allocate, and that a round trip, even of a whole pipeline,
+// takes one read and one write.
 func TestHotPathCosts(t *testing.T) {
 	c := connect(t, startPlain(t))
-	prepareLoads(t, c, " CACHE 1000000") // else the log allocates in the background
+	prepareLoads(t, c, " CACHE 1000000") // Without a large cache, Raft log writes allocate in the background.
 	for name, l := range loads(t) {
 		const rounds = 50
-		for range 3 { // the input finds the size of buffer that it needs
+		for range 3 { // Let the input buffer grow to its final size.
 			c.ask(l.bytes, l.ready)
 		}
 		reads, writes := c.reads.Load(), c.writes.Load()
@@ -254,7 +255,7 @@ func BenchmarkHotPath(b *testing.B) {
 	}
 }
 
-// TestHotPathShowsActivity: pg_stat_activity tells of what went the short way.
+// TestHotPathShowsActivity checks that pg_stat_activity shows statements that took the fast path.
 func TestHotPathShowsActivity(t *testing.T) {
 	srv := startPlain(t)
 	c, other := connect(t, srv), connect(t, srv)

@@ -99,8 +99,8 @@ func TestServer(t *testing.T) {
 	}
 }
 
-// TestProfilesAreTheServersOwn: another user of the machine gets metrics and health, and
-// no profile; nor does another machine, wherever the port is open.
+// TestProfilesAreOwnerOnly checks that another local user can read metrics and health but not profiles, and that
+// remote clients cannot read profiles either.
 func TestProfilesAreTheServersOwn(t *testing.T) {
 	var away []string
 	s := New(Config{State: func() State { return State{Leads: true} }, Logger: slog.New(slog.DiscardHandler),
@@ -144,7 +144,8 @@ func TestProfilesAreTheServersOwn(t *testing.T) {
 		t.Errorf("turned away: %q", away)
 	}
 	w := httptest.NewRecorder()
-	s.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/debug/pprof/cmdline", nil)) // from another machine
+	// The request appears to come from another machine.
+	s.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/debug/pprof/cmdline", nil))
 	if w.Code != 403 {
 		t.Errorf("whose user nobody can know: %d", w.Code)
 	}
@@ -159,7 +160,8 @@ func TestMetricsAreWellNamed(t *testing.T) {
 	}
 }
 
-// TestReadinessLeavesSequencesAlone: a probe has little time, and there may be many of them.
+// TestReadinessLeavesSequencesAlone checks that /readyz does not list the sequences, which is too slow for a probe
+// if there are many.
 func TestReadinessLeavesSequencesAlone(t *testing.T) {
 	asked := 0
 	state := State{Leads: true, Sequences: func() ([]Sequence, int) { asked++; return nil, 0 }}

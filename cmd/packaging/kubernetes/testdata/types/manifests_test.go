@@ -1,5 +1,5 @@
-// Package types decodes the manifests into the types of Kubernetes. It is a module of its own, since
-// these are eighteen modules that seqd has no use for, and take 40 s to compile.
+// Package types decodes the manifests into the Kubernetes API types. It is a separate module because those types
+// need eighteen modules that seqd does not otherwise use, and take 40 s to compile.
 package types
 
 import (
@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestManifestsAreStrict decodes each object into its type, which must know every field.
+// TestManifestsAreStrict decodes each object into its API type and rejects unknown fields.
 func TestManifestsAreStrict(t *testing.T) {
 	text, err := os.ReadFile("../../seqd.yaml")
 	if err != nil {
@@ -49,7 +49,7 @@ func TestManifestsAreStrict(t *testing.T) {
 	}
 }
 
-// checkReferences looks for names that lead nowhere, which the types can't tell.
+// checkReferences checks that names of volumes and ports refer to ones that exist, which decoding cannot detect.
 func checkReferences(t *testing.T, set *appsv1.StatefulSet) {
 	t.Helper()
 	volumes, ports := map[string]bool{}, map[string]bool{}
