@@ -21,12 +21,12 @@ import (
 )
 
 // stdio is the file name that means standard output or standard input.
-const standard = "-"
+const stdio = "-"
 
 // backup runs seqd backup. It fetches a backup from a node into a temporary file, which gets its final name only
 // after the whole backup has been verified.
 func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
-	file := linked(c.File)
+	file := followLinks(c.File)
 	if err := replaceable(file); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	parts := &backupReader{node: t.Admin(c.Node), timeout: c.Timeout}
 	shown, done := progress("backup", -1, errOut)
 	in := io.TeeReader(parts, shown)
-	if c.File == standard {
+	if c.File == stdio {
 		got, err := copyBackup(in, out)
 		done()
 		if err = cmp.Or(parts.err, err); err == nil {
@@ -104,7 +104,7 @@ func copyBackup(in io.Reader, out io.Writer) (string, error) {
 // replaceable returns an error if path exists and is not a backup. An empty file, such as one that mktemp created,
 // may be replaced.
 func replaceable(path string) error {
-	if path == standard {
+	if path == stdio {
 		return nil
 	}
 	info, err := os.Stat(path)
@@ -115,7 +115,7 @@ func replaceable(path string) error {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file; nothing was written (use %s for standard output)", path, standard)
+		return fmt.Errorf("%s is not a regular file; nothing was written (use %s for standard output)", path, stdio)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -130,7 +130,7 @@ func replaceable(path string) error {
 
 // followLinks resolves symbolic links, even if the target does not exist yet, so that a backup replaces the target
 // and not the link.
-func linked(path string) string {
+func followLinks(path string) string {
 	for range 40 { // Linux's limit on nested symbolic links.
 		to, err := os.Readlink(path)
 		if err != nil {
@@ -176,7 +176,7 @@ func writeBackup(in io.Reader, path string) (got string, err error) {
 // restore runs seqd restore, which creates a data directory from a backup.
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	size := int64(-1)
-	if c.File != standard {
+	if c.File != stdio {
 		f, err := os.Open(c.File)
 		if err != nil {
 			return err

@@ -17,21 +17,21 @@ import (
 func TestCommandToCopy(t *testing.T) {
 	t.Chdir(t.TempDir())
 	skipped := skip.Plan{}.Apply(engine.NewStore(), 1)
-	for _, folder := range []string{t.TempDir(), "./seqd-data", "~/data", "srv/a b", "it's", "$HOME", "Zähler"} {
+	for _, dir := range []string{t.TempDir(), "./seqd-data", "~/data", "srv/a b", "it's", "$HOME", "Zähler"} {
 		var out strings.Builder
-		if err := printFounded(&out, node.Founded{DataDir: folder, Skipped: skipped}); err != nil {
+		if err := printFounded(&out, node.Founded{DataDir: dir, Skipped: skipped}); err != nil {
 			t.Fatal(err)
 		}
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")
 		command, _, _ = strings.Cut(command, " (and")
 		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
-		if err != nil || string(got) != folder {
-			t.Errorf("%s: a shell makes %q of %s, %v", folder, got, command, err)
+		if err != nil || string(got) != dir {
+			t.Errorf("%s: a shell makes %q of %s, %v", dir, got, command, err)
 		}
 	}
 }
 
-func TestBackupReplacesBackupsAlone(t *testing.T) {
+func TestBackupReplacesOnlyBackups(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct {
 		name, content string
@@ -50,7 +50,7 @@ func TestBackupReplacesBackupsAlone(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	for path, want := range map[string]bool{filepath.Join(dir, "new"): true, standard: true, dir: false, os.DevNull: false} {
+	for path, want := range map[string]bool{filepath.Join(dir, "new"): true, stdio: true, dir: false, os.DevNull: false} {
 		if err := replaceable(path); (err == nil) != want {
 			t.Errorf("%s: %v", path, err)
 		}

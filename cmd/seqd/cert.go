@@ -20,7 +20,7 @@ const rulesFile = "pg_hba.conf"
 
 // initialRules is the pg_hba.conf that seqd cert creates. Local connections need no password, so that the
 // administrator can set passwords. All other connections need a password and TLS.
-const firstRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
+const initialRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
 # To reload this file, run SELECT pg_reload_conf() or send SIGHUP to the server.
 #
 # TYPE    DATABASE  USER  ADDRESS       METHOD
@@ -80,14 +80,14 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
 		"To connect from a client that has a copy of "+certs.CACert+", run:",
 		"  psql "+shellText(fmt.Sprintf("host=%s port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=%s",
-			servedName(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
+			exampleHost(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
 }
 
 // exampleHost returns the host name for the example psql command. It prefers a name from the server certificate,
 // which an earlier run may have created for other hosts.
-func servedName(set *certs.Set, given string) string {
+func exampleHost(set *certs.Set, given string) string {
 	pair, err := certs.LoadPair(set.Path(certs.ServerCert), set.Path(certs.ServerKey))
 	if err != nil || pair.Leaf.VerifyHostname(given) == nil && given != machineName() {
 		return given
@@ -167,6 +167,6 @@ func writeRules(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = f.WriteString(firstRules)
+	_, err = f.WriteString(initialRules)
 	return "authentication rules: remote clients need a password and TLS, local clients need neither", errors.Join(err, f.Close())
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAsked(t *testing.T) {
+func TestNormalizeArgs(t *testing.T) {
 	for _, c := range []struct{ typed, read string }{
 		{"help", "--help"},
 		{"help help", "--help"},
@@ -19,7 +19,7 @@ func TestAsked(t *testing.T) {
 		{"backup help", "backup help"},
 		{"bench own --version", "bench own --version"},
 	} {
-		if got := asked(strings.Fields(c.typed)); !slices.Equal(got, strings.Fields(c.read)) {
+		if got := normalizeArgs(strings.Fields(c.typed)); !slices.Equal(got, strings.Fields(c.read)) {
 			t.Errorf("seqd %s is read as %q", c.typed, got)
 		}
 	}

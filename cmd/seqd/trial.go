@@ -41,7 +41,7 @@ func trial(c *config.Trial, out io.Writer) error {
 			_ = n.Process.Signal(syscall.SIGTERM)
 		}
 		for _, n := range nodes {
-			<-n.ended
+			<-n.exited
 		}
 	}()
 	for i := range trialNodes {
@@ -52,7 +52,7 @@ func trial(c *config.Trial, out io.Writer) error {
 		nodes = append(nodes, n)
 		select {
 		case <-n.ready:
-		case <-n.ended:
+		case <-n.exited:
 			return fmt.Errorf("node %d exited during startup; if a port is in use, change --port (currently %d). The trial uses that port, the next %d, and the ports %d above each of them",
 				i+1, c.Port, trialNodes-1, trialPeerPort(0, 0))
 		case <-ctx.Done():
@@ -79,8 +79,8 @@ func trialPeerPort(port, i int) int { return port + 100 + i }
 
 type trialNode struct {
 	*exec.Cmd
-	ready chan struct{} // Closed when the node prints its ready line.
-	ended chan struct{}
+	ready  chan struct{} // Closed when the node prints its ready line.
+	exited chan struct{}
 	// console is the URL of the node's web console. It is set before ready is closed.
 	console string
 }
@@ -99,7 +99,7 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 	if i > 0 {
 		args = append(args, "--join", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, 0)))
 	}
-	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), ended: make(chan struct{})}
+	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
 	// Use a separate process group, so that Ctrl-C reaches only this process, which signals each node once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // This covers a closed terminal, for example.
@@ -111,7 +111,7 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 		return nil, err
 	}
 	go func() {
-		defer close(n.ended)
+		defer close(n.exited)
 		var once sync.Once
 		lines := bufio.NewScanner(pipe)
 		for lines.Scan() {

@@ -23,7 +23,7 @@ type File struct {
 }
 
 // withDirs returns files plus all their parent directories, sorted by path.
-func withFolders(files []File) []File {
+func withDirs(files []File) []File {
 	known := map[string]bool{}
 	for _, f := range files {
 		known[f.Path] = true
@@ -42,7 +42,7 @@ func withFolders(files []File) []File {
 // writeTar writes files as a tar archive. It adds prefix to each path and sets all modification times to when.
 func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 	t := tar.NewWriter(w)
-	for _, f := range withFolders(files) {
+	for _, f := range withDirs(files) {
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: prefix + f.Path, Mode: int64(f.Mode.Perm()), Size: int64(len(f.Body)),
 			Uid: f.Owner, Gid: f.Owner, ModTime: when, Format: tar.FormatGNU}
 		if f.Owner == 0 {
@@ -65,8 +65,8 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 }
 
 // TarGz writes a gzipped tar archive that contains files under the directory dir.
-func TarGz(w io.Writer, folder string, files []File, when time.Time) error {
-	return compressed(w, func(z io.Writer) error { return writeTar(z, folder+"/", files, when) })
+func TarGz(w io.Writer, dir string, files []File, when time.Time) error {
+	return compressed(w, func(z io.Writer) error { return writeTar(z, dir+"/", files, when) })
 }
 
 // compressed calls content with a writer that compresses to w with gzip.

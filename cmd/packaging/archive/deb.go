@@ -25,7 +25,7 @@ type Package struct {
 
 // packageVersion returns the version with "~" in place of "-", so that package managers sort a prerelease before
 // the release.
-func (p *Package) managed() string { return strings.Replace(p.Version, "-", "~", 1) }
+func (p *Package) packageVersion() string { return strings.Replace(p.Version, "-", "~", 1) }
 
 // Deb writes a package in the format of deb(5). It uses no packaging tool so that every test run can install a
 // package: building such a tool would exceed the tests' time budget.
@@ -60,7 +60,7 @@ func Deb(w io.Writer, p *Package) error {
 func (p *Package) control() []File {
 	var sums, kept strings.Builder
 	size := 0
-	for _, f := range withFolders(p.Files) {
+	for _, f := range withDirs(p.Files) {
 		if f.Mode.IsDir() {
 			continue
 		}
@@ -71,7 +71,7 @@ func (p *Package) control() []File {
 		}
 	}
 	about := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: %s\nInstalled-Size: %d\nDepends: %s\nRecommends: %s\n"+
-		"Section: %s\nPriority: optional\nDescription: %s\n", p.Name, p.managed(), p.Architecture, p.Maintainer, size,
+		"Section: %s\nPriority: optional\nDescription: %s\n", p.Name, p.packageVersion(), p.Architecture, p.Maintainer, size,
 		strings.Join(p.Depends, ", "), strings.Join(p.Recommends, ", "), p.Section, p.Summary)
 	for line := range strings.Lines(p.Description) {
 		about += " " + strings.TrimSpace(line) + "\n"

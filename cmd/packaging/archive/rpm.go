@@ -20,7 +20,7 @@ func RPM(w io.Writer, p *Package) error {
 		}
 	}
 	r, err := rpmpack.NewRPM(rpmpack.RPMMetaData{
-		Name: p.Name, Version: p.managed(), Release: "1", Arch: RPMArchitecture(p.Architecture), OS: "linux",
+		Name: p.Name, Version: p.packageVersion(), Release: "1", Arch: RPMArchitecture(p.Architecture), OS: "linux",
 		Summary: p.Summary, Description: p.Description, Licence: p.License, Packager: p.Maintainer,
 		Compressor: "gzip", BuildTime: p.When, BuildHost: "localhost", Recommends: recommends,
 	})

@@ -48,7 +48,7 @@ func TestClusterFlags(t *testing.T) {
 	}
 }
 
-func TestClusterFlagsRefused(t *testing.T) {
+func TestClusterFlagsRejected(t *testing.T) {
 	all := []string{"--cluster-cert", "c", "--cluster-key", "k", "--cluster-ca", "a"}
 	for _, c := range []struct {
 		args []string

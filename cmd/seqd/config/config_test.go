@@ -42,7 +42,7 @@ func TestPrecedence(t *testing.T) {
 }
 
 // TestRejected checks that each error names the invalid flag or value.
-func TestRefused(t *testing.T) {
+func TestRejected(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -151,7 +151,7 @@ func TestEmptyConfigurationFile(t *testing.T) {
 	}
 }
 
-func TestNetworkAddressNeedsASecondWord(t *testing.T) {
+func TestAllowUnauthenticated(t *testing.T) {
 	if _, _, err := parse(t, "--listen", "0.0.0.0:5433", "--allow-unauthenticated"); err != nil {
 		t.Error(err)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // TestExpandHome checks the expansion of ~ in values that have not passed through a shell.
-func TestAtHome(t *testing.T) {
+func TestExpandHome(t *testing.T) {
 	self, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestAtHome(t *testing.T) {
 }
 
 // TestPathsExpandHome checks that all path flags and arguments expand ~. A shell does not expand it in --dir=~/x.
-func TestPathsAtHome(t *testing.T) {
+func TestPathsExpandHome(t *testing.T) {
 	t.Setenv("HOME", "/somewhere")
 	cli, _, err := parse(t, "serve", "--data-dir=~/d", "--socket-dir=~/s,/run/s", "--hba-file=~/h")
 	if err != nil {

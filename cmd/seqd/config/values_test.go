@@ -24,7 +24,7 @@ func withFile(t *testing.T, text string, args ...string) (*Serve, error) {
 }
 
 // TestEquivalentFiles checks that different encodings and spellings of a configuration give the same settings.
-func TestFilesAsPeopleWriteThem(t *testing.T) {
+func TestEquivalentFiles(t *testing.T) {
 	plain := "# Für alle\njoin: a:5533,b:5533\nmax-connections: 100\nauth-timeout: 5m\nephemeral: true\nlog-level: info\nmax-message-size: 67108864\n"
 	var wide strings.Builder
 	for _, c := range plain {
@@ -81,7 +81,7 @@ func TestEmptyIsNotSet(t *testing.T) {
 }
 
 // TestRejectedLines checks that an error names the file, the line and the key, and suggests a correction.
-func TestRefusedLines(t *testing.T) {
+func TestRejectedLines(t *testing.T) {
 	for text, want := range map[string]string{
 		"listen: 127.0.0.1:1\nlisen: 127.0.0.1:1": "line 2: unknown setting lisen, did you mean listen?",
 		"dataDir: /srv":                                   "did you mean data-dir?",
@@ -153,7 +153,7 @@ func TestDurations(t *testing.T) {
 
 // TestDataDir checks that ~ and quotes are treated as in a shell, unless a directory with the literal name exists,
 // as created by release 0.1.0.
-func TestDataFolder(t *testing.T) {
+func TestDataDir(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/joe")
 	for _, c := range []struct{ text, want, literal string }{

@@ -95,7 +95,7 @@ func (a *access) Authenticate(ctx context.Context, client *server.Client) error 
 	if err := a.member.forward.Arrive(ctx); err != nil {
 		return err
 	}
-	if _, ok := client.Conn.NetConn().(*inside); ok {
+	if _, ok := client.Conn.NetConn().(*inProcessConn); ok {
 		return nil
 	}
 	a.member.forward.TryCurrent(ctx) // If the leader is unreachable, use the roles in the local catalog.

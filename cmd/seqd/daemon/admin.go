@@ -19,29 +19,29 @@ import (
 
 // adminServer connects the admin port to the running server. A nil *adminServer means that the port is disabled.
 // The port opens before the node does, so that operators can see a node that is waiting for its cluster.
-type watch struct {
+type adminServer struct {
 	version string
 	server  *admin.Server
 	ring    *console.Ring
-	of      atomic.Pointer[watched]
+	current atomic.Pointer[running]
 	waits   atomic.Pointer[string] // What the node is waiting for, if startup is slow.
 }
 
 // running holds the parts of a started server that the admin port reports on.
-type watched struct {
+type running struct {
 	node      *node.Node
 	server    *server.Server
 	directory *session.Directory
 	// tableMemory is the memory limit for the rows of all tables, in bytes; 0 means no limit.
-	tableMemory int64
-	memory      int64 // Memory available to the process, in bytes.
-	access      *access
-	fullness    *fullness
-	psql        string        // A psql command that connects to this server.
-	asked       atomic.Uint64 // Number of statements that the console has run; it excludes them from its statistics.
+	tableMemory   int64
+	memory        int64 // Memory available to the process, in bytes.
+	access        *access
+	exhaustion    *exhaustionMonitor
+	psql          string        // A psql command that connects to this server.
+	ownStatements atomic.Uint64 // Number of statements that the console has run; it excludes them from its statistics.
 }
 
-func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console.Ring, logger *slog.Logger) (*watch,
+func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console.Ring, logger *slog.Logger) (*adminServer,
 	error) {
 	if cfg.AdminListen == "" {
 		return nil, nil
@@ -51,10 +51,10 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the admin port: %w (choose another address with --admin-listen)", err)
 	}
-	w := &watch{version: cfg.Version, ring: ring}
+	w := &adminServer{version: cfg.Version, ring: ring}
 	w.server = admin.New(admin.Config{
 		Version: cfg.Version, State: w.state, TurnedAway: refused.at("admin"), Logger: logger,
-		Console: &console.Console{Look: w.look, TLS: gate.tls() != nil}, TLS: gate.tls(),
+		Console: &console.Console{Look: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
 	})
 	go func() {
 		if err := w.server.Serve(l); err != nil {
@@ -67,27 +67,27 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 }
 
 // attach makes the admin port report on x. It fills in the memory limits of x.
-func (w *watch) follow(cfg *config.Serve, x *watched) {
+func (w *adminServer) attach(cfg *config.Serve, x *running) {
 	if w != nil {
 		x.tableMemory, x.memory = int64(cfg.TableMemory), availableMemory("/")
-		w.of.Store(x)
+		w.current.Store(x)
 	}
 }
 
 // waitForOthers records what the node is waiting for during startup.
-func (w *watch) waitForOthers(what string) {
+func (w *adminServer) waitForOthers(what string) {
 	if w != nil {
 		w.waits.Store(&what)
 	}
 }
 
-func (w *watch) close() {
+func (w *adminServer) close() {
 	if w != nil {
 		_ = w.server.Close() // The server is shutting down, so an error does not matter.
 	}
 }
 
-func (w *watch) logWritten(d time.Duration) {
+func (w *adminServer) logWritten(d time.Duration) {
 	if w != nil {
 		w.server.LogWritten(d)
 	}
@@ -95,8 +95,8 @@ func (w *watch) logWritten(d time.Duration) {
 
 // state returns the current state of the server. Package admin calls it for each metrics scrape and each readiness
 // check.
-func (w *watch) state() (s admin.State) {
-	x := w.of.Load()
+func (w *adminServer) state() (s admin.State) {
+	x := w.current.Load()
 	if x == nil {
 		s.Silence = math.MaxInt64
 		if what := w.waits.Load(); what != nil {
@@ -115,17 +115,17 @@ func (w *watch) state() (s admin.State) {
 	s.Refills, s.Reserved = x.node.Refilled()
 	s.TableBytes, s.TableLimit, s.MemoryLimit = x.node.Contents().Bytes(), x.tableMemory, x.memory
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
-	s.Sequences = x.fullness.metrics
+	s.Sequences = x.exhaustion.metrics
 	for _, f := range x.node.Followers() {
 		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Answers: f.Answers, Behind: f.Behind})
 	}
 	if c := x.access.certificates; c != nil {
-		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: ends(c.Config())})
+		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: expiry(c.Config())})
 	}
 	if c := x.access.member.port.certificates; c != nil {
-		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: ends(c)})
+		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: expiry(c)})
 	}
 	return s
 }
 
-func ends(c *tls.Config) time.Time { return c.Certificates[0].Leaf.NotAfter }
+func expiry(c *tls.Config) time.Time { return c.Certificates[0].Leaf.NotAfter }

@@ -17,7 +17,7 @@ import (
 
 // exhaustionMonitor finds sequences that are close to exhaustion. On the leader, it logs warnings about them and
 // provides the metrics for the most used and the busiest sequences.
-type fullness struct {
+type exhaustionMonitor struct {
 	uses    func(database engine.OID) []engine.SequenceUse
 	catalog func() *engine.Catalog
 	leads   func() bool
@@ -40,44 +40,44 @@ type fillLevel struct {
 	seq                    *engine.Sequence
 	by                     string        // Source of the limit: MAXVALUE, MINVALUE or a column.
 	lasts                  time.Duration // Estimated time until exhaustion; 0 if unknown.
-	ending                 bool          // The sequence has passed a warning threshold.
-	ended                  bool          // The sequence has no values left.
+	nearlyExhausted        bool          // The sequence has passed a warning threshold.
+	exhausted              bool          // The sequence has no values left.
 }
 
 const (
 	// checkInterval is the interval between checks for warnings. levelsMaxAge is how long a computed list of levels
 	// is reused.
-	fullnessEvery = time.Minute
-	fullnessAge   = 5 * time.Second
+	checkInterval = time.Minute
+	levelsMaxAge  = 5 * time.Second
 	// minRateHistory is how long a sequence must be observed before its rate is used to predict exhaustion.
-	rateKnown = time.Hour
+	minRateHistory = time.Hour
 	// The metrics include the shownSequences most used sequences, as many of the busiest, and up to shownEnding
 	// sequences that have passed a warning threshold.
 	shownSequences = 10
 	shownEnding    = 1000
 	// maxWarnings is the maximum number of sequences that one check logs individually.
-	warnedMost = 20
+	maxWarnings = 20
 )
 
 // monitorExhaustion starts an exhaustionMonitor, which runs until m is closed.
-func watchFullness(cfg *config.Serve, m *member, logger *slog.Logger) *fullness {
-	f := &fullness{
+func monitorExhaustion(cfg *config.Serve, m *member, logger *slog.Logger) *exhaustionMonitor {
+	f := &exhaustionMonitor{
 		uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
 		used: float64(cfg.WarnUsed) / 100, within: cfg.WarnEnding, log: logger,
 	}
-	go f.watch(m)
+	go f.run(m)
 	return f
 }
 
 // run checks the sequences periodically while this node is the leader. It returns when m is closed.
-func (f *fullness) watch(m *member) {
-	tick := time.NewTicker(fullnessEvery)
+func (f *exhaustionMonitor) run(m *member) {
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			if f.leads() {
-				f.sweep(m, sweptMost)
+				f.sweep(m, maxSwept)
 				f.warn()
 			}
 		case <-m.closing.Done():
@@ -87,7 +87,7 @@ func (f *fullness) watch(m *member) {
 }
 
 // levels returns the sequences in use, most used first. It returns nil on a follower.
-func (f *fullness) levels() []fillLevel {
+func (f *exhaustionMonitor) levels() []fillLevel {
 	if !f.leads() {
 		return nil
 	}
@@ -95,10 +95,10 @@ func (f *fullness) levels() []fillLevel {
 }
 
 // known is like levels, but also works on a follower, where it uses the statistics received from the leader.
-func (f *fullness) known() []fillLevel {
+func (f *exhaustionMonitor) known() []fillLevel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.list) > 0 && time.Since(f.at) < fullnessAge {
+	if len(f.list) > 0 && time.Since(f.at) < levelsMaxAge {
 		return f.list
 	}
 	catalog, now := f.catalog(), time.Now().UnixMicro()
@@ -118,9 +118,9 @@ func (f *fullness) known() []fillLevel {
 		if seconds, ends := l.Lasts(&u); ends {
 			l.lasts = time.Duration(min(seconds*float64(time.Second), math.MaxInt64/2))
 		}
-		soon := l.lasts > 0 && l.lasts < f.within && now-u.Since > rateKnown.Microseconds()
-		l.ended = l.Ends && l.Left == 0
-		l.ending = soon || f.full(l.Room)
+		soon := l.lasts > 0 && l.lasts < f.within && now-u.Since > minRateHistory.Microseconds()
+		l.exhausted = l.Ends && l.Left == 0
+		l.nearlyExhausted = soon || f.full(l.Room)
 		f.list = append(f.list, l)
 	}
 	slices.SortStableFunc(f.list, func(a, b fillLevel) int {
@@ -131,7 +131,7 @@ func (f *fullness) known() []fillLevel {
 }
 
 // full reports whether a sequence has used enough of its values for a warning, regardless of its rate.
-func (f *fullness) full(r engine.Room) bool {
+func (f *exhaustionMonitor) full(r engine.Room) bool {
 	return r.Ends && (f.used > 0 && r.Used >= f.used || r.Left == 0 && f.within > 0)
 }
 
@@ -147,13 +147,13 @@ func (l *fillLevel) gone() float64 {
 // values have been used, and when it is exhausted.
 //
 // SequenceUse.Warned is the number of values left at the last warning plus one, so that 0 means no warning.
-func (f *fullness) warn() {
+func (f *exhaustionMonitor) warn() {
 	due := 0
 	for _, l := range f.levels() {
 		switch {
-		case l.ending && (l.Warned == 0 || l.Left < (l.Warned-1)/2 || l.ended && l.Warned != 1):
+		case l.nearlyExhausted && (l.Warned == 0 || l.Left < (l.Warned-1)/2 || l.exhausted && l.Warned != 1):
 			f.warned(l.ID, l.Left+1)
-			if due++; due > warnedMost {
+			if due++; due > maxWarnings {
 				continue
 			}
 			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f%%", 100*l.Used), "left", l.Left, "limit", l.by}
@@ -161,20 +161,20 @@ func (f *fullness) warn() {
 				args = append(args, "ends", time.Now().Add(l.lasts).Format(time.DateOnly))
 			}
 			args = append(args, "remedy", l.remedy())
-			if l.ended {
+			if l.exhausted {
 				f.log.Error("sequence is exhausted", args...)
 			} else {
 				f.log.Warn("sequence is nearly exhausted", args...)
 			}
 		case l.Warned == 0 || l.Left <= 2*l.Warned:
-		case l.ending:
+		case l.nearlyExhausted:
 			f.warned(l.ID, l.Left+1) // The sequence has gained values since the last warning.
 		default:
 			f.warned(l.ID, 0)
 		}
 	}
-	if due > warnedMost {
-		f.log.Warn("more sequences are exhausted or nearly exhausted", "count", due-warnedMost, "remedy", "query seqd.stat_sequences() for the full list")
+	if due > maxWarnings {
+		f.log.Warn("more sequences are exhausted or nearly exhausted", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
 	}
 }
 
@@ -200,7 +200,7 @@ func (l *fillLevel) remedy() string {
 
 // metrics returns the sequences that have passed a warning threshold, the most used and the busiest ones. ending is
 // the total number that have passed a threshold.
-func (f *fullness) metrics() (list []admin.Sequence, ending int) {
+func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 	levels := slices.Clone(f.levels())
 	chosen := map[engine.SequenceID]bool{}
 	choose := func(levels []fillLevel, n int) {
@@ -208,11 +208,11 @@ func (f *fullness) metrics() (list []admin.Sequence, ending int) {
 			if !chosen[l.ID] {
 				chosen[l.ID] = true
 				list = append(list, admin.Sequence{Database: l.database, Schema: l.schema, Name: l.name,
-					Used: l.Used, Left: l.Left, PerSecond: l.Minute, Lasts: l.lasts, Ending: l.ending, Ended: l.ended})
+					Used: l.Used, Left: l.Left, PerSecond: l.Minute, Lasts: l.lasts, Ending: l.nearlyExhausted, Ended: l.exhausted})
 			}
 		}
 	}
-	soon := slices.DeleteFunc(slices.Clone(levels), func(l fillLevel) bool { return !l.ending })
+	soon := slices.DeleteFunc(slices.Clone(levels), func(l fillLevel) bool { return !l.nearlyExhausted })
 	choose(soon, shownEnding)
 	choose(levels, shownSequences)
 	slices.SortStableFunc(levels, func(a, b fillLevel) int { return cmp.Compare(b.Minute, a.Minute) })

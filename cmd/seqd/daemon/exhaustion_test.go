@@ -14,7 +14,7 @@ import (
 
 // TestExhaustionWarnings checks that a warning is logged at the threshold, again when half of the remaining values
 // are used, and at exhaustion. It also checks that the metrics include the sequence.
-func TestSequencesThatEnd(t *testing.T) {
+func TestExhaustionWarnings(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
 	if err := execute(conn, `CREATE TABLE orders (id serial); ALTER SEQUENCE orders_id_seq AS bigint; CREATE SEQUENCE "Odd ""one""" MAXVALUE 100`); err != nil {
@@ -27,7 +27,7 @@ func TestSequencesThatEnd(t *testing.T) {
 		uses = append(uses, engine.SequenceUse{ID: engine.SequenceID{Database: db.OID, Sequence: seq.OID}, Since: 1, Day: 1})
 	}
 	var log bytes.Buffer
-	f := &fullness{
+	f := &exhaustionMonitor{
 		uses: func(engine.OID) []engine.SequenceUse { return uses }, catalog: func() *engine.Catalog { return catalog }, leads: func() bool { return true },
 		warned: func(id engine.SequenceID, left uint64) {
 			for i := range uses {
@@ -75,10 +75,10 @@ func TestSequencesThatEnd(t *testing.T) {
 
 // TestManyNearlyExhausted checks that the metrics include every nearly exhausted sequence, even if there are many
 // and they are idle. Exhausted sequences come first.
-func TestManyThatEnd(t *testing.T) {
-	f := &fullness{leads: func() bool { return true }, at: time.Now()}
+func TestManyNearlyExhausted(t *testing.T) {
+	f := &exhaustionMonitor{leads: func() bool { return true }, at: time.Now()}
 	for i := range 40 {
-		l := fillLevel{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}, ending: true, ended: i == 0}
+		l := fillLevel{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}, nearlyExhausted: true, exhausted: i == 0}
 		l.ID.Sequence = engine.OID(i)
 		f.list = append(f.list, l)
 	}
@@ -89,22 +89,22 @@ func TestManyThatEnd(t *testing.T) {
 }
 
 // manualMonitor returns an exhaustionMonitor that has no background goroutine, and the buffer that it logs to.
-func fullnessOf(m *member) (*fullness, *bytes.Buffer) {
+func manualMonitor(m *member) (*exhaustionMonitor, *bytes.Buffer) {
 	log := &bytes.Buffer{}
-	return &fullness{uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
+	return &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
 		used: 0.8, log: slog.New(slog.NewTextHandler(log, nil))}, log
 }
 
 // TestUnusedSequencesNearExhaustion checks that successive sweeps find sequences on which nextval was never called,
 // and that many of them do not flood the log.
-func TestQuietSequencesThatEnd(t *testing.T) {
+func TestUnusedSequencesNearExhaustion(t *testing.T) {
 	s := startSQL(t)
 	sql := "CREATE SEQUENCE well;"
 	for i := range 50 {
 		sql += fmt.Sprintf("CREATE SEQUENCE s%d MAXVALUE 100; SELECT setval('s%[1]d', 90);", i)
 	}
 	answers(t, s.connect("postgres"), []answer{{sql, "90"}})
-	f, log := fullnessOf(s.member)
+	f, log := manualMonitor(s.member)
 	for _, want := range []int{29, 50, 50} {
 		f.sweep(s.member, 30)
 		if _, ending := f.metrics(); ending != want || len(f.list) != want {
@@ -115,7 +115,7 @@ func TestQuietSequencesThatEnd(t *testing.T) {
 		f.at = time.Time{}
 		f.warn()
 	}
-	if strings.Count(log.String(), "\n") != warnedMost+1 || !strings.Contains(log.String(), "count=30") {
+	if strings.Count(log.String(), "\n") != maxWarnings+1 || !strings.Contains(log.String(), "count=30") {
 		t.Errorf("the log has:\n%s", log)
 	}
 }
@@ -131,7 +131,7 @@ func TestRemedies(t *testing.T) {
 			CREATE SEQUENCE c AS integer INCREMENT -1 MINVALUE -9 START -9; CREATE SEQUENCE d AS smallint INCREMENT -1 START -32768; SELECT 1`, "1"},
 		{"SELECT nextval(oid) FROM pg_class WHERE relkind = 'S'; SELECT count(*) FROM seqd.stat_sequences()", "6"},
 	})
-	f, _ := fullnessOf(s.member)
+	f, _ := manualMonitor(s.member)
 	levels := f.levels()
 	if last := levels[len(levels)-1].name; last != "laps" {
 		t.Errorf("%s is the least full", last)

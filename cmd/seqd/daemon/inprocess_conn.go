@@ -10,22 +10,22 @@ import (
 
 // inProcessConn is the server's end of an in-process connection, which the console uses to run SQL. It needs no
 // authentication, because the console has already authorized its user.
-type inside struct {
+type inProcessConn struct {
 	net.Conn
 	from net.Addr // The browser's address.
 }
 
 // RemoteAddr implements net.Conn.
-func (c *inside) RemoteAddr() net.Addr { return c.from }
+func (c *inProcessConn) RemoteAddr() net.Addr { return c.from }
 
 // LocalAddr implements net.Conn.
-func (c *inside) LocalAddr() net.Addr { return c.from }
+func (c *inProcessConn) LocalAddr() net.Addr { return c.from }
 
 // consoleStatementTimeout is the statement_timeout of the console's queries, in milliseconds.
-const insideTimeout = "1500"
+const consoleStatementTimeout = "1500"
 
 // connectInProcess opens a read-only superuser session on this server, without a socket.
-func (x *watched) connectInside(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
+func (x *running) connectInProcess(ctx context.Context, from net.Addr) (*pgx.Conn, error) {
 	// ParseConfig also reads the PG* environment variables and files. The settings that matter are overridden
 	// below.
 	cfg, err := pgx.ParseConfig("host=127.0.0.1 port=1 user=x password=x dbname=x sslmode=disable")
@@ -38,19 +38,19 @@ func (x *watched) connectInside(ctx context.Context, from net.Addr) (*pgx.Conn, 
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
 	cfg.RuntimeParams = map[string]string{
 		"application_name": "seqd console", "default_transaction_read_only": "on", "search_path": "pg_catalog",
-		"statement_timeout": insideTimeout, "log_statement": "none", "log_min_duration_statement": "-1",
+		"statement_timeout": consoleStatementTimeout, "log_statement": "none", "log_min_duration_statement": "-1",
 	}
 	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
 	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
-		go x.server.ServeConn(&inside{Conn: server, from: from})
+		go x.server.ServeConn(&inProcessConn{Conn: server, from: from})
 		return client, nil
 	}
 	return pgx.ConnectConfig(ctx, cfg)
 }
 
 // closeInProcess closes a console connection, waiting at most one second.
-func closeInside(conn *pgx.Conn) {
+func closeInProcess(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = conn.Close(ctx) // The session was read-only, so an error loses nothing.

@@ -14,9 +14,9 @@ import (
 // refusals writes audit log entries for local OS users who try to access something that is restricted to the
 // server's user. It logs at most one entry per minute for each user and port.
 type refusals struct {
-	audit audit.Sink
-	now   func() time.Time
-	told  logthrottle.Repeats[refusal]
+	audit    audit.Sink
+	now      func() time.Time
+	throttle logthrottle.Repeats[refusal]
 }
 
 // refusal is the key by which audit entries are rate limited.
@@ -30,7 +30,7 @@ func (r *refusals) at(port string) func(string, error) {
 		if stranger := new(loopback.Stranger); errors.As(why, &stranger) {
 			who = stranger.User.String()
 		}
-		if times := r.told.Due(refusal{port, who}, r.now()); times > 0 {
+		if times := r.throttle.Due(refusal{port, who}, r.now()); times > 0 {
 			r.audit.Record(audit.Event{Kind: audit.AccessRefused, Actor: audit.Actor{Address: address}, Details: []slog.Attr{
 				slog.String("port", port), slog.String("system_user", who), slog.Int("times", times), slog.String("error", why.Error()),
 			}})

@@ -16,7 +16,7 @@ import (
 
 // startupListener rejects logins with 57P03 (cannot_connect_now) while the node waits for other nodes. It opens
 // only if startup is slow. Until then, clients wait in the listen backlog.
-type lobby struct {
+type startupListener struct {
 	listeners server.Listeners
 	wire      wire.Config
 	logger    *slog.Logger
@@ -39,7 +39,7 @@ func setDeadline(l net.Listener, t time.Time) error {
 }
 
 // open starts accepting clients and rejecting their logins with the reason why. Later calls update the reason.
-func (l *lobby) open(why string) {
+func (l *startupListener) open(why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.why = why
@@ -54,13 +54,13 @@ func (l *lobby) open(why string) {
 
 // waitForOthers opens the listener and tells systemd that the service is ready. Otherwise systemctl start would
 // block until the other nodes are up, which would stall a script that starts them one by one.
-func (l *lobby) waitForOthers(what string) {
+func (l *startupListener) waitForOthers(what string) {
 	l.open(what)
-	tellSystemd(l.logger, sdnotify.Ready, sdnotify.Status(what))
+	notifySystemd(l.logger, sdnotify.Ready, sdnotify.Status(what))
 }
 
 // close disconnects the remaining clients and releases the listeners for the real server.
-func (l *lobby) close() error {
+func (l *startupListener) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
@@ -77,11 +77,11 @@ func (l *lobby) close() error {
 }
 
 // Authenticate implements server.Authenticator.
-func (l *lobby) Authenticate(context.Context, *server.Client) error {
+func (l *startupListener) Authenticate(context.Context, *server.Client) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return sqlstate.Fatalf(sqlstate.CannotConnectNow, "the database system is starting up: %s", l.why)
 }
 
 // Admit implements server.Authenticator.
-func (l *lobby) Admit(*server.Client, int) error { return nil }
+func (l *startupListener) Admit(*server.Client, int) error { return nil }

@@ -18,7 +18,7 @@ import (
 
 // TestStartupListener checks that clients and systemd learn what the node is waiting for, and that the listener is
 // usable again afterward.
-func TestLobby(t *testing.T) {
+func TestStartupListener(t *testing.T) {
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestLobby(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	l := &lobby{listeners: server.Listeners{listener}, logger: slog.New(slog.DiscardHandler)}
+	l := &startupListener{listeners: server.Listeners{listener}, logger: slog.New(slog.DiscardHandler)}
 	l.open("it looks for a")
 	l.waitForOthers("it looks for b")
 	told := make([]byte, 100)

@@ -120,13 +120,13 @@ func New(c Config) *Server {
 	for path, h := range map[string]http.HandlerFunc{
 		"": pprof.Index, "cmdline": pprof.Cmdline, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
 	} {
-		mux.Handle("GET /debug/pprof/"+path, own(h, c.TurnedAway))
+		mux.Handle("GET /debug/pprof/"+path, ownerOnly(h, c.TurnedAway))
 	}
 	if c.Console != nil {
-		c.Console.Register(mux, func(r *http.Request) error { return here(r, c.TurnedAway) }, encrypted)
+		c.Console.Register(mux, func(r *http.Request) error { return trustBrowser(r, c.TurnedAway) }, encrypted)
 	}
 	if c.TLS != nil {
-		s.tls = browsers(c.TLS)
+		s.tls = httpsConfig(c.TLS)
 	}
 	// There is no write timeout, because a profile runs for as long as the client requests.
 	s.http = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
@@ -170,15 +170,15 @@ func trust(r *http.Request) error {
 
 // ownerOnly restricts h to root and the OS user who runs the server. Profiles and the command line can reveal the
 // process's memory, which only these users can read anyway.
-func own(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
+func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := trust(r); err != nil {
 			turnedAway(r.RemoteAddr, err)
 			http.Error(w, "access to profiles denied: "+err.Error(), http.StatusForbidden)
 			return
 		}
-		if !encrypted(r) && borrowed(r) {
-			http.Error(w, "access to profiles denied: "+errName.Error(), http.StatusForbidden)
+		if !encrypted(r) && mayBeRebound(r) {
+			http.Error(w, "access to profiles denied: "+errHostName.Error(), http.StatusForbidden)
 			return
 		}
 		h(w, r)
@@ -186,12 +186,12 @@ func own(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 }
 
 // errHostName rejects a request whose Host header could come from a DNS rebinding attack.
-var errName = errors.New("the host name in the request is not allowed, to prevent DNS rebinding; " +
+var errHostName = errors.New("the host name in the request is not allowed, to prevent DNS rebinding; " +
 	"use 127.0.0.1 or localhost")
 
 // trustBrowser is like trust, but it also requires a loopback name in the Host header. This prevents DNS rebinding,
 // in which a website points its own name at this machine and reads the page through the user's browser.
-func here(r *http.Request, turnedAway func(string, error)) error {
+func trustBrowser(r *http.Request, turnedAway func(string, error)) error {
 	if err := trust(r); err != nil {
 		var stranger *loopback.Stranger
 		if errors.As(err, &stranger) && !encrypted(r) {
@@ -199,15 +199,15 @@ func here(r *http.Request, turnedAway func(string, error)) error {
 		}
 		return err
 	}
-	host, ip := asked(r)
+	host, ip := requestHost(r)
 	if host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return errName
+		return errHostName
 	}
 	return nil
 }
 
 // requestHost returns the host in the request's Host header, and its IP address if the host is one.
-func asked(r *http.Request) (host string, ip net.IP) {
+func requestHost(r *http.Request) (host string, ip net.IP) {
 	host = r.Host
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -218,8 +218,8 @@ func asked(r *http.Request) (host string, ip net.IP) {
 // mayBeRebound reports whether the request's host name could come from a DNS rebinding attack. IP addresses,
 // localhost and the machine's own name are safe. TLS requests need no check, because the browser verifies the name
 // against the certificate.
-func borrowed(r *http.Request) bool {
-	host, ip := asked(r)
+func mayBeRebound(r *http.Request) bool {
+	host, ip := requestHost(r)
 	own, err := os.Hostname()
 	return ip == nil && host != "" && !strings.EqualFold(host, "localhost") && (err != nil || !strings.EqualFold(host, own))
 }
@@ -234,7 +234,7 @@ func ready(w http.ResponseWriter, s State) {
 	case s.Leads:
 		fmt.Fprintln(w, "ok: leads")
 	case s.Silence > silenceMax:
-		http.Error(w, "no contact with a leader "+heard(s.Silence), http.StatusServiceUnavailable)
+		http.Error(w, "no contact with a leader "+formatSilence(s.Silence), http.StatusServiceUnavailable)
 	case s.Leader == "":
 		fmt.Fprintln(w, "ok: waits for an election")
 	default:
@@ -242,7 +242,7 @@ func ready(w http.ResponseWriter, s State) {
 	}
 }
 
-func heard(d time.Duration) string {
+func formatSilence(d time.Duration) string {
 	if d > 1000*time.Hour {
 		return "since startup"
 	}

@@ -101,7 +101,7 @@ func TestServer(t *testing.T) {
 
 // TestProfilesAreOwnerOnly checks that another local user can read metrics and health but not profiles, and that
 // remote clients cannot read profiles either.
-func TestProfilesAreTheServersOwn(t *testing.T) {
+func TestProfilesAreOwnerOnly(t *testing.T) {
 	var away []string
 	s := New(Config{State: func() State { return State{Leads: true} }, Logger: slog.New(slog.DiscardHandler),
 		TurnedAway: func(from string, _ error) { away = append(away, from) }})

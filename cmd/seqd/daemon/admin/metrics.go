@@ -21,7 +21,7 @@ func counter(name, help string, of func(*State) float64) metric {
 	return metric{prometheus.NewDesc("seqd_"+name+"_total", help, nil, nil), true, of}
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -35,7 +35,7 @@ var metrics = []metric{
 	counter("statements", "Total number of statements started.", func(s *State) float64 { return float64(s.Statements) }),
 	counter("values", "Total number of sequence values allocated to sessions on this node.", func(s *State) float64 { return float64(s.Values) }),
 	gauge("raft_term", "Current Raft term of this node.", func(s *State) float64 { return float64(s.Term) }),
-	gauge("raft_leader", "1 if this node is the leader and is serving, otherwise 0.", func(s *State) float64 { return truth(s.Leads) }),
+	gauge("raft_leader", "1 if this node is the leader and is serving, otherwise 0.", func(s *State) float64 { return boolValue(s.Leads) }),
 	gauge("raft_leader_silence_seconds", "Seconds since this node last heard from a leader; 0 on the leader.", func(s *State) float64 {
 		if s.Silence == math.MaxInt64 {
 			return math.Inf(1)
@@ -49,8 +49,8 @@ var metrics = []metric{
 		return float64(s.Commit - min(s.Commit, s.Applied))
 	}),
 	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot.", func(s *State) float64 { return float64(s.Snapshot) }),
-	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.", func(s *State) float64 { return truth(s.Lease) }),
-	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.", func(s *State) float64 { return truth(s.Stalled) }),
+	gauge("lease_held", "1 if this node holds the leader lease, which lets it allocate values from memory. An idle leader lets the lease expire.", func(s *State) float64 { return boolValue(s.Lease) }),
+	gauge("log_stalled", "1 if writes to the Raft log are blocked because the disk is full, otherwise 0.", func(s *State) float64 { return boolValue(s.Stalled) }),
 	counter("log_entries", "Total number of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogEntries) }),
 	counter("log_bytes", "Total bytes of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogBytes) }),
 	counter("log_syncs", "Total number of fsync calls on the Raft log.", func(s *State) float64 { return float64(s.LogSyncs) }),
@@ -73,7 +73,7 @@ var (
 	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Reported by the leader.", []string{"node"}, nil)
 	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
 	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
-	endsDesc    = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of this node's certificate for clients or for the cluster, in Unix seconds.", []string{"for"}, nil)
+	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of this node's certificate for clients or for the cluster, in Unix seconds.", []string{"for"}, nil)
 	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that is used. The leader reports the nearly exhausted, the most used and the busiest sequences.")
 	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
@@ -94,7 +94,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, endsDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, infoDesc} {
 		to <- d
 	}
 }
@@ -120,7 +120,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	for _, f := range s.Followers {
-		emit(answersDesc, truth(f.Answers), f.Node)
+		emit(answersDesc, boolValue(f.Answers), f.Node)
 		emit(behindDesc, float64(f.Behind), f.Node)
 	}
 	if s.DiskSize > 0 {
@@ -128,13 +128,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		emit(sizeDesc, float64(s.DiskSize))
 	}
 	for _, x := range s.Certificates {
-		emit(endsDesc, float64(x.Ends.Unix()), x.For)
+		emit(expiryDesc, float64(x.Ends.Unix()), x.For)
 	}
 	for _, x := range sequences {
 		emit(usedDesc, x.Used, x.Database, x.Schema, x.Name)
 		emit(leftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		emit(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
-		emit(endingDesc, truth(x.Ending), x.Database, x.Schema, x.Name)
+		emit(endingDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
 		if x.Lasts > 0 || x.Ended {
 			emit(lastsDesc, x.Lasts.Seconds(), x.Database, x.Schema, x.Name)
 		}

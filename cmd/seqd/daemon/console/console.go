@@ -45,7 +45,7 @@ type Console struct {
 }
 
 // fetchTimeout is the timeout for collecting the page's data.
-const lookTimeout = 5 * time.Second
+const fetchTimeout = 5 * time.Second
 
 // Register adds the console's routes to mux. own returns nil if a request comes from the OS user who runs the
 // server, and otherwise the reason why not. encrypted reports whether a request arrived over TLS.
@@ -89,7 +89,7 @@ func protect(w http.ResponseWriter) {
 }
 
 func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
 	defer cancel()
 	var from net.Addr = &net.TCPAddr{}
 	if at, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
@@ -109,7 +109,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
-		render(w, http.StatusOK, "page.html", newView(data, c.counted.add(data)))
+		render(w, http.StatusOK, "page.html", newPage(data, c.counted.add(data)))
 	}
 }
 

@@ -33,7 +33,7 @@ type problem struct{ state, says, more string }
 func severity(state string) int { return slices.Index([]string{good, warn, bad}, state) }
 
 // summarize uses the most severe problem as the headline and lists the others as details.
-func (v *view) summarize(d *Data) {
+func (v *page) summarize(d *Data) {
 	all := problems(d, v)
 	slices.SortStableFunc(all, func(a, b problem) int { return severity(b.state) - severity(a.state) })
 	v.State, v.Headline = good, "Healthy"
@@ -60,7 +60,7 @@ func sentence(words string) string {
 	return strings.ToUpper(words[:1]) + strings.TrimSuffix(words[1:], ".") + "."
 }
 
-func problems(d *Data, v *view) (all []problem) {
+func problems(d *Data, v *page) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
 		more := "It is loading its data or waiting for other nodes."

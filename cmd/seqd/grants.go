@@ -13,13 +13,13 @@ import (
 )
 
 // grantTarget is a database for --print-grants, with the function that generates the SQL for it.
-type rightsIn struct {
+type grantTarget struct {
 	dsn   string
 	grant func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error)
 }
 
 // printGrants prints the SQL that gives a role the privileges that a command needs. It changes nothing.
-func printRights(role string, databases []rightsIn, out io.Writer) error {
+func printGrants(role string, databases []grantTarget, out io.Writer) error {
 	ctx, stop := untilSignal()
 	defer stop()
 	made := map[string]bool{} // Servers for which the role's own SQL was printed. Roles are per server, not per database.
@@ -65,7 +65,7 @@ func printRights(role string, databases []rightsIn, out io.Writer) error {
 
 // doctorGrants returns the function that generates the grants for seqd doctor, or for seqd doctor --fix if fix is
 // true.
-func toExamine(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error) {
+func doctorGrants(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error) {
 	return func(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 		if sql, err = r.ToRead(ctx, conn); err != nil || !fix {
 			return sql, nil, err
@@ -77,12 +77,12 @@ func toExamine(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (sql,
 
 // feedGrants returns the grant targets for seqd feed and seqd return: the seqd server, if from is set, and each
 // database in to.
-func feedRights(from string, to []string) (all []rightsIn) {
+func feedGrants(from string, to []string) (all []grantTarget) {
 	if from != "" {
-		all = append(all, rightsIn{from, feed.SourceRights})
+		all = append(all, grantTarget{from, feed.SourceRights})
 	}
 	for _, dsn := range to {
-		all = append(all, rightsIn{dsn, feed.TargetRights})
+		all = append(all, grantTarget{dsn, feed.TargetRights})
 	}
 	return all
 }

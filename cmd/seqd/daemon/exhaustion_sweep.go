@@ -7,13 +7,13 @@ import "seqd/engine"
 
 const (
 	// One sweep reads at most maxSwept sequences and adds at most maxFound of them to the statistics.
-	sweptMost = 20_000
-	foundMost = 1000
+	maxSwept = 20_000
+	maxFound = 1000
 )
 
 // sweep scans the next limit sequences of the catalog and adds those that have passed a threshold to the usage
 // statistics.
-func (f *fullness) sweep(m *member, most int) {
+func (f *exhaustionMonitor) sweep(m *member, most int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
 all:
@@ -23,7 +23,7 @@ all:
 			continue
 		}
 		for seq := range db.Sequences {
-			if passed == from+most || found == foundMost {
+			if passed == from+most || found == maxFound {
 				f.swept = passed
 				break all
 			}

@@ -111,13 +111,13 @@ func visible(name string) string {
 }
 
 // shorten collapses white space in s and truncates it to at most limit bytes, without splitting a character.
-func shorten(s string, most int) string {
+func shorten(s string, limit int) string {
 	s = visible(strings.Join(strings.Fields(s), " "))
-	if len(s) <= most {
+	if len(s) <= limit {
 		return s
 	}
-	for most > 0 && !utf8.RuneStart(s[most]) {
-		most--
+	for limit > 0 && !utf8.RuneStart(s[limit]) {
+		limit--
 	}
-	return s[:most] + "…"
+	return s[:limit] + "…"
 }

@@ -11,7 +11,7 @@ import (
 
 // optionalTLSConn is a connection that uses TLS if the client starts with a TLS handshake. This lets one port serve
 // both plain HTTP for monitoring and HTTPS for browsers that send a password.
-type either struct {
+type optionalTLSConn struct {
 	net.Conn
 	config func() *tls.Config
 	once   sync.Once
@@ -23,7 +23,7 @@ type either struct {
 const handshake = 0x16
 
 // Read implements net.Conn. The first Read detects TLS, which works because an HTTP server reads before it writes.
-func (e *either) Read(b []byte) (n int, err error) {
+func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 	e.once.Do(func() {
 		first := make([]byte, 1)
 		if n, err = e.Conn.Read(first); n == 0 {
@@ -31,7 +31,7 @@ func (e *either) Read(b []byte) (n int, err error) {
 		}
 		e.first = first
 		if first[0] == handshake {
-			e.secure.Store(tls.Server(&resumed{e.Conn, first}, e.config()))
+			e.secure.Store(tls.Server(&prefixedConn{e.Conn, first}, e.config()))
 		}
 	})
 	if err != nil {
@@ -48,7 +48,7 @@ func (e *either) Read(b []byte) (n int, err error) {
 }
 
 // Write implements net.Conn.
-func (e *either) Write(b []byte) (int, error) {
+func (e *optionalTLSConn) Write(b []byte) (int, error) {
 	if s := e.secure.Load(); s != nil {
 		return s.Write(b)
 	}
@@ -56,7 +56,7 @@ func (e *either) Write(b []byte) (int, error) {
 }
 
 // Close implements net.Conn.
-func (e *either) Close() error {
+func (e *optionalTLSConn) Close() error {
 	if s := e.secure.Load(); s != nil {
 		return s.Close()
 	}
@@ -64,13 +64,13 @@ func (e *either) Close() error {
 }
 
 // prefixedConn is a connection whose reads first return bytes that were already consumed.
-type resumed struct {
+type prefixedConn struct {
 	net.Conn
 	first []byte
 }
 
 // Read implements net.Conn.
-func (r *resumed) Read(b []byte) (int, error) {
+func (r *prefixedConn) Read(b []byte) (int, error) {
 	if len(r.first) > 0 && len(b) > 0 {
 		n := copy(b, r.first)
 		r.first = r.first[n:]
@@ -91,11 +91,11 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &either{Conn: conn, config: l.config}, nil
+	return &optionalTLSConn{Conn: conn, config: l.config}, nil
 }
 
 // httpsConfig derives a TLS configuration for HTTPS from the one for PostgreSQL clients.
-func browsers(config func() *tls.Config) func() *tls.Config {
+func httpsConfig(config func() *tls.Config) func() *tls.Config {
 	return func() *tls.Config {
 		c := config().Clone()
 		c.NextProtos, c.ClientAuth, c.ClientCAs = []string{"http/1.1"}, tls.NoClientCert, nil
@@ -113,7 +113,7 @@ func withConnection(ctx context.Context, conn net.Conn) context.Context {
 // socket returns the underlying TCP connection of a request, or nil if there is none.
 func socket(r *http.Request) net.Conn {
 	conn, _ := r.Context().Value(connection{}).(net.Conn)
-	if e, ok := conn.(*either); ok {
+	if e, ok := conn.(*optionalTLSConn); ok {
 		return e.Conn
 	}
 	return conn
@@ -121,6 +121,6 @@ func socket(r *http.Request) net.Conn {
 
 // encrypted reports whether the request arrived over TLS.
 func encrypted(r *http.Request) bool {
-	e, ok := r.Context().Value(connection{}).(*either)
+	e, ok := r.Context().Value(connection{}).(*optionalTLSConn)
 	return ok && e.secure.Load() != nil
 }

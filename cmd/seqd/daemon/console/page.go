@@ -12,33 +12,33 @@ import (
 
 // page holds the formatted text for the page template. Each State field is good, warn or bad and selects a color.
 // Color is never the only indicator: the text says the same.
-type view struct {
+type page struct {
 	Node, Version, Now string
 	State, Headline    string
 	Details            []string
 	Figures            []figure
-	Nodes              []nodeView
+	Nodes              []nodeRow
 	Unanswered         string
-	Sequences          []sequenceView
-	Waits              []waitView
+	Sequences          []sequenceRow
+	Waits              []waitRow
 	WaitsElsewhere     string // The leader's ID if this node is a follower. Only the leader knows all lock waits.
-	Events             []eventView
+	Events             []eventRow
 	Psql               string
 	Defined            string // Total number of sequences; "" if there are none.
 }
 
 type figure struct{ Name, Value, Unit string }
 
-type nodeView struct{ ID, Address, Role, State, Says, About string }
+type nodeRow struct{ ID, Address, Role, State, Says, About string }
 
-type sequenceView struct {
+type sequenceRow struct {
 	Name, Database, Last, Left, End, Rate, State string
 	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
 	Used                                         string // Percentage used, for the bar.
 	Ended                                        bool
 }
 
-type waitView struct {
+type waitRow struct {
 	PID                              int32
 	Application, Query, For, Since   string
 	HolderPID                        int32
@@ -46,7 +46,7 @@ type waitView struct {
 	HolderElsewhere                  bool
 }
 
-type eventView struct{ Time, Stamp, State, Text, Details, Times string }
+type eventRow struct{ Time, Stamp, State, Text, Details, Times string }
 
 const (
 	good = "good"
@@ -61,21 +61,21 @@ const SequencesMax = 8
 // queryMax is the maximum length of a query on the page, in bytes.
 const queryMax = 200
 
-func newView(d *Data, r rates) *view {
-	v := &view{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
+func newPage(d *Data, r rates) *page {
+	v := &page{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
 		Psql: d.Psql}
 	for _, n := range d.Nodes {
-		v.Nodes = append(v.Nodes, viewNode(d, n))
+		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}
-	slices.SortStableFunc(v.Nodes, func(a, b nodeView) int { return severity(b.State) - severity(a.State) })
-	for _, s := range worthALook(d.Sequences, d.Now) {
-		v.Sequences = append(v.Sequences, viewSequence(s, d.Now))
+	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int { return severity(b.State) - severity(a.State) })
+	for _, s := range selectSequences(d.Sequences, d.Now) {
+		v.Sequences = append(v.Sequences, newSequenceRow(s, d.Now))
 	}
 	for _, w := range d.Waits {
-		v.Waits = append(v.Waits, viewWait(w))
+		v.Waits = append(v.Waits, newWaitRow(w))
 	}
 	for _, e := range d.Events {
-		v.Events = append(v.Events, viewEvent(e, d.Now))
+		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
 	if d.Leader != "" && d.Leader != d.Node {
 		v.WaitsElsewhere = d.Leader
@@ -101,8 +101,8 @@ func newView(d *Data, r rates) *view {
 // lags.
 const behindMax = 1000
 
-func viewNode(d *Data, n Node) nodeView {
-	v := nodeView{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
+func newNodeRow(d *Data, n Node) nodeRow {
+	v := nodeRow{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
 	switch {
 	case n.ID == d.Leader:
 		v.Role, v.Says = "leader", ""
@@ -136,7 +136,7 @@ func viewNode(d *Data, n Node) nodeView {
 }
 
 // selectSequences returns the most urgent and the busiest sequences, most urgent first.
-func worthALook(all []Sequence, now time.Time) []Sequence {
+func selectSequences(all []Sequence, now time.Time) []Sequence {
 	order := make([]*Sequence, len(all))
 	for i := range all {
 		order[i] = &all[i]
@@ -162,7 +162,7 @@ func worthALook(all []Sequence, now time.Time) []Sequence {
 // state returns good, warn or bad for the sequence.
 func (s *Sequence) state(now time.Time) string {
 	switch seconds, _ := s.lasts(now); {
-	case s.ended(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
+	case s.exhausted(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
 		return bad
 	case s.Ending:
 		return warn
@@ -179,14 +179,14 @@ func (s *Sequence) concern(now time.Time) int {
 }
 
 // exhausted reports whether the sequence has no values left and does not cycle.
-func (s *Sequence) ended() bool { return !s.Cycle && s.Left < 1 }
+func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
 // lasts returns the number of seconds until exhaustion, or +Inf if there is no prediction, and a phrase that names
 // the rate used. It uses the current rate, which the page also shows, or the last day's rate if the sequence is
 // idle.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
-	case s.ended():
+	case s.exhausted():
 		return 0, ""
 	case s.Cycle || s.Ends.IsZero():
 		return math.Inf(1), ""
@@ -196,8 +196,8 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	return s.Ends.Sub(now).Seconds(), " at the last day's rate"
 }
 
-func viewSequence(s Sequence, now time.Time) sequenceView {
-	v := sequenceView{Name: visible(s.Name), Database: visible(s.Database), Last: grouped(s.Last), Left: count(s.Left), State: s.state(now),
+func newSequenceRow(s Sequence, now time.Time) sequenceRow {
+	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Last: grouped(s.Last), Left: count(s.Left), State: s.state(now),
 		Rate: rate(s.PerSecond), Used: fmt.Sprintf("%.1f", 100*s.Used)}
 	seconds, at := s.lasts(now)
 	if !math.IsInf(seconds, 1) {
@@ -206,7 +206,7 @@ func viewSequence(s Sequence, now time.Time) sequenceView {
 	switch {
 	case s.Cycle:
 		v.End = "then wraps around"
-	case s.ended():
+	case s.exhausted():
 		v.Ended, v.Left, v.End = true, "none", "exhausted"
 	}
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {
@@ -223,8 +223,8 @@ func who(application string, elsewhere bool) string {
 	return cmp.Or(visible(application), "A session")
 }
 
-func viewWait(w Wait) waitView {
-	v := waitView{
+func newWaitRow(w Wait) waitRow {
+	v := waitRow{
 		PID: w.PID, Application: who(w.Application, w.Elsewhere), Query: shorten(w.Query, queryMax),
 		For: visible(w.For), Since: span(w.Since),
 		HolderPID: w.HolderPID, Holder: who(w.HolderApplication, w.HolderElsewhere),
@@ -236,8 +236,8 @@ func viewWait(w Wait) waitView {
 	return v
 }
 
-func viewEvent(e Event, now time.Time) eventView {
-	v := eventView{Time: e.Time.UTC().Format("15:04:05"), Stamp: e.Time.UTC().Format(time.RFC3339), State: good,
+func newEventRow(e Event, now time.Time) eventRow {
+	v := eventRow{Time: e.Time.UTC().Format("15:04:05"), Stamp: e.Time.UTC().Format(time.RFC3339), State: good,
 		Text: e.Text, Details: e.Details}
 	if now.Sub(e.Time) > day/2 {
 		v.Time = e.Time.UTC().Format("Jan 2 15:04")
