@@ -13,7 +13,7 @@ const (
 
 // sweep scans the next limit sequences of the catalog and adds those that have passed a threshold to the usage
 // statistics.
-func (f *exhaustionMonitor) sweep(m *member, most int) {
+func (f *exhaustionMonitor) sweep(m *member, limit int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
 all:
@@ -23,7 +23,7 @@ all:
 			continue
 		}
 		for seq := range db.Sequences {
-			if passed == from+most || found == maxFound {
+			if passed == from+limit || found == maxFound {
 				f.swept = passed
 				break all
 			}

@@ -45,7 +45,7 @@ func TestExhaustionWarnings(t *testing.T) {
 		}
 		f.at = time.Time{}
 		f.warn()
-		return strings.Count(log.String(), "a sequence ")
+		return strings.Count(log.String(), `msg="sequence is `)
 	}
 	const most = 1<<31 - 1
 	uses[1].Day = 1e-9

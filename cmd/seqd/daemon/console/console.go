@@ -120,14 +120,14 @@ func (c *Console) refuse(w http.ResponseWriter, r *http.Request, why *Denied) {
 		status = http.StatusUnauthorized
 		w.Header().Set("WWW-Authenticate", `Basic realm="seqd", charset="UTF-8"`)
 	}
-	page := struct {
+	data := struct {
 		Why, Login string
 		TLS        bool
 	}{Why: strings.ToUpper(why.Text[:1]) + why.Text[1:] + ".", TLS: c.TLS}
 	if c.TLS && !why.Again {
-		page.Login = "https://" + r.Host + "/console"
+		data.Login = "https://" + r.Host + "/console"
 	}
-	render(w, status, "denied.html", page)
+	render(w, status, "denied.html", data)
 }
 
 func render(w http.ResponseWriter, status int, name string, data any) {
