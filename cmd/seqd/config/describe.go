@@ -59,6 +59,9 @@ func describe(node *kong.Node, name string) Command {
 		if !flag.IsBool() {
 			f.Placeholder = flag.PlaceHolder
 		}
+		if flag.IsSlice() && flag.Tag.Sep != -1 {
+			f.Placeholder += ",..." // kong's help marks a comma-separated list in the same way.
+		}
 		if len(flag.Envs) > 0 {
 			f.Variable = flag.Envs[0]
 		}

@@ -13,7 +13,7 @@ type Doctor struct {
 	Fix  bool          `help:"Run the suggested SQL, asking for confirmation of each finding."`
 	Yes  bool          `help:"With --fix, do not ask for confirmation."`
 	JSON bool          `name:"json" help:"Print the findings as JSON."`
-	Skip []string      `enum:"behind,ends,denied,cycles,narrower,wider,shared,unowned" placeholder:"KIND,..." help:"Omit findings of these kinds: ${enum}."`
+	Skip []string      `enum:"behind,ends,denied,cycles,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (nearly exhausted), denied (missing privilege), cycles (CYCLE on a unique column), narrower or wider (the sequence's type differs from the column's), shared (used by several columns) and unowned (not dropped with its table)."`
 	Soon time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). If the rate of a sequence is unknown, it is reported when 80% of its values are used."`
 	Scan Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 
