@@ -58,11 +58,11 @@ func Hold[T any](n *Node, p *T, size int64) error {
 	if n == nil || size < Long {
 		return nil
 	}
-	n.watch(unsafe.Pointer(p), size, new(atomic.Int64))
+	n.track(unsafe.Pointer(p), size, new(atomic.Int64))
 	return n.fit(0)
 }
 
-func (n *Node) watch(data unsafe.Pointer, size int64, of *atomic.Int64) {
+func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64) {
 	l := longValue{weak.Make((*byte)(data)), size, of}
 	of.Add(size)
 	n.used.Add(size)

@@ -20,15 +20,15 @@ type Extension struct {
 	Comment                         string
 }
 
-// servedExtensions are the extensions that can be created. Those without functions are about how
-// rows are stored, found or counted, so that there is nothing to do for them.
-var servedExtensions = map[string]bool{
+// supportedExtensions lists the extensions that can be created. Those without functions only affect how rows are
+// stored, indexed or counted, so they have no effect in seqd.
+var supportedExtensions = map[string]bool{
 	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true, "pg_stat_statements": true, "pg_trgm": true,
 	"pgcrypto": true, "uuid-ossp": true,
 }
 
 // Supported reports whether the extension can be created in seqd.
-func (x *Extension) Served() bool { return servedExtensions[x.Name] }
+func (x *Extension) Served() bool { return supportedExtensions[x.Name] }
 
 type extensionTables struct {
 	list      []*Extension

@@ -6,8 +6,8 @@ import (
 	"seqd/engine/sql/namespace"
 )
 
-// mustOwn refuses unless the session's role has the rights of owner. what and name are the object's
-// kind and name, for the error.
+// mustOwn returns an error unless the session's role has the privileges of owner. what and name are the object's
+// kind and name, for the error message.
 func (s *executor) mustOwn(owner engine.OID, what, name string) error {
 	if s.Authority().Owns(s.CurrentRole().OID, owner) {
 		return nil
@@ -15,7 +15,7 @@ func (s *executor) mustOwn(owner engine.OID, what, name string) error {
 	return namespace.Denied("must be owner of %s %s", what, name)
 }
 
-// mustOwnRelation refuses unless the session's role has the rights of the relation's owner.
+// mustOwnRelation returns an error unless the session's role has the privileges of the relation's owner.
 func (s *executor) mustOwnRelation(r engine.Relation) error {
 	_, name := r.Where()
 	return s.mustOwn(s.OwnerOf(r), namespace.KindName(r.Kind()), name)
@@ -62,8 +62,8 @@ func (s *executor) mustOwnRole(r *engine.Role) error {
 	return nil
 }
 
-// mayDropRelation refuses unless the session's role has the rights of the relation's owner, or of
-// its schema's.
+// mayDropRelation returns an error unless the session's role has the privileges of the owner of the relation or of
+// its schema.
 func (s *executor) mayDropRelation(r engine.Relation) error {
 	oid, _ := r.Where()
 	if schema, ok := s.Database().SchemaByOID(oid); ok && s.Authority().Owns(s.CurrentRole().OID, schema.Owner) {

@@ -40,8 +40,8 @@ func errSystemColumnInIndex(name, method string) error {
 	return sqlstate.New(sqlstate.FeatureNotSupported, "index creation on system columns is not supported")
 }
 
-// refuseSystemColumns refuses an index whose expressions name system columns.
-func refuseSystemColumns(expressions any) error {
+// rejectSystemColumns rejects an index whose expressions refer to system columns.
+func rejectSystemColumns(expressions any) error {
 	if slices.ContainsFunc(columnsIn(expressions), func(c *parser.ColumnRef) bool { return isSystemColumn(c.Fields[len(c.Fields)-1]) }) {
 		return errSystemColumnInIndex("", "")
 	}

@@ -119,7 +119,7 @@ func (s *executor) addView(t *engine.Table) (err error) {
 	if _, taken := s.Database().Relation(t.Schema, t.Name); taken {
 		return engine.ErrRelationExists(t.Name)
 	}
-	if err := cmp.Or(s.refuseTypeName(t.Schema, t.Name), refuseSystemSchema(t.Schema, t.Name)); err != nil {
+	if err := cmp.Or(s.rejectTypeName(t.Schema, t.Name), rejectSystemSchema(t.Schema, t.Name)); err != nil {
 		return err
 	}
 	if err := s.LockName(t.Schema, t.Name); err != nil {
@@ -235,8 +235,8 @@ func (s *executor) alterView(t *engine.Table, c *parser.AlterTableCmd) (err erro
 	return s.Changes().Put(next)
 }
 
-// refuseViewed refuses to change the type of a column that a view reads.
-func (s *executor) refuseViewed(t *engine.Table, column int16) (err error) {
+// rejectViewed rejects changing the type of a column that a view reads.
+func (s *executor) rejectViewed(t *engine.Table, column int16) (err error) {
 	s.Database().ViewsOn(t.OID, func(above *engine.Table) bool {
 		if above.View.Needs(engine.TableRef(t.OID, column)) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a view or rule").

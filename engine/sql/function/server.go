@@ -110,8 +110,8 @@ func ownActivity(s Session) Activity {
 	return Activity{}
 }
 
-// signal is pg_cancel_backend and pg_terminate_backend. Roles with the rights of the session's
-// role may call them, and members of pg_signal_backend.
+// signal implements pg_cancel_backend and pg_terminate_backend. The caller must have the privileges of the target
+// session's role, or be a member of pg_signal_backend.
 func signal(send func(Host, int32) bool, how signalWords) Func {
 	return func(s Session, _ *Call, args []Value) (Value, error) {
 		pid := int32(args[0].Int())
@@ -199,8 +199,8 @@ func sees(s Session, role engine.OID) bool {
 	return access.Inherits(CurrentRole(s), role) || access.Inherits(CurrentRole(s), engine.PgReadAllStats)
 }
 
-// hide takes out of a row of pg_stat_activity what a user without the rights of the session's
-// role may not see: its statement, state, times and client.
+// hide clears the columns of a pg_stat_activity row that require the privileges of the session's role: its
+// statement, state, times and client.
 func hide(row []Value) {
 	for i := range row {
 		switch {

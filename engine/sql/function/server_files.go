@@ -7,8 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// SQL sees no files of the server but the one of its log (pg_ls_waldir). A file or folder that
-// somebody names does not exist, as far as they can tell.
+// The only server file that is visible from SQL is the Raft log (pg_ls_waldir). Any other file or directory is
+// reported as nonexistent.
 
 func init() {
 	register(map[string]Func{
@@ -25,8 +25,8 @@ func init() {
 		"pg_notification_queue_usage": func(Session, *Call, []Value) (Value, error) { return pgtypes.NewFloat(0), nil },
 	})
 	registerSets(map[string]SetFunc{
-		"pg_ls_dir_1arg":          listFolder,
-		"pg_ls_dir":               listFolder,
+		"pg_ls_dir_1arg":          listDir,
+		"pg_ls_dir":               listDir,
 		"pg_ls_waldir":            logFiles,
 		"pg_ls_archive_statusdir": noSet,
 		"pg_ls_tmpdir_noargs":     noSet,
@@ -60,13 +60,13 @@ func missingFile(what string, before int) Func {
 	}
 }
 
-// emptyFolders are those that every PostgreSQL has, and that have nothing in them there, or nothing
+// emptyDirs lists directories that every PostgreSQL server has, and that are either empty there or contain nothing
 // that seqd has.
-var emptyFolders = map[string]bool{
+var emptyDirs = map[string]bool{
 	"pg_wal": true, "pg_wal/archive_status": true, "pg_replslot": true, "pg_tblspc": true, "pg_stat_tmp": true, "pg_twophase": true,
 }
 
-func listFolder(s Session, c *Call, a []Value) (Set, error) {
+func listDir(s Session, c *Call, a []Value) (Set, error) {
 	name := strings.Trim(strings.TrimPrefix(a[0].Text(), "./"), "/")
 	switch f := s.Host().Log().File; {
 	case name == "pg_wal" && f.Name != "":
@@ -76,13 +76,13 @@ func listFolder(s Session, c *Call, a []Value) (Set, error) {
 			listed = true
 			return pgtypes.NewText(f.Name), more, nil
 		}, nil
-	case emptyFolders[name], len(a) > 1 && a[1].Bool():
+	case emptyDirs[name], len(a) > 1 && a[1].Bool():
 		return noSet(s, c, a)
 	}
 	return nil, noSuchFile("open directory", a[0].Text(), "")
 }
 
-// statFile is pg_stat_file. It knows the file of the log in the folder where PostgreSQL has it.
+// statFile implements pg_stat_file. It reports the Raft log's file as being in PostgreSQL's WAL directory.
 func statFile(s Session, c *Call, a []Value) (Value, error) {
 	f := s.Host().Log().File
 	if f.Name == "" || strings.TrimPrefix(a[0].Text(), "./") != "pg_wal/"+f.Name {

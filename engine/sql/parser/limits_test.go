@@ -162,7 +162,7 @@ func TestTenMegabytes(t *testing.T) {
 		"parentheses":       repeat("SELECT ", "(", ""),
 		"values":            repeat("VALUES (1)", ",(1)", ""),
 		"sequence options":  repeat("CREATE SEQUENCE s", " NO CYCLE", ""),
-		"unserved":          repeat("INSERT INTO t VALUES (1)", ",(1)", ""),
+		"unsupported":       repeat("INSERT INTO t VALUES (1)", ",(1)", ""),
 		"long names":        repeat("", "SELECT "+strings.Repeat("x", 100)+";", ""),
 		"not utf-8":         repeat("SELECT '", "a", "\xff'"),
 	} {

@@ -85,7 +85,7 @@ func (p *parser) stmt() Statement {
 	case kwCopy:
 		return p.copyStmt()
 	}
-	return p.unserved()
+	return p.unsupported()
 }
 
 // withStmt reads a statement that starts with WITH, which may precede other

@@ -2,15 +2,15 @@ package parser
 
 import "strings"
 
-// alterObjects are the relations whose common ALTER forms are served.
+// alterObjects lists the kinds of relations whose common ALTER forms are supported.
 var alterObjects = map[kind]ObjectType{
 	kwSequence: ObjectSequence, kwTable: ObjectTable, kwView: ObjectView, kwIndex: ObjectIndex,
 }
 
-// alterStmt is ALTER of a relation, or of what alterNamed has. Everything else that
-// ALTER can do is not served.
+// alterStmt parses ALTER of a relation, or of an object that alterNamed handles. All other forms of ALTER are
+// unsupported.
 func (p *parser) alterStmt() Statement {
-	u := p.startUnserved()
+	u := p.startUnsupported()
 	p.advance()
 	object, ok := alterObjects[p.tok.kind]
 	if !ok {
@@ -68,8 +68,7 @@ func (p *parser) alterSequence(ifExists bool, name RangeVar) Statement {
 	return s
 }
 
-// alterNamed reads ALTER of an object that is no relation. The result is nil if that is not
-// served.
+// alterNamed parses ALTER of an object that is not a relation. It returns nil if the statement is unsupported.
 func (p *parser) alterNamed() Statement {
 	switch p.tok.kind {
 	case kwSchema:
@@ -132,7 +131,7 @@ func (p *parser) alterRelation(object ObjectType, ifExists bool, name RangeVar) 
 	return nil
 }
 
-// alterRest skips an ALTER that is not served: of partitions and extensions.
+// alterRest skips an unsupported ALTER of a partition or an extension.
 func (p *parser) alterRest(tag string, pos Pos) Statement {
 	want := kwPartition
 	if p.got(kwNo) || p.tok.kind == kwDepends {

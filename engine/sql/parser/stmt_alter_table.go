@@ -193,9 +193,8 @@ func (p *parser) alterColumnSet(c *AlterTableCmd) {
 	}
 }
 
-// unservedHere are the sequence options that ALTER COLUMN SET refuses, by the
-// names of PostgreSQL's list.
-var unservedHere = map[SeqOptionKind]string{SeqAs: "as", SeqRestart: "restart", SeqOwnedBy: "owned_by"}
+// unsupportedHere maps the sequence options that ALTER COLUMN SET rejects to PostgreSQL's names for them.
+var unsupportedHere = map[SeqOptionKind]string{SeqAs: "as", SeqRestart: "restart", SeqOwnedBy: "owned_by"}
 
 // alterIdentity is alter_identity_column_option_list.
 func (p *parser) alterIdentity(c *AlterTableCmd) {
@@ -220,7 +219,7 @@ func (p *parser) alterIdentity(c *AlterTableCmd) {
 				if !ok {
 					p.unexpected()
 				}
-				if word := unservedHere[o.Kind]; word != "" {
+				if word := unsupportedHere[o.Kind]; word != "" {
 					p.fail(syntaxError, at, `sequence option "%s" not supported here`, word)
 				}
 				c.Options = append(c.Options, o)

@@ -1,6 +1,6 @@
 package parser
 
-// commentStmt is COMMENT ON. What seqd has no objects of is not served.
+// commentStmt parses COMMENT ON. It is unsupported for kinds of objects that seqd does not have.
 func (p *parser) commentStmt() Statement {
 	pos := p.tok.pos
 	p.wants(kwComment, kwOn)

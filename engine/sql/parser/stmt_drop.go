@@ -6,14 +6,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// dropObjects are the relations and schemas, whose DROP is served.
+// dropObjects lists the kinds of objects whose DROP is supported: relations and schemas.
 var dropObjects = map[kind]ObjectType{
 	kwSequence: ObjectSequence, kwTable: ObjectTable, kwView: ObjectView, kwIndex: ObjectIndex, kwSchema: ObjectSchema,
 }
 
 // dropStmt is DROP.
 func (p *parser) dropStmt() Statement {
-	u := p.startUnserved()
+	u := p.startUnsupported()
 	p.advance()
 	switch p.tok.kind {
 	case kwDatabase:

@@ -34,7 +34,7 @@ func (p *parser) createExtension() Statement {
 	}
 }
 
-// alterExtension is ALTER EXTENSION … UPDATE and SET SCHEMA. ADD and DROP are not served.
+// alterExtension parses ALTER EXTENSION … UPDATE and SET SCHEMA. ADD and DROP are unsupported.
 func (p *parser) alterExtension() Statement {
 	pos := p.tok.pos
 	p.advance()

@@ -101,7 +101,7 @@ func (p *parser) explainable() Statement {
 	case kwDeclare:
 		return p.declareStmt()
 	case kwCreate, kwRefresh:
-		return p.unserved()
+		return p.unsupported()
 	case kwExecute:
 		return p.executeStmt()
 	}

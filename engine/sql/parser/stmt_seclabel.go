@@ -1,9 +1,8 @@
 package parser
 
-// secLabelStmt is SECURITY LABEL ON SEQUENCE; labels of other objects are not
-// served.
+// secLabelStmt parses SECURITY LABEL ON SEQUENCE. Labels on other objects are unsupported.
 func (p *parser) secLabelStmt() Statement {
-	u := p.startUnserved()
+	u := p.startUnsupported()
 	p.advance()
 	if p.tok.kind != kwLabel {
 		p.unexpected()

@@ -85,10 +85,10 @@ func (p *parser) startsNumber() bool {
 	return false
 }
 
-// createStmt tells CREATE SEQUENCE from the statements that are not served.
+// createStmt parses a CREATE statement, whether it is supported or not.
 func (p *parser) createStmt() Statement {
 	s := &CreateSequenceStmt{Persistence: Permanent}
-	u := p.startUnserved()
+	u := p.startUnsupported()
 	p.advance()
 	if p.startsView() {
 		return p.createView()

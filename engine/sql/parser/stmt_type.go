@@ -1,7 +1,7 @@
 package parser
 
-// createType is CREATE TYPE from TYPE on. Of the kinds of types only enums are served.
-func (p *parser) createType(u *unservedWords) Statement {
+// createType parses CREATE TYPE, starting at TYPE. Only enum types are supported.
+func (p *parser) createType(u *unsupportedWords) Statement {
 	p.want(kwType)
 	name := p.anyNameRelation()
 	if p.tok.kind != kwAs || p.peek() != kwEnum {
@@ -42,7 +42,7 @@ func (p *parser) createDomain() Statement {
 }
 
 // alterDefinedType is ALTER TYPE from TYPE on.
-func (p *parser) alterDefinedType(u *unservedWords) Statement {
+func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 	p.want(kwType)
 	name := p.anyNameRelation()
 	switch {

@@ -125,7 +125,7 @@ func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, h
 	}
 	q.setSortTypes()
 	if stmt.OrderBy != nil {
-		q.postpone()
+		q.deferTargets()
 	}
 	return nil
 }
@@ -156,10 +156,10 @@ func (a *analyzer) resolveTarget(t *target) (err error) {
 	return err
 }
 
-// postpone marks the volatile and set-returning targets that are computed after sorting, so that
-// rows beyond LIMIT don't compute them and values follow the order (PostgreSQL's
-// make_sort_input_target). Sets run side by side, so all of them wait or none.
-func (q *query) postpone() {
+// deferTargets marks the volatile and set-returning targets that are computed after sorting, so that they are not
+// computed for rows beyond LIMIT and their values follow the sort order (PostgreSQL's make_sort_input_target).
+// Set-returning functions advance in lockstep, so either all of them are deferred or none.
+func (q *query) deferTargets() {
 	early := func(i int) bool { return q.compares(i) || hasWindow(q.targets[i]) }
 	setsWait := true
 	for i, e := range q.targets {

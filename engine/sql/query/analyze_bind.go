@@ -5,8 +5,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// bind finds the call's implementation, and tells the function what it may know of the call.
-// A function that PostgreSQL has and seqd does not serve is refused with 0A000.
+// bind finds the call's implementation and fills in its function.Call. A PostgreSQL function that seqd does not
+// support is rejected with 0A000 (feature_not_supported).
 func (a *analyzer) bind(c *callExpr) error {
 	c.Result, c.Args = c.t, typesOf(c.args)
 	if c.impl = function.Find(c.Fn); c.impl != nil {
@@ -22,14 +22,14 @@ func (a *analyzer) bind(c *callExpr) error {
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).
 		WithHint("This server implements a subset of PostgreSQL's built-in functions and operators.")
 	if a.lax {
-		c.impl = refusing(err)
+		c.impl = alwaysFailing(err)
 		return nil
 	}
 	return err
 }
 
-// refusing returns a function that fails whenever it is called.
-func refusing(err error) *function.Implementation {
+// alwaysFailing returns an implementation that fails with err whenever it is called.
+func alwaysFailing(err error) *function.Implementation {
 	return &function.Implementation{
 		Func: func(function.Session, *function.Call, []value) (value, error) { return value{}, err },
 		Set:  func(function.Session, *function.Call, []value) (function.Set, error) { return nil, err },

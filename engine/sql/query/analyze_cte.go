@@ -256,7 +256,7 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 	}
 	if !src.cte.shared {
 		var err error
-		it.it, err = src.cte.q.open(f.run, def, nil)
+		it.it, err = src.cte.q.open(f.execution, def, nil)
 		return it, err
 	}
 	if def.ctes == nil {
@@ -266,7 +266,7 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 		def.ctes = append(def.ctes, nil)
 	}
 	if def.ctes[src.cte.index] == nil {
-		rows, err := src.cte.q.open(f.run, def, nil)
+		rows, err := src.cte.q.open(f.execution, def, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -35,7 +35,7 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 		return value{}, err
 	}
 	if v.IsNull() && e.notNull {
-		return value{}, e.refuse(sqlstate.Errorf(sqlstate.NotNullViolation, "domain %s does not allow null values", pgtypes.Format(e.domain)))
+		return value{}, e.annotate(sqlstate.Errorf(sqlstate.NotNullViolation, "domain %s does not allow null values", pgtypes.Format(e.domain)))
 	}
 	old := f.setCell(e.cell.slot, v)
 	defer f.setCell(e.cell.slot, old)
@@ -47,14 +47,14 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 		if !ok.IsNull() && !ok.Bool() {
 			err := sqlstate.Errorf(sqlstate.CheckViolation, "value for domain %s violates check constraint \"%s\"", pgtypes.Format(e.domain), c.name)
 			err.Constraint = c.name
-			return value{}, e.refuse(err)
+			return value{}, e.annotate(err)
 		}
 	}
 	return v, nil
 }
 
-// refuse has the error name the domain.
-func (e *domainExpr) refuse(err *sqlstate.Error) error {
+// annotate has the error name the domain.
+func (e *domainExpr) annotate(err *sqlstate.Error) error {
 	err.Schema, err.DataType = e.schema, e.name
 	return err
 }
@@ -127,7 +127,7 @@ func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f := folder{a: a}
+	f := constFolder{a: a}
 	f.expr(&e)
 	return e, f.err
 }
@@ -182,10 +182,10 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 	if err := a.domainChecks(d, t); err != nil {
 		return err
 	}
-	r := newRun(s)
+	r := newExecution(s)
 	defer r.memory.Close()
 	r.cells = make([]value, a.cells)
-	f := &frame{run: r, row: make([]value, len(rel.columns))}
+	f := &frame{execution: r, row: make([]value, len(rel.columns))}
 	scan := &heapScan{r: rel, rows: s.Rows(table.OID)}
 	for {
 		ok, err := scan.Next(f.row)

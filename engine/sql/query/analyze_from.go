@@ -44,7 +44,7 @@ func (s *scope) hintAtTarget(err error) error {
 		return err
 	}
 	e, target := sqlstate.From(err), s.names[0]
-	if refusal := checkLateral(target, 0); refusal == nil || sqlstate.From(refusal).Message != e.Message {
+	if rejection := checkLateral(target, 0); rejection == nil || sqlstate.From(rejection).Message != e.Message {
 		return err
 	}
 	return e.WithDetail("").WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, target.name)

@@ -57,7 +57,7 @@ func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 				return sqlstate.Errorf(sqlstate.SyntaxError, "FOR %s must specify unqualified relation names", clause.Strength).At(int(of.Pos))
 			case m.found[of.Name]:
 			case slices.ContainsFunc(s.names, func(r *namespaceItem) bool { return r.join && r.name == of.Name }):
-				return m.refuse("a join").At(int(of.Pos))
+				return m.reject("a join").At(int(of.Pos))
 			default:
 				return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" in FOR %s clause not found in FROM clause", of.Name, clause.Strength).At(int(of.Pos))
 			}
@@ -74,7 +74,7 @@ type marker struct {
 	found  map[string]bool // names of OF
 }
 
-func (m *marker) refuse(what string) *sqlstate.Error {
+func (m *marker) reject(what string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s cannot be applied to %s", m.clause.Strength, what)
 }
 
@@ -132,15 +132,15 @@ func (m *marker) item(q *query, src source, names []parser.RangeVar, nullable bo
 		}
 	case *functionSource:
 		if named(n.alias) {
-			err = m.refuse("a function").At(int(names[at].Pos))
+			err = m.reject("a function").At(int(names[at].Pos))
 		}
 	case *cteSource:
 		if named(n.alias) {
-			err = m.refuse("a WITH query").At(int(names[at].Pos))
+			err = m.reject("a WITH query").At(int(names[at].Pos))
 		}
 	}
 	if nullable && len(marks) > 0 {
-		err = m.refuse("the nullable side of an outer join")
+		err = m.reject("the nullable side of an outer join")
 	}
 	return marks, err
 }

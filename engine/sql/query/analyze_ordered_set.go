@@ -161,7 +161,7 @@ func (s *orderedSetAcc) Result() (value, error) {
 	if set.hypothetical {
 		return s.place()
 	}
-	if err := sortKept(s.f.run, s.rows, s.compare); err != nil {
+	if err := sortKept(s.f.execution, s.rows, s.compare); err != nil {
 		return value{}, err
 	}
 	column := make([]value, len(s.rows))
@@ -193,7 +193,7 @@ func (s *orderedSetAcc) place() (value, error) {
 	case "cume_dist":
 		return pgtypes.NewFloat(float64(len(before)+peers+1) / (n + 1)), nil
 	case "dense_rank":
-		if err := sortKept(s.f.run, before, s.compare); err != nil {
+		if err := sortKept(s.f.execution, before, s.compare); err != nil {
 			return value{}, err
 		}
 		different := 0

@@ -88,7 +88,7 @@ func (a *analyzer) recordColumn(typ pgtypes.OID, typmod int32) (function.RecordC
 	}
 	column.Typmod = fit.typmod()
 	column.Fit = func(s function.Session, v value) (value, error) {
-		f := &frame{run: s.(*run)}
+		f := &frame{execution: s.(*execution)}
 		f.setCell(cell.slot, v)
 		return fit.eval(f)
 	}

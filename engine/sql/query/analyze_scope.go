@@ -41,8 +41,8 @@ type analyzer struct {
 	argNames []string
 	// value is what VALUE means in the check of a domain.
 	value *cellExpr
-	// lax tells that a function which is not served is an error only when it is called. So it is
-	// in system views, which name all kinds of functions.
+	// lax defers the error for an unsupported function until the function is called. It is set for system views,
+	// which refer to many such functions.
 	lax bool
 	// recursing are the WITH RECURSIVE items under analysis, by their queries.
 	recursing map[*parser.SelectStmt]*cte
@@ -62,8 +62,8 @@ const (
 // grow counts memory of the plan. An analysis that takes long lets others run here, and ends if
 // its statement is cancelled.
 func (a *analyzer) grow(bytes int) error {
-	if turn := a.s.Turn(); turn.Tick() {
-		turn.Step()
+	if ts := a.s.Turn(); ts.Tick() {
+		ts.Step()
 		if err := a.s.Interrupted(); err != nil {
 			return err
 		}

@@ -126,7 +126,7 @@ type keptResult struct {
 // results runs the subquery up to limit rows (0: all), or returns what was kept.
 func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 	if !e.correlated {
-		where := &f.run.kept
+		where := &f.execution.kept
 		if e.q.reaches > 0 { // depends on a level further out: keep it for this frame only
 			where = &f.kept
 		}
@@ -147,7 +147,7 @@ func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 }
 
 func (e *sublinkExpr) run(f *frame, limit int) (*keptResult, error) {
-	it, err := e.q.open(f.run, f, nil)
+	it, err := e.q.open(f.execution, f, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -22,8 +22,8 @@ func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) er
 		return err
 	}
 	tx.Recast(was.OID)
-	a := &alteration{s: s, tx: tx, old: newHeapRelation(s.Database(), was), run: newRun(s)}
-	defer a.run.memory.Close()
+	a := &alteration{s: s, tx: tx, old: newHeapRelation(s.Database(), was), execution: newExecution(s)}
+	defer a.execution.memory.Close()
 	a.guard = &guard{rel: newHeapRelation(s.Database(), is)}
 	rows, _ := tx.Rows(was.OID)
 	if rows.Len() == 0 {
@@ -35,12 +35,12 @@ func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) er
 	if a.guard, err = newGuard(s, a.guard.rel); err != nil {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL has lost the statement's text by then
 	}
-	a.run.cells = make([]value, a.cells+a.guard.cells)
+	a.execution.cells = make([]value, a.cells+a.guard.cells)
 	return a.all(rows, was)
 }
 
-// retype refuses a column's new type that its values or the constraints can't have, while there are no
-// rows. What seqd does not serve is no reason: nothing has to be computed yet.
+// retype checks, independently of any rows, that a column's values and constraints can be converted to its new
+// type. It ignores unsupported features, because nothing needs to be evaluated yet.
 func (a *alteration) retype(was, is *engine.Table, using map[int16]parser.Expr) error {
 	changed := false
 	for i := range was.Columns {
@@ -64,14 +64,14 @@ func (a *alteration) retype(was, is *engine.Table, using map[int16]parser.Expr) 
 
 // alteration is an ALTER TABLE at work on the rows.
 type alteration struct {
-	s       Session
-	tx      *engine.Tx
-	run     *run
-	old     *heapRelation
-	guard   *guard
-	sources []expr // of each new column, over the old row; nil: the old value
-	rewrite bool
-	cells   int
+	s         Session
+	tx        *engine.Tx
+	execution *execution
+	old       *heapRelation
+	guard     *guard
+	sources   []expr // of each new column, over the old row; nil: the old value
+	rewrite   bool
+	cells     int
 }
 
 // columns finds out where the value of each column comes from.
@@ -131,8 +131,8 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 
 // all goes through the rows.
 func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
-	from := &frame{run: a.run, row: make([]value, len(a.old.columns))}
-	to := &frame{run: a.run, row: make([]value, len(a.guard.rel.columns))}
+	from := &frame{execution: a.execution, row: make([]value, len(a.old.columns))}
+	to := &frame{execution: a.execution, row: make([]value, len(a.guard.rel.columns))}
 	for row := range rows.All {
 		if err := a.one(row, from, to, was); err != nil {
 			return err
@@ -178,7 +178,7 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		}
 		a.tx.Rewrite(was.OID, row.Number, text)
 	}
-	return a.run.tick()
+	return a.execution.tick()
 }
 
 // fits checks what the new definition asks of a row (ATRewriteTable).
@@ -242,7 +242,7 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 
 // CheckForeignKeys returns an error if an existing row of a table violates one of the given foreign keys.
 func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) error {
-	c := &changes{run: newRun(s), live: s, validating: true}
+	c := &changes{execution: newExecution(s), live: s, validating: true}
 	defer c.memory.Close()
 	x, err := c.table(t, nil)
 	if err != nil {

@@ -65,7 +65,7 @@ func newViewWriter(v *viewSession, pretty bool, width int) *viewWriter {
 }
 
 // ViewText implements function.Session.
-func (r *run) ViewText(t *engine.Table, pretty bool, width int) (string, error) {
+func (r *execution) ViewText(t *engine.Table, pretty bool, width int) (string, error) {
 	text, err := viewText(r.Session, t, pretty, width, true)
 	if err != nil { // A collation marker is not valid in every position.
 		text, err = viewText(r.Session, t, pretty, width, false)

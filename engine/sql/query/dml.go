@@ -225,14 +225,14 @@ func (a *analyzer) defaultOf(rel *heapRelation, column int) (expr, error) {
 }
 
 // defaultValue computes the default of a column.
-func defaultValue(r *run, rel *heapRelation, column int) (value, error) {
+func defaultValue(r *execution, rel *heapRelation, column int) (value, error) {
 	a := &analyzer{s: r.Session}
 	e, err := a.defaultOf(rel, column)
 	if err != nil {
 		return value{}, err
 	}
-	own := &run{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, turn: r.turn}
-	return e.eval(&frame{run: own})
+	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice}
+	return e.eval(&frame{execution: own})
 }
 
 // returning analyses RETURNING. Its columns are the last targets, so the conditions of views come first.

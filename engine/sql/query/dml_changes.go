@@ -7,7 +7,7 @@ import (
 
 // changes are the tables that a statement changes, while it runs.
 type changes struct {
-	*run
+	*execution
 	live   Session // as it is in the middle of the statement
 	tables map[engine.OID]*changedTable
 	events []event // what foreign keys have to do when the rows are written
@@ -44,7 +44,7 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 		}
 	}
 	x := &changedTable{guard: g, tx: tx}
-	x.f = &frame{run: &run{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, turn: c.turn}, row: make([]value, len(g.rel.columns))}
+	x.f = &frame{execution: &execution{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, timeSlice: c.timeSlice}, row: make([]value, len(g.rel.columns))}
 	x.out, x.in = foreignKeys(c.Database(), t)
 	if c.tables == nil {
 		c.tables = map[engine.OID]*changedTable{}
@@ -164,7 +164,7 @@ func (c *changes) finish(p *Plan) error {
 		if x.change == nil {
 			continue
 		}
-		if _, err := c.item(x, &frame{run: c.run, row: make([]value, root.slots)}); err != nil {
+		if _, err := c.item(x, &frame{execution: c.execution, row: make([]value, root.slots)}); err != nil {
 			return err
 		}
 	}
@@ -185,12 +185,14 @@ func (c *changes) finish(p *Plan) error {
 	return c.followKeys()
 }
 
-// later makes a check that was postponed.
+// later runs a deferred constraint check.
 func later(s Session, check func(*changes) error) error {
-	c := &changes{run: newRun(s), live: s}
+	c := &changes{execution: newExecution(s), live: s}
 	defer c.memory.Close()
 	return check(c)
 }
 
-// newRun returns what it takes to evaluate expressions beside a plan.
-func newRun(s Session) *run { return &run{Session: s, memory: s.Budget().Open(), turn: s.Turn()} }
+// newExecution returns an execution for evaluating expressions outside of a plan.
+func newExecution(s Session) *execution {
+	return &execution{Session: s, memory: s.Budget().Open(), timeSlice: s.Turn()}
+}

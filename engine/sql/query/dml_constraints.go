@@ -85,7 +85,7 @@ func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := folder{a: a}
+	f := constFolder{a: a}
 	f.expr(&e)
 	return e, f.err
 }
@@ -186,7 +186,7 @@ const longestShown = 64
 func describeRow(f *frame, rel *heapRelation) string {
 	var names, values []string
 	all := f.Allow(rel.t.OID, acl.Select) == nil
-	access, user := engine.Access{Catalog: f.Catalog(), Database: f.Database()}, function.CurrentRole(f.run)
+	access, user := engine.Access{Catalog: f.Catalog(), Database: f.Database()}, function.CurrentRole(f.execution)
 	for i, c := range rel.columns {
 		column := rel.t.ColumnAt(c.Attnum)
 		if !all && (column.ACL == nil || access.Has(user, acl.Column, rel.t.Owner, column.ACL, acl.Select) == 0) {

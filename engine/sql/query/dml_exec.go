@@ -65,7 +65,7 @@ func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 }
 
 // begin starts a statement that changes rows.
-func (p *Plan) begin(s Session, args []pgtypes.Value) (*run, *returned, error) {
+func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, error) {
 	if p.err != nil {
 		return nil, nil, sqlstate.CopyAt(p.err, 0)
 	}
@@ -75,8 +75,8 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*run, *returned, error) {
 	}
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
-	r := &run{Session: seen, args: p.named(s, args), turn: s.Turn(), memory: &out.memory, cells: make([]value, p.cells)}
-	r.changes = &changes{run: r, live: s}
+	r := &execution{Session: seen, args: p.named(s, args), timeSlice: s.Turn(), memory: &out.memory, cells: make([]value, p.cells)}
+	r.changes = &changes{execution: r, live: s}
 	if err = p.mayStart(r); err != nil {
 		out.Close()
 	}
@@ -161,7 +161,7 @@ func (r *returned) Next() ([]pgtypes.Value, error) {
 }
 
 // all keeps the rows of a query.
-func (r *returned) all(q *query, run *run) error {
+func (r *returned) all(q *query, run *execution) error {
 	it, err := q.open(run, nil, nil)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (c *changes) changer(m *modification, outer *frame, out *returned) (*change
 	if err != nil {
 		return nil, err
 	}
-	f := &frame{run: c.run, outer: outer, row: make([]value, m.q.slots)}
+	f := &frame{execution: c.execution, outer: outer, row: make([]value, m.q.slots)}
 	return &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}, nil
 }
 

@@ -291,7 +291,7 @@ func (c *changes) stillReferred(k *foreignKey, values []value) error {
 
 func (c *changes) describe(k *foreignKey, referenced bool, values []value) string {
 	key := k.side(c.Database(), referenced)
-	if !key.readable(c.run) {
+	if !key.readable(c.execution) {
 		return ""
 	}
 	var names, texts []string
@@ -346,7 +346,7 @@ func (c *changes) act(e event, values []value) error {
 			case 'n':
 				t.f.row[at] = value{}
 			default:
-				if t.f.row[at], err = defaultValue(c.run, t.rel, at); err != nil {
+				if t.f.row[at], err = defaultValue(c.execution, t.rel, at); err != nil {
 					return err
 				}
 			}

@@ -49,8 +49,9 @@ func (g *guard) compute(f *frame) error {
 	return nil
 }
 
-// refuseValue refuses a value for a column that makes its own. overriding is that of INSERT.
-func refuseValue(rel *heapRelation, column int, overriding string) error {
+// rejectValue rejects an explicit value for a column that generates its own values. overriding is the OVERRIDING
+// clause of the INSERT.
+func rejectValue(rel *heapRelation, column int, overriding string) error {
 	c := &rel.t.Columns[rel.columns[column].Attnum-1]
 	if !c.Generated && (c.Identity != 'a' || overriding != "") {
 		return nil
@@ -58,8 +59,8 @@ func refuseValue(rel *heapRelation, column int, overriding string) error {
 	return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name), c, true)
 }
 
-// refuseUpdate is refuseValue for UPDATE.
-func refuseUpdate(rel *heapRelation, column int) error {
+// rejectUpdate is like rejectValue, for UPDATE.
+func rejectUpdate(rel *heapRelation, column int) error {
 	if c := &rel.t.Columns[rel.columns[column].Attnum-1]; c.Generated || c.Identity == 'a' {
 		return aboutGenerated(sqlstate.Errorf(sqlstate.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT", c.Name), c, false)
 	}

@@ -198,7 +198,7 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 		if values[i], err = s.assignPart(rel, columns[i].at, columns[i].name, c); err != nil {
 			return nil, err
 		}
-		if err := refuseValue(rel, columns[i].at, overriding); err != nil {
+		if err := rejectValue(rel, columns[i].at, overriding); err != nil {
 			return nil, err
 		}
 	}
@@ -256,7 +256,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 				}
 				continue
 			}
-			if err := refuseValue(rel, column, overriding); err != nil {
+			if err := rejectValue(rel, column, overriding); err != nil {
 				return nil, err
 			}
 			e, err := in.expr(x)

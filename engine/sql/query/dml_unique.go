@@ -26,7 +26,7 @@ func (t *changedTable) keyOf(k *indexKey, row []value) ([]byte, error) {
 	if row == nil {
 		return nil, nil
 	}
-	key, null, out, err := k.of(&frame{run: t.f.run, row: row})
+	key, null, out, err := k.of(&frame{execution: t.f.execution, row: row})
 	if err != nil || null || out {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
 		reads.note(table, k, key)
 	}
 	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
-	if k.readable(t.f.run) {
+	if k.readable(t.f.execution) {
 		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
 	}
 	err.Constraint = k.index.Name

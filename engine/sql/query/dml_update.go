@@ -139,7 +139,7 @@ func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.
 		}
 		return s.updateDefault(rel, column)
 	}
-	if err := refuseUpdate(rel, column); err != nil {
+	if err := rejectUpdate(rel, column); err != nil {
 		return nil, err
 	}
 	e := from.e

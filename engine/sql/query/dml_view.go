@@ -171,7 +171,7 @@ func (s *scope) insertDefault(rel *heapRelation, column int) (expr, error) {
 			if number != rel.columns[column].Attnum {
 				continue
 			}
-			if err := refuseValue(rel, column, ""); err != nil {
+			if err := rejectValue(rel, column, ""); err != nil {
 				return nil, err
 			}
 			return s.a.defaultOf(newHeapRelation(s.a.s.Database(), l.t), k)
@@ -185,7 +185,7 @@ func (s *scope) updateDefault(rel *heapRelation, column int) (expr, error) {
 	if s.through == nil {
 		return s.a.defaultOf(rel, column)
 	}
-	if err := refuseUpdate(rel, column); err != nil {
+	if err := rejectUpdate(rel, column); err != nil {
 		return nil, err
 	}
 	own := s.through.assigned[rel.columns[column].Attnum]

@@ -160,7 +160,7 @@ func (stack viewStack) column(number int16, v verb) (int16, error) {
 }
 
 // Updatable implements function.Session.
-func (r *run) Updatable(view *engine.Table) (deletes bool, columns []int16) {
+func (r *execution) Updatable(view *engine.Table) (deletes bool, columns []int16) {
 	stack, _, err := stackOf(r.Session, view, verbDelete)
 	if err != nil {
 		return false, nil

@@ -16,8 +16,8 @@ type rowIterator interface {
 }
 
 // open starts a query for the rows of an outer frame. buf may be used for the row.
-func (q *query) open(r *run, outer *frame, buf []value) (rowIterator, error) {
-	return q.openIn(&frame{run: r, outer: outer}, buf)
+func (q *query) open(r *execution, outer *frame, buf []value) (rowIterator, error) {
+	return q.openIn(&frame{execution: r, outer: outer}, buf)
 }
 
 // openIn is open in a new frame that the caller has made.

@@ -11,7 +11,7 @@ func (e *aggExpr) newAccumulator(f *frame, share *budget.Share) function.Accumul
 	if e.impl == nil {
 		return e.newOrderedSet(f, share)
 	}
-	acc := e.impl(f.run, &e.call, share)
+	acc := e.impl(f.execution, &e.call, share)
 	if e.distinct || len(e.orderBy) > 0 {
 		return &sortedAcc{in: acc, agg: e, f: f, share: share}
 	}
@@ -76,7 +76,7 @@ func (s *sortedAcc) Result() (value, error) {
 		}
 		return 0
 	}
-	if err := sortKept(s.f.run, s.rows, compare); err != nil {
+	if err := sortKept(s.f.execution, s.rows, compare); err != nil {
 		return value{}, err
 	}
 	for i, row := range s.rows {

@@ -65,7 +65,7 @@ func (e *callExpr) run(f *frame, args []value) (value, error) {
 	if e.impl.Pure != nil {
 		return e.impl.Pure(args)
 	}
-	return e.impl.Func(f.run, &e.Call, args)
+	return e.impl.Func(f.execution, &e.Call, args)
 }
 
 // compare runs a comparison on two values that are not NULL.
@@ -310,4 +310,6 @@ func (e *fieldExpr) eval(f *frame) (value, error) {
 	return v.Record().Fields[e.index], nil
 }
 
-func (e *valueFuncExpr) eval(f *frame) (value, error) { return function.SQLValue(f.run, e.name, e.mod) }
+func (e *valueFuncExpr) eval(f *frame) (value, error) {
+	return function.SQLValue(f.execution, e.name, e.mod)
+}

@@ -8,8 +8,9 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// run is one execution of a Plan. The functions in the plan see it as their session.
-type run struct {
+// execution is the state of one execution of a Plan. It is also the function.Session of the functions that the plan
+// calls.
+type execution struct {
 	Session
 	args []pgtypes.Value
 	// stack holds function arguments while they are computed: one slice for the
@@ -21,9 +22,9 @@ type run struct {
 	kept map[int]*keptResult
 	// hashed are the tables that subqueries search again and again.
 	hashed map[*hashedSource]*hashedRows
-	// memory counts what all operators of the execution keep. turn is its use of the processors.
-	memory *budget.Account
-	turn   *budget.Turn
+	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.
+	memory    *budget.Account
+	timeSlice *budget.Turn
 	// changes are the rows that the statement changes, nil if it only reads.
 	changes *changes
 }
@@ -32,7 +33,7 @@ type run struct {
 // and window functions have computed for it. The frame of a window function
 // is another thing: see windowSpec.
 type frame struct {
-	*run
+	*execution
 	outer   *frame
 	row     []pgtypes.Value
 	aggs    []pgtypes.Value
@@ -64,25 +65,25 @@ func (f *frame) up(n int) *frame {
 }
 
 // Room implements function.Session.
-func (r *run) Room(bytes int64) error { return r.memory.Room(bytes) }
+func (r *execution) Room(bytes int64) error { return r.memory.Room(bytes) }
 
 // Made implements function.Session.
-func (r *run) Made(v pgtypes.Value) error { return r.memory.Made(v) }
+func (r *execution) Made(v pgtypes.Value) error { return r.memory.Made(v) }
 
 // PrettyCheck implements function.Session.
-func (r *run) PrettyCheck(text string, d *engine.Domain) string {
+func (r *execution) PrettyCheck(text string, d *engine.Domain) string {
 	return prettyCheck(r.Session, text, d)
 }
 
 // PrettyText implements function.Session.
-func (r *run) PrettyText(text string, t *engine.Table) string {
+func (r *execution) PrettyText(text string, t *engine.Table) string {
 	return prettyText(text, r.Session, t)
 }
 
 // tick counts a piece of work. Now and then it lets others run, and asks whether to stop.
-func (r *run) tick() error {
-	if r.turn.Tick() {
-		r.turn.Step()
+func (r *execution) tick() error {
+	if r.timeSlice.Tick() {
+		r.timeSlice.Step()
 		return r.Interrupted()
 	}
 	return nil
@@ -101,11 +102,11 @@ func keep(share *budget.Share, row []pgtypes.Value) ([]pgtypes.Value, error) {
 
 // sortKept orders what an operator has kept, and leaves equals as they came. It ends early
 // if the statement does.
-func sortKept[T any](r *run, rows []T, compare func(a, b T) int) error {
+func sortKept[T any](r *execution, rows []T, compare func(a, b T) int) error {
 	return sortBy(r, slices.SortStableFunc[[]T], rows, compare)
 }
 
-func sortBy[T any](r *run, sort func([]T, func(a, b T) int), rows []T, compare func(a, b T) int) error {
+func sortBy[T any](r *execution, sort func([]T, func(a, b T) int), rows []T, compare func(a, b T) int) error {
 	var stopped error
 	sort(rows, func(a, b T) int {
 		if stopped == nil {
@@ -119,11 +120,11 @@ func sortBy[T any](r *run, sort func([]T, func(a, b T) int), rows []T, compare f
 	return stopped
 }
 
-func (r *run) cell(i int) pgtypes.Value { return r.cells[i] }
+func (r *execution) cell(i int) pgtypes.Value { return r.cells[i] }
 
 // setCell stores a cell's value. It returns the one before, which the caller puts back: the
 // cell's expression may be running further out.
-func (r *run) setCell(i int, v pgtypes.Value) pgtypes.Value {
+func (r *execution) setCell(i int, v pgtypes.Value) pgtypes.Value {
 	old := r.cells[i]
 	r.cells[i] = v
 	return old

@@ -198,7 +198,7 @@ func (it *groupRows) finish() error {
 		g.accs = nil
 	}
 	keys := it.q.group.keys
-	return sortKept(it.f.run, it.groups, func(a, b *group) int {
+	return sortKept(it.f.execution, it.groups, func(a, b *group) int {
 		if a.set != b.set {
 			return a.set - b.set
 		}

@@ -15,7 +15,8 @@ type joinSource struct {
 	kind        parser.JoinType
 	on          expr
 	merged      []usingColumn
-	// keys are equalities of both sides that a hash table serves; on has the rest.
+	// keys are the equality conditions between the two sides that a hash table evaluates. on holds the remaining
+	// conditions.
 	keys   []joinKey
 	origin []expr // what the keys were written as
 	// lateral tells that the right side reads the left side's row, and is opened for each.

@@ -29,7 +29,7 @@ func isLong(v value) bool {
 }
 
 // made counts a value that was computed.
-func (r *run) made(v value, err error) (value, error) {
+func (r *execution) made(v value, err error) (value, error) {
 	if err == nil && isLong(v) {
 		err = r.memory.Made(v)
 	}
@@ -74,7 +74,7 @@ func (e *callExpr) runLong(f *frame, args []value) (v value, err error) {
 		v   value
 		err error
 	}
-	if !f.turn.Do(func() { result.v, result.err = e.impl.Pure(own) }) {
+	if !f.timeSlice.Do(func() { result.v, result.err = e.impl.Pure(own) }) {
 		return value{}, cmp.Or(f.Interrupted(), errStopped)
 	}
 	return result.v, result.err
@@ -82,15 +82,15 @@ func (e *callExpr) runLong(f *frame, args []value) (v value, err error) {
 
 var errStopped error = sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to user request")
 
-// admit refuses a call that needs more memory than there is. One that may take long waits for its
-// turn; heavy tells that it is such a call.
+// admit rejects a call that needs more memory than is available. A call that may be slow first waits for a slot for
+// long-running statements, and sets heavy.
 func (e *callExpr) admit(f *frame, args []value) (heavy bool, err error) {
 	in := function.ArgumentSize(args)
 	need := int64(0)
 	if e.impl.Size != nil && in >= veryLong { // Size reads all arguments, which may take as long as the call
 		own := slices.Clone(args)
 		sized := make(chan int64, 1)
-		if !f.turn.Do(func() { sized <- e.impl.Size(own) }) {
+		if !f.timeSlice.Do(func() { sized <- e.impl.Size(own) }) {
 			return true, cmp.Or(f.Interrupted(), errStopped)
 		}
 		need = <-sized
@@ -102,7 +102,7 @@ func (e *callExpr) admit(f *frame, args []value) (heavy bool, err error) {
 	if max(in, need) < budget.Long {
 		return false, nil
 	}
-	f.turn.Enter()
+	f.timeSlice.Enter()
 	if err := f.Interrupted(); err != nil {
 		return true, err
 	}
@@ -125,7 +125,7 @@ func (f *frame) converted(to, from pgtypes.OID, v value) (value, error) {
 	if len(text) < budget.Long {
 		return namespace.InputText(f.Session, to, text)
 	}
-	f.turn.Enter()
+	f.timeSlice.Enter()
 	need := int64(len(text))
 	switch {
 	case pgtypes.ElemOf(to) != 0:

@@ -87,7 +87,7 @@ func runAll(s *fakeSession, sql string) error {
 	}
 }
 
-func TestWhatGrowsIsBounded(t *testing.T) {
+func TestMemoryIsBounded(t *testing.T) {
 	const limit = 4 << 20
 	node := budget.NewNode(limit, 1<<30, 2)
 	for _, sql := range greedy {
@@ -113,7 +113,7 @@ func TestWhatGrowsIsBounded(t *testing.T) {
 	}
 }
 
-func TestWhatStreamsIsNotRefused(t *testing.T) {
+func TestStreamingIsNotRejected(t *testing.T) {
 	node := budget.NewNode(4<<20, 1<<30, 2)
 	for _, sql := range streaming {
 		s := newFakeSession()
@@ -125,7 +125,7 @@ func TestWhatStreamsIsNotRefused(t *testing.T) {
 }
 
 // However much others hold, small statements go on.
-func TestSmallStatementsGoOn(t *testing.T) {
+func TestSmallStatementsRunWhenMemoryIsFull(t *testing.T) {
 	node := budget.NewNode(8<<20, 8<<20, 2)
 	var held []*budget.Account
 	for err := error(nil); err == nil; {

@@ -57,7 +57,7 @@ func allowAs(s function.Session, role, relation engine.OID, p acl.Privileges) er
 
 // Allowed returns an error if the current user lacks a privilege that the plan requires. It does not run the plan.
 func (p *Plan) Allowed(s Session) error {
-	r := &run{Session: s}
+	r := &execution{Session: s}
 	if err := mayChange(r, p.changes); err != nil {
 		return err
 	}

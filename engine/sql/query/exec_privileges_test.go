@@ -11,9 +11,9 @@ type plainUser struct{ *fakeSession }
 
 func (plainUser) CurrentUser() string { return "pg_monitor" }
 
-// TestCatalogsThatNotEverybodyReads: passwords are for superusers; what views show
+// TestRestrictedCatalogs: passwords are for superusers; what views show
 // of the same table is for all.
-func TestCatalogsThatNotEverybodyReads(t *testing.T) {
+func TestRestrictedCatalogs(t *testing.T) {
 	f := plainUser{newFakeSession()}
 	open := func(sql string) error {
 		stmt, err := parseSelect(sql)
@@ -38,7 +38,7 @@ func TestCatalogsThatNotEverybodyReads(t *testing.T) {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}
-	if err := mayRead(&run{Session: newFakeSession()}, []readRelation{{relation: 1260}}); err != nil {
+	if err := mayRead(&execution{Session: newFakeSession()}, []readRelation{{relation: 1260}}); err != nil {
 		t.Errorf("a superuser: %v", err)
 	}
 }

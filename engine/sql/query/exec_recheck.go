@@ -71,7 +71,7 @@ func (it *pinnedIterator) next() (bool, error) {
 	if !ok || sub.carried == 0 {
 		return true, nil
 	}
-	inner := &frame{run: it.f.run, outer: it.f, row: row[sub.carried-1:][:sub.q.slots]}
+	inner := &frame{execution: it.f.execution, outer: it.f, row: row[sub.carried-1:][:sub.q.slots]}
 	defer inner.release()
 	still, err := sub.q.recheck(inner)
 	for i := 0; i < len(sub.q.cols) && still && err == nil; i++ {

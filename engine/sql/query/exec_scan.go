@@ -102,7 +102,7 @@ type subqueryIterator struct {
 }
 
 func (src *subquerySource) open(f *frame) (tableIterator, error) {
-	it := &subqueryIterator{src: src, f: f, inner: frame{run: f.run, outer: f}}
+	it := &subqueryIterator{src: src, f: f, inner: frame{execution: f.execution, outer: f}}
 	var err error
 	if it.it, err = src.q.openIn(&it.inner, nil); err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func openSet(f *frame, c *callExpr) (function.Set, error) {
 	if _, err := c.admit(f, args); err != nil {
 		return nil, err
 	}
-	return c.impl.Set(f.run, &c.Call, args)
+	return c.impl.Set(f.execution, &c.Call, args)
 }
 
 func (it *functionIterator) next() (bool, error) {

@@ -65,13 +65,13 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 	if r == nil || r.tables[table] == nil {
 		return nil
 	}
-	t, run := r.tables[table], newRun(s)
-	defer run.memory.Close()
+	t, exec := r.tables[table], newExecution(s)
+	defer exec.memory.Close()
 	hit := false
 	look := func(row engine.Row) {
 		hit = hit || t.all
 		for _, x := range t.keys {
-			hit = hit || x.has(run, row)
+			hit = hit || x.has(exec, row)
 		}
 	}
 	if then.Changes(now, look, look); !hit {
@@ -83,13 +83,13 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 }
 
 // has reports whether a row may have one of the keys.
-func (x *keyReads) has(r *run, row engine.Row) bool {
+func (x *keyReads) has(r *execution, row engine.Row) bool {
 	rel := x.index.rel
 	if t, ok := r.Database().TableByOID(rel.t.OID); !ok || t.Version != rel.t.Version {
 		return true // the row may have other columns
 	}
 	r.cells = make([]value, x.index.cells)
-	f := &frame{run: r, row: make([]value, len(rel.columns))}
+	f := &frame{execution: r, row: make([]value, len(rel.columns))}
 	if rel.decode(row, f.row) != nil {
 		return true
 	}

@@ -19,14 +19,14 @@ type setOpRows struct {
 }
 
 func (q *query) openSetOp(f *frame) (tableIterator, error) {
-	left, err := q.left.open(f.run, f, nil)
+	left, err := q.left.open(f.execution, f, nil)
 	if err != nil {
 		return nil, err
 	}
 	if q.recursive != nil {
 		return &recursiveRows{setOpRows: setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: emptyRows{}, counts: map[string]int{}, share: f.memory.Share()}, rounds: f.memory.Share()}, nil
 	}
-	right, err := q.right.open(f.run, f, nil)
+	right, err := q.right.open(f.execution, f, nil)
 	if err != nil {
 		left.close()
 		return nil, err
@@ -216,7 +216,7 @@ func (it *recursiveRows) nextRound() (bool, error) {
 	def.working[it.q.recursive.index] = it.round
 	it.round, it.onRight = nil, true
 	it.right.close()
-	right, err := it.q.right.open(it.f.run, it.f, nil)
+	right, err := it.q.right.open(it.f.execution, it.f, nil)
 	if err != nil {
 		return false, err
 	}

@@ -24,7 +24,7 @@ func (s *snapshot) Rows(table engine.OID) *engine.Rows {
 func (s *snapshot) Indexes() *Indexes { return s.indexes }
 
 // versionsOf returns the versions of the rows that the statement sees of one of its tables.
-func (r *run) versionsOf(rel *heapRelation) *versions {
+func (r *execution) versionsOf(rel *heapRelation) *versions {
 	s := r.Session.(*snapshot)
 	v := s.versions[rel.t.OID]
 	if v == nil {
@@ -43,7 +43,7 @@ func (p *Plan) freeze(s Session) (Session, error) {
 	if len(p.tables) == 0 {
 		return s, nil
 	}
-	if err := mayChange(&run{Session: s}, p.changes); err != nil {
+	if err := mayChange(&execution{Session: s}, p.changes); err != nil {
 		return nil, err
 	}
 	for _, m := range p.modifications {

@@ -64,7 +64,7 @@ func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, err
 			return nil, err
 		}
 	}
-	f := folder{a: in}
+	f := constFolder{a: in}
 	if f.query(fn.q); f.err == nil {
 		(&planner{s: s}).query(fn.q)
 	}
@@ -95,11 +95,11 @@ func parseBody(fn *builtin.Function) (*parser.SelectStmt, error) {
 
 // start runs the body for a call's arguments, as part of the execution that calls it.
 func (fn *sqlFunction) start(s function.Session, args []value) (*frame, rowIterator, error) {
-	caller := s.(*run)
-	r := &run{Session: caller.Session, args: append([]value(nil), args...), cells: make([]value, fn.cells),
-		memory: caller.memory, turn: caller.turn}
+	caller := s.(*execution)
+	r := &execution{Session: caller.Session, args: append([]value(nil), args...), cells: make([]value, fn.cells),
+		memory: caller.memory, timeSlice: caller.timeSlice}
 	it, err := fn.q.open(r, nil, nil)
-	return &frame{run: r}, it, err
+	return &frame{execution: r}, it, err
 }
 
 // call runs the body and returns the column of its first row, or NULL if there is no row.

@@ -11,17 +11,16 @@ import (
 // foldMemory bounds the memory of what is computed while statements are planned.
 var foldMemory = budget.NewNode(64<<10, math.MaxInt64, 1)
 
-// folder computes what is constant (eval_const_expressions): immutable calls over
-// constants, and the branches of CASE, COALESCE, AND and OR that can be decided.
-// What fails is an error of planning, as in PostgreSQL, also in a branch that no
-// row would have reached.
-type folder struct {
+// constFolder performs constant folding (eval_const_expressions). It evaluates immutable calls with constant
+// arguments, and the branches of CASE, COALESCE, AND and OR that can be decided. As in PostgreSQL, a failure is a
+// planning error, even in a branch that no row would have reached.
+type constFolder struct {
 	a   *analyzer
 	err error
 }
 
 // query folds a query and all that is in it.
-func (f *folder) query(q *query) {
+func (f *constFolder) query(q *query) {
 	for _, c := range q.ctes {
 		if c.refs > 0 {
 			f.query(c.q)
@@ -50,7 +49,7 @@ func (f *folder) query(q *query) {
 }
 
 // expr folds in place. Errors stop it: the first one is kept.
-func (f *folder) expr(e *expr) {
+func (f *constFolder) expr(e *expr) {
 	if f.err != nil || *e == nil {
 		return
 	}
@@ -78,7 +77,7 @@ func (f *folder) expr(e *expr) {
 func isConst(e expr) bool { _, ok := e.(*constExpr); return ok }
 
 // foldable reports whether a node is immutable and all its inputs are constants.
-func (f *folder) foldable(e expr) bool {
+func (f *constFolder) foldable(e expr) bool {
 	switch n := e.(type) {
 	case *callExpr:
 		if n.Fn.Set || n.Fn.Volatility != 'i' {
@@ -133,10 +132,10 @@ func immutableIO(t pgtypes.OID) bool {
 }
 
 // replace computes a node, and puts a constant in its place.
-func (f *folder) replace(e *expr) {
-	r := &run{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), turn: f.a.s.Turn()}
+func (f *constFolder) replace(e *expr) {
+	r := &execution{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), timeSlice: f.a.s.Turn()}
 	defer r.memory.Close()
-	v, err := (*e).eval(&frame{run: r})
+	v, err := (*e).eval(&frame{execution: r})
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		return // too long to lie in a plan: it is computed when it is asked for
 	}
@@ -148,7 +147,7 @@ func (f *folder) replace(e *expr) {
 }
 
 // caseExpr drops branches that can't be taken and stops at one that must be.
-func (f *folder) caseExpr(e *expr, n *caseExpr) {
+func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 	if n.arg != nil {
 		f.expr(&n.arg)
 	}
@@ -186,7 +185,7 @@ func (f *folder) caseExpr(e *expr, n *caseExpr) {
 }
 
 // bindCell puts a constant test value into the conditions.
-func (f *folder) bindCell(n *caseExpr) {
+func (f *constFolder) bindCell(n *caseExpr) {
 	for i := range n.whens {
 		substitute(&n.whens[i].cond, n.cell, n.arg)
 	}
@@ -201,7 +200,7 @@ func substitute(e *expr, cell *cellExpr, by expr) {
 	(*e).children(func(c *expr) { substitute(c, cell, by) })
 }
 
-func (f *folder) coalesce(e *expr, n *coalesceExpr) {
+func (f *constFolder) coalesce(e *expr, n *coalesceExpr) {
 	var args []expr
 	for _, a := range n.args {
 		f.expr(&a)
@@ -228,7 +227,7 @@ func (f *folder) coalesce(e *expr, n *coalesceExpr) {
 }
 
 // boolean simplifies AND and OR: an input that decides makes the whole constant.
-func (f *folder) boolean(e *expr, n *boolExpr) {
+func (f *constFolder) boolean(e *expr, n *boolExpr) {
 	var args []expr
 	null := false
 	for _, a := range n.args {

@@ -186,26 +186,26 @@ func (p *planner) looksUp(it *joinItem, conds []expr, have slotSet, rows float64
 		if isVolatile(c) || !slotsOf(c).meets(it.own) || !slotsOf(c).within(it.own.with(have)) {
 			continue
 		}
-		if p.servedByIndex(it.src, c) {
+		if p.usesIndex(it.src, c) {
 			return lookupPays(it.src, it.size, rows)
 		}
 	}
 	return false
 }
 
-// servedByIndex reports whether a condition would end as a key of an index.
-func (p *planner) servedByIndex(src source, c expr) bool {
+// usesIndex reports whether a condition would become the key of an index lookup.
+func (p *planner) usesIndex(src source, c expr) bool {
 	switch n := src.(type) {
 	case *relationSource:
 		return n.keyOf(c, ownSlots(n)) != nil
 	case *filterSource:
-		return p.servedByIndex(n.in, c)
+		return p.usesIndex(n.in, c)
 	case *joinSource:
 		return n.kind != parser.JoinFull && n.merged == nil &&
-			(p.servedByIndex(n.left, c) || n.kind == parser.JoinInner && p.servedByIndex(n.right, c))
+			(p.usesIndex(n.left, c) || n.kind == parser.JoinInner && p.usesIndex(n.right, c))
 	case *subquerySource:
 		if inner := n.inner(c); inner != nil && n.q.from != nil {
-			return p.servedByIndex(n.q.from, inner)
+			return p.usesIndex(n.q.from, inner)
 		}
 	}
 	return false
@@ -273,7 +273,7 @@ func (pool *joinPool) rowsOf(it *joinItem, avail slotSet) float64 {
 		if !slotsOf(c).meets(it.own) || !slotsOf(c).within(it.own.with(avail)) || isVolatile(c) {
 			continue
 		}
-		if pool.p.servedByIndex(it.src, c) {
+		if pool.p.usesIndex(it.src, c) {
 			return min(rows, rowsByKey)
 		}
 		if call, ok := c.(*callExpr); ok && equalityType(call) != 0 {
@@ -295,7 +295,7 @@ func (pool *joinPool) step(it *joinItem, placed slotSet, rows float64) (after, c
 		if !slotsOf(c).meets(it.own) || !slotsOf(c).within(have) || isVolatile(c) {
 			continue
 		}
-		if lookupPays(it.src, it.size, rows) && pool.p.servedByIndex(it.src, c) {
+		if lookupPays(it.src, it.size, rows) && pool.p.usesIndex(it.src, c) {
 			return rows, rows
 		}
 		if call, ok := c.(*callExpr); ok && equalityType(call) != 0 && slotsOf(c).meets(placed) {

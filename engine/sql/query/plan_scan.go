@@ -8,10 +8,9 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// planner arranges what analysis left in the order it was written: conditions move
-// down to the items they are about, and into subqueries and views; joins are put
-// in an order in which indexes and hash tables serve their conditions. Nothing
-// volatile is moved.
+// planner optimizes the query tree, which analysis leaves in source order. It pushes conditions down to the FROM
+// items that they refer to, and into subqueries and views. It orders joins so that indexes and hash tables can
+// evaluate their conditions. It never moves a volatile expression.
 type planner struct{ s Session }
 
 // query plans a query and all that is in it, from the top down.
@@ -123,8 +122,7 @@ func (p *planner) leaf(src source, conds []expr, avail slotSet) source {
 	return &filterSource{in: src, conds: conds}
 }
 
-// relation chooses a condition that an index serves: the first one, but a single value rather
-// than a list.
+// relation chooses the condition for an index lookup: the first usable one, preferring a single value to a list.
 func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 	own := ownSlots(n)
 	best := -1

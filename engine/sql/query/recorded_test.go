@@ -20,7 +20,7 @@ var rewrite = flag.Bool("rewrite", false, "record expectations from the PostgreS
 // TestRecorded compares with what a real PostgreSQL 15 said. A file holds
 // statements, each followed by its result: names and type OIDs of the columns and
 // the rows, or SQLSTATE, position, message, detail and hint. A statement that is
-// to differ, or is not served, is preceded by "# differs: why" and has seqd's own
+// to differ, or is unsupported, is preceded by "# differs: why" and has seqd's own
 // result after "seqd:".
 func TestRecorded(t *testing.T) {
 	files, err := filepath.Glob("testdata/recorded/*.txt")

@@ -180,14 +180,14 @@ func translateRegex(p string) (string, error) {
 		case c == ']' && inClass:
 			inClass = false
 		case c == '(' && !inClass && i+2 < len(p) && p[i+1] == '?' && strings.IndexByte("=!<", p[i+2]) >= 0:
-			return "", unservedRegex("look-around")
+			return "", unsupportedRegex("look-around")
 		}
 		b.WriteByte(c)
 	}
 	return b.String(), nil
 }
 
-func unservedRegex(what string) error {
+func unsupportedRegex(what string) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s in a regular expression is not supported", what)
 }
 
@@ -209,7 +209,7 @@ func translateEscape(b *strings.Builder, p string) (int, error) {
 		b.WriteString(`\x{` + p[1:5] + "}")
 		return 5, nil
 	case p[0] >= '1' && p[0] <= '9':
-		return 0, unservedRegex("a back reference")
+		return 0, unsupportedRegex("a back reference")
 	case p[0] >= utf8.RuneSelf: // Go escapes ASCII only
 		_, n := utf8.DecodeRuneInString(p)
 		b.WriteString(p[:n])

@@ -94,7 +94,7 @@ func (m *Moments) Add(x, y float64) error {
 	m.XX += float64(float64(dx*dx) * scale)
 	m.YY += float64(float64(dy*dy) * scale)
 	m.XY += float64(float64(dx*dy) * scale)
-	return m.settle(&was, x, y)
+	return m.checkOverflow(&was, x, y)
 }
 
 // AddOne adds a single value. It is separate from Add because PostgreSQL divides here, but multiplies by a
@@ -111,13 +111,13 @@ func (m *Moments) AddOne(x float64) error {
 	}
 	d := float64(x*m.N) - m.X
 	m.XX += float64(d*d) / float64(m.N*was.N)
-	return m.settle(&was, x, 0)
+	return m.checkOverflow(&was, x, 0)
 }
 
 func odd(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
 
-// settle makes infinite sums NaN. It is an error if they came of finite values.
-func (m *Moments) settle(was *Moments, x, y float64) error {
+// checkOverflow replaces infinite sums with NaN. It returns an error if they resulted from finite inputs.
+func (m *Moments) checkOverflow(was *Moments, x, y float64) error {
 	inf := func(v float64) bool { return math.IsInf(v, 0) }
 	badX, badY := inf(m.X) || inf(m.XX), inf(m.Y) || inf(m.YY)
 	givenX, givenY := inf(was.X) || inf(x), inf(was.Y) || inf(y)

@@ -11,9 +11,9 @@ const (
 	// brief is how long a statement may run before its session is notified that it may be delaying other sessions.
 	brief = 100 * time.Microsecond
 	// longRunning is the run time after which a statement counts as long-running.
-	patience = time.Millisecond
+	longRunning = time.Millisecond
 	// yieldInterval is how often a long-running statement yields to other goroutines.
-	breath = 200 * time.Microsecond
+	yieldInterval = 200 * time.Microsecond
 	// slice is how long a long-running statement keeps its slot before it queues for one again.
 	slice = 5 * time.Millisecond
 	// A long-running statement sleeps for nap each time it has run for awake. Otherwise the operating system would
@@ -37,12 +37,12 @@ type Turn struct {
 	node *Node
 	stop func() <-chan struct{}
 
-	began   time.Time // Time of the statement's first clock check; zero before that.
-	looked  time.Time
-	entered time.Time
-	rested  time.Time
-	inside  bool // Whether the statement holds a slot of the gate.
-	told    bool // Whether stop has been called, which notifies the session that the statement is not brief.
+	began    time.Time // Time of the statement's first clock check; zero before that.
+	checked  time.Time
+	entered  time.Time
+	rested   time.Time
+	inside   bool // Whether the statement holds a slot of the gate.
+	notified bool // Whether stop has been called, which notifies the session that the statement is not brief.
 
 	left, every int // Ticks until the next clock check, and ticks between two checks.
 }
@@ -50,14 +50,14 @@ type Turn struct {
 // firstCheck is the number of ticks before a statement first checks the clock. mostTicks is the maximum number of
 // ticks between two checks.
 const (
-	firstLook = 16
-	mostTicks = 1024
+	firstCheck = 16
+	mostTicks  = 1024
 )
 
 // NewTimeSlice returns the TimeSlice of a session. stop returns the channel that is closed when the session's
 // statement is canceled. It is called before each wait, and also once a statement turns out not to be brief.
 func (n *Node) NewTurn(stop func() <-chan struct{}) *Turn {
-	return &Turn{node: n, stop: stop, left: firstLook, every: firstLook}
+	return &Turn{node: n, stop: stop, left: firstCheck, every: firstCheck}
 }
 
 // Begin resets the TimeSlice for a new statement.
@@ -66,7 +66,7 @@ func (t *Turn) Begin() {
 		return
 	}
 	t.Leave()
-	t.began, t.told, t.left, t.every = time.Time{}, false, firstLook, firstLook
+	t.began, t.notified, t.left, t.every = time.Time{}, false, firstCheck, firstCheck
 }
 
 // Tick counts one unit of work and reports whether the caller should call Step.
@@ -86,18 +86,18 @@ func (t *Turn) Step() {
 	}
 	now := time.Now()
 	if t.began.IsZero() {
-		t.began, t.looked = now, now
+		t.began, t.checked = now, now
 	}
 	// Adjust the number of ticks so that the clock is checked about twice per yieldInterval.
-	switch d := now.Sub(t.looked); {
-	case d < breath/4:
+	switch d := now.Sub(t.checked); {
+	case d < yieldInterval/4:
 		t.every = min(2*t.every, mostTicks)
-	case d > breath:
+	case d > yieldInterval:
 		t.every = max(t.every/4, 1)
 	}
 	t.left = t.every
 	if now.Sub(t.began) >= brief {
-		t.tell()
+		t.notify()
 	}
 	switch {
 	case t.inside && now.Sub(t.entered) >= slice:
@@ -107,16 +107,16 @@ func (t *Turn) Step() {
 		t.rested = time.Now()
 	case t.inside:
 		runtime.Gosched()
-	case now.Sub(t.began) >= patience:
+	case now.Sub(t.began) >= longRunning:
 		t.Enter()
 	}
-	t.looked = time.Now()
+	t.checked = time.Now()
 }
 
 // notify informs the session, once per statement, that the statement is not brief.
-func (t *Turn) tell() {
-	if !t.told {
-		t.told = true
+func (t *Turn) notify() {
+	if !t.notified {
+		t.notified = true
 		t.stop()
 	}
 }
@@ -126,7 +126,7 @@ func (t *Turn) Enter() {
 	if t == nil || t.node == nil || t.inside {
 		return
 	}
-	t.tell()
+	t.notify()
 	select {
 	case t.node.gate <- struct{}{}:
 		t.inside = true

@@ -11,34 +11,34 @@ import (
 	"seqd/engine/sql/pgtypes"
 )
 
-// unservedFunctions is how many functions of pg_proc that a user can call answer 0A000.
-// It may only fall: lower it when a function is added. What they are about is in
-// docs/differences.md.
-const unservedFunctions = 912
+// unsupportedFunctions is the number of user-callable functions in pg_proc that fail with 0A000.
+// It must not increase. Lower it when you add a function. docs/differences.md summarizes the missing
+// functions.
+const unsupportedFunctions = 912
 
-// slack is how many may be added before the bound must follow.
+// slack is the number of functions that can be added before unsupportedFunctions must be lowered.
 const slack = 25
 
-// internalTypes are those of functions that only the server itself calls.
+// internalTypes are the types that mark functions that only the server itself calls.
 var internalTypes = []string{"internal", "trigger", "event_trigger", "language_handler", "fdw_handler", "index_am_handler", "table_am_handler", "tsm_handler"}
 
-// TestUnservedFunctions keeps count of what is missing, so that gaps are seen.
-func TestUnservedFunctions(t *testing.T) {
+// TestUnsupportedFunctions counts the unsupported functions, and lists them with -v.
+func TestUnsupportedFunctions(t *testing.T) {
 	groups := map[string][]string{}
 	n := 0
 	for _, fn := range builtin.AllFunctions() {
-		if fn.Kind != 'f' || fn.Schema != "pg_catalog" || internal(fn) || serves(fn) {
+		if fn.Kind != 'f' || fn.Schema != "pg_catalog" || internal(fn) || supported(fn) {
 			continue
 		}
 		n++
 		group := groupOf(fn)
 		groups[group] = append(groups[group], fn.Name)
 	}
-	if n > unservedFunctions {
-		t.Errorf("%d functions are not served, %d were", n, unservedFunctions)
+	if n > unsupportedFunctions {
+		t.Errorf("%d functions are unsupported, want at most %d", n, unsupportedFunctions)
 	}
-	if n < unservedFunctions-slack {
-		t.Errorf("only %d functions are not served: lower the bound of %d", n, unservedFunctions)
+	if n < unsupportedFunctions-slack {
+		t.Errorf("only %d functions are unsupported: lower the bound of %d", n, unsupportedFunctions)
 	}
 	var lines []string
 	for group, names := range groups {
@@ -46,7 +46,7 @@ func TestUnservedFunctions(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("%4d %s: %s", len(names), group, strings.Join(slices.Compact(names), " ")))
 	}
 	slices.Sort(lines)
-	t.Log("not served:\n" + strings.Join(lines, "\n"))
+	t.Log("unsupported:\n" + strings.Join(lines, "\n"))
 }
 
 func internal(fn *builtin.Function) bool {
@@ -58,8 +58,8 @@ func internal(fn *builtin.Function) bool {
 	return slices.Contains(fn.Args, pgtypes.Cstring) || fn.Result == pgtypes.Cstring
 }
 
-// TestSetsAreServedAsSets: a function that returns a set is called as one.
-func TestSetsAreServedAsSets(t *testing.T) {
+// TestSetFunctionsReturnSets checks that exactly the set-returning functions are implemented as SetFuncs.
+func TestSetFunctionsReturnSets(t *testing.T) {
 	for _, fn := range builtin.AllFunctions() {
 		c := &callExpr{Call: function.Call{Fn: fn}}
 		if fn.Body != "" || (&analyzer{}).bind(c) != nil {
@@ -71,17 +71,17 @@ func TestSetsAreServedAsSets(t *testing.T) {
 	}
 }
 
-// serves reports whether bind finds an implementation, but for those in SQL, which may call
-// others.
-func serves(fn *builtin.Function) bool {
+// supported reports whether bind finds an implementation. A function written in SQL always counts as
+// supported, although it may call unsupported ones.
+func supported(fn *builtin.Function) bool {
 	if fn.Body != "" {
 		return true
 	}
 	return (&analyzer{}).bind(&callExpr{Call: function.Call{Fn: fn}}) == nil
 }
 
-// groupOf is the first type without functions that such a function has to do with, or
-// the first word of its name.
+// groupOf categorizes an unsupported function by the first largely unsupported type in its signature,
+// or else by the prefix of its name.
 func groupOf(fn *builtin.Function) string {
 	for _, typ := range append(slices.Clone(fn.Args), fn.Result) {
 		switch name := strings.TrimSuffix(pgtypes.Format(typ), "[]"); name {

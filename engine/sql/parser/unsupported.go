@@ -5,11 +5,10 @@ import (
 	"sync"
 )
 
-// unservedPhrases are the leading key words of the statements of PostgreSQL 15
-// that have no node in ast.go, each with its command tag where that differs from
-// the words. [x] may be left out, a|b is a choice, and … at the end means that
-// something must follow.
-const unservedPhrases = `
+// unsupportedPhrases lists the leading keywords of the PostgreSQL 15 statements that have no node in ast.go, each
+// with its command tag if that differs from the keywords. [x] is optional, a|b is a choice, and a trailing …
+// means that more tokens must follow.
+const unsupportedPhrases = `
 ALTER AGGREGATE|COLLATION|CONVERSION|FUNCTION|PROCEDURE|ROUTINE|LANGUAGE …
 ALTER PROCEDURAL LANGUAGE … = ALTER LANGUAGE
 ALTER EVENT TRIGGER …
@@ -58,10 +57,10 @@ type phrase struct {
 	more bool   // something must follow
 }
 
-// phrases is the tree of unservedPhrases, built when first needed.
+// phrases is the trie of unsupportedPhrases. It is built on first use.
 var phrases = sync.OnceValue(func() *phrase {
 	root := &phrase{}
-	for _, line := range strings.Split(strings.TrimSpace(unservedPhrases), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(unsupportedPhrases), "\n") {
 		line, tag, _ := strings.Cut(line, " = ")
 		words, more := strings.CutSuffix(line, " …")
 		root.add(strings.Fields(words), "", tag, more)
@@ -108,21 +107,21 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 	}
 }
 
-// unservedWords walks the tree of phrases along the words of a statement, so that
-// a word that no statement has there is a syntax error at it.
-type unservedWords struct {
+// unsupportedWords follows the words of a statement through the trie of phrases, so that a syntax error is reported
+// at the first word that matches no statement.
+type unsupportedWords struct {
 	at  *phrase
 	pos Pos
 }
 
-// startUnserved begins at the first word, in hand.
-func (p *parser) startUnserved() *unservedWords {
-	return &unservedWords{at: phrases().next[p.tok.kind], pos: p.tok.pos}
+// startUnsupported starts matching at the current token, which is the statement's first word.
+func (p *parser) startUnsupported() *unsupportedWords {
+	return &unsupportedWords{at: phrases().next[p.tok.kind], pos: p.tok.pos}
 }
 
-// step takes the word in hand, which must go on with the phrase if no statement
-// that is served does.
-func (u *unservedWords) step(p *parser) {
+// step consumes the current word. The caller has ruled out all supported statements, so the word must continue a
+// phrase.
+func (u *unsupportedWords) step(p *parser) {
 	if u.at != nil {
 		u.at = u.at.next[p.tok.kind]
 	}
@@ -130,7 +129,7 @@ func (u *unservedWords) step(p *parser) {
 }
 
 // finish reads on to the longest phrase, and skips the rest of the statement.
-func (u *unservedWords) finish(p *parser) *UnservedStmt {
+func (u *unsupportedWords) finish(p *parser) *UnservedStmt {
 	if u.at == nil {
 		p.unexpected()
 	}
@@ -146,9 +145,9 @@ func (u *unservedWords) finish(p *parser) *UnservedStmt {
 	return s
 }
 
-// unserved reads a statement that is not served and begins with the word in hand.
-func (p *parser) unserved() *UnservedStmt {
-	u := p.startUnserved()
+// unsupported parses an unsupported statement that begins at the current token.
+func (p *parser) unsupported() *UnservedStmt {
+	u := p.startUnsupported()
 	if u.at == nil {
 		p.unexpected()
 	}

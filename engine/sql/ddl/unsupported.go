@@ -13,7 +13,7 @@ func Unserved(tag string) error {
 	return err.WithHint("seqd implements a subset of PostgreSQL, including sequences, tables, views, schemas and roles. The seqd manual lists the differences.")
 }
 
-// hints say, by the command tag of an unserved statement, what to do instead.
+// hints maps the command tag of an unsupported statement to a hint that suggests an alternative.
 var hints = map[string]string{
 	"ALTER SYSTEM":     "Configure the server with command-line flags or its configuration file. Use SET to change a setting for the current session.",
 	"CREATE FUNCTION":  "seqd does not run procedural code. Keep functions in your application's database, and call nextval from there.",
