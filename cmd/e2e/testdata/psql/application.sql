@@ -1,5 +1,5 @@
--- A database as applications have them, with what seqd has no place for. Roles that own parts of it
--- are not in its dump.
+-- A typical application database, including objects that seqd does not support. Its dump does not
+-- include the roles that own some of its objects.
 SET client_min_messages = warning;
 CREATE ROLE app_owner;
 CREATE ROLE "App Reader";

@@ -1,4 +1,4 @@
--- What a database holds that seqd has no place for, beside what it has.
+-- A database that mixes supported objects with objects that seqd does not support.
 CREATE TYPE mood AS ENUM ('sad', 'ok');
 CREATE DOMAIN posint AS integer CHECK (VALUE > 0);
 CREATE TYPE pair AS (a int, b text);

@@ -1,5 +1,5 @@
--- What psql and pg_dump of PostgreSQL 16 and later ask a server of version 15, where it is not
--- what 15 asks, as PostgreSQL's log had it; names stand for OIDs.
+-- Queries that psql and pg_dump 16 and later send to a version 15 server, where they differ from
+-- those of version 15. They were taken from PostgreSQL's server log, with OIDs replaced by names.
 SELECT n.nspname as "Schema",
   c.relname as "Name",
   CASE c.relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' WHEN 'm' THEN 'materialized view' WHEN 'S' THEN 'sequence' WHEN 'f' THEN 'foreign table' WHEN 'p' THEN 'partitioned table' END as "Type",

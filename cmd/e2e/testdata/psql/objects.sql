@@ -1,4 +1,4 @@
--- Objects of every kind that seqd has, for psql's and pg_dump's tests.
+-- Objects of every kind that seqd supports, for the tests of psql and pg_dump.
 CREATE ROLE app LOGIN CONNECTION LIMIT 12 VALID UNTIL '2031-05-06 07:08:09+00';
 CREATE ROLE "Owner Of" CREATEDB CREATEROLE NOINHERIT;
 CREATE ROLE reader;

@@ -1,4 +1,4 @@
--- Rows of all kinds of values, as a small application may have them.
+-- Rows with all kinds of values, as in a small application.
 CREATE SCHEMA shop;
 CREATE TABLE authors (id serial PRIMARY KEY, name varchar(30) NOT NULL UNIQUE, born date, rating real DEFAULT 1.5, added timestamptz);
 CREATE TABLE books (id bigint GENERATED ALWAYS AS IDENTITY (START 100) PRIMARY KEY, author_id int REFERENCES authors ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED,

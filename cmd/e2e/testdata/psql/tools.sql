@@ -1,5 +1,5 @@
--- What tools and libraries ask that the client matrix has no program for: the constructs and
--- relations of their queries, shortened, with names for OIDs. Comments name who asks.
+-- Queries of tools and libraries that the client matrix does not run. They are shortened to their
+-- constructs and relations, with OIDs replaced by names. Comments name the tool.
 -- Prisma's schema engine: tables, columns, keys, sequences, checks, version
 SELECT tbl.relname AS table_name, namespace.nspname AS namespace,
   (tbl.relhassubclass AND tbl.relkind = 'p') AS is_partition,

@@ -1,4 +1,4 @@
--- Views with all that a dump says of them. The one that relies on a primary key is dumped in two steps.
+-- Views with every property that a dump includes. The one that relies on a primary key is dumped in two steps.
 CREATE ROLE clerk;
 CREATE SCHEMA shop;
 CREATE TYPE shop.state AS ENUM ('open', 'paid');
