@@ -84,7 +84,7 @@ func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopb
 	runs = &self
 	t, err = peer.Dialer(peer.Config{
 		TLS: certificates, Identity: func() peer.Identity { return peer.Identity{} },
-		Met: func(u loopback.User) { *runs = u },
+		OnOtherUser: func(u loopback.User) { *runs = u },
 	})
 	return t, runs, err
 }

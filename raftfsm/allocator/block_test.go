@@ -21,7 +21,7 @@ func TestBlockEqualsSingles(t *testing.T) {
 				longest := uint64(0)
 				for range 300 {
 					n := 1 + r.Uint64N(100)
-					run, _, err := many.NextRun(t.Context(), 1, n)
+					run, _, err := many.NextBlock(t.Context(), 1, n)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -58,7 +58,7 @@ func BenchmarkNextRun100(b *testing.B) {
 	s := l.create("s", nil)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, err := s.NextRun(b.Context(), 1, 100); err != nil {
+		if _, _, err := s.NextBlock(b.Context(), 1, 100); err != nil {
 			b.Fatal(err)
 		}
 	}

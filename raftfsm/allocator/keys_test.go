@@ -146,7 +146,7 @@ func TestKeysDeadlock(t *testing.T) {
 func TestKeysGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{Now: func() time.Duration { return 0 }})
-		a.GraceKeys([]string{"silent"})
+		a.StartGracePeriod([]string{"silent"})
 		a.Start(2)
 		defer a.Stop()
 		ctx := t.Context()

@@ -34,7 +34,7 @@ func (a *Allocator) rechecked(index, term uint64) {
 // required to stop nodes from using their cached values. If it is not, index is the log index of the previous
 // entry, which the nodes must still have applied. cached is false if the sequence's values are never cached, in
 // which case there is nothing to wait for.
-func (s *Sequence) Unheard() (needed, cached bool, index uint64) {
+func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.def.Params.Cache == 1 && s.def.Order == engine.OrderStrict {

@@ -79,7 +79,7 @@ func (a *Allocator) SetPredecessor(index uint64) {
 // StartGracePeriod begins the grace period, in which advisory locks are granted only to their previous holders. The
 // period ends when KeysReclaimed has been called for each of the nodes, or after LockLease. By then, an
 // unresponsive node has terminated its sessions that held locks. Call StartGracePeriod before Start.
-func (a *Allocator) GraceKeys(nodes []string) {
+func (a *Allocator) StartGracePeriod(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
 	l.mu.Lock()
 	defer l.mu.Unlock()

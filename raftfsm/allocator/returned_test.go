@@ -47,7 +47,7 @@ func TestReturnedValues(t *testing.T) {
 	l.alter(s, &sequence.State{LastValue: old.Block.Last, IsCalled: true}, nil)
 	l.a.Uses()
 	s.Return(old)
-	if uses := l.a.Uses(); len(uses) != 1 || uses[0].Drawn != -100 || uses[0].Returned != 100 {
+	if uses := l.a.Uses(); len(uses) != 1 || uses[0].Allocated != -100 || uses[0].Returned != 100 {
 		t.Errorf("invalidated values must count as skipped: %+v", uses)
 	}
 	at(old.Block.Last, true)

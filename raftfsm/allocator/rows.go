@@ -24,8 +24,8 @@ const (
 	RowsTry     RowAction = 2 // Acquire Locks[0] if it is available.
 	RowsNumber  RowAction = 3 // Assign Count new row numbers in the table Locks[0].
 	RowsRelease RowAction = 4 // Only release the locks newer than Top.
-	RowsKeep    RowAction = 5 // Renew the lease on the transaction's locks.
-	RowsRegain  RowAction = 6 // Reacquire all Locks, which were lost after ValidThrough.
+	RowsRenew   RowAction = 5 // Renew the lease on the transaction's locks.
+	RowsReclaim RowAction = 6 // Reacquire all Locks, which were lost after ValidThrough.
 )
 
 // RowRequest is a request that concerns a transaction's locks. Every action except RowsRenew first releases the
@@ -34,11 +34,11 @@ type RowRequest struct {
 	Do RowAction
 	// Ticket increases with every request from a node. A request that arrives after a newer one of the same
 	// transaction is rejected.
-	Ticket uint64
-	Top    uint64 // Ticket of the transaction's newest lock; 0 if it has none.
-	Locks  []RowLock
-	Count  uint32
-	Sure   uint64 // See RowAnswer.ValidThrough.
+	Ticket       uint64
+	Top          uint64 // Ticket of the transaction's newest lock; 0 if it has none.
+	Locks        []RowLock
+	Count        uint32
+	ValidThrough uint64 // See RowAnswer.ValidThrough.
 	// Lease is how long the leader keeps the locks without a further request; 0 means indefinitely.
 	Lease time.Duration
 }
@@ -59,10 +59,10 @@ type RowAnswer struct {
 	First uint32
 	// ValidThrough is a log index up to which the transaction is known to have held its locks, so that no commit up
 	// to it conflicts with them.
-	Sure uint64
+	ValidThrough uint64
 	// MustApply is the log index that the node must apply in order to see the changes made by earlier holders of
 	// the lock.
-	Seen uint64
+	MustApply uint64
 }
 
 // Log provides the parts of the replicated state that row locking needs.
@@ -130,14 +130,14 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 	if err != nil || r.Lost {
 		return r, err
 	}
-	r.Sure = log.Applied() // Read the index first. The check below then proves that the locks were still held at this index.
+	r.ValidThrough = log.Applied() // Read the index first. The check below then proves that the locks were still held at this index.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	top := q.Top
 	if r.Got {
-		r.Seen = *l.changedAt(q.Locks[0].Key)
+		r.MustApply = *l.changedAt(q.Locks[0].Key)
 		if q.Locks[0].Key.Class == engine.LockTable {
-			r.Seen = max(r.Seen, r.Sure)
+			r.MustApply = max(r.MustApply, r.ValidThrough)
 		}
 		if q.Locks[0].Modes != engine.AwaitingWriter {
 			top = q.Ticket
@@ -161,7 +161,7 @@ func (a *Allocator) lockTx(ctx context.Context, owner uint64, q RowRequest) (*tx
 			return nil, ErrNotServing
 		}
 		s := l.txLocksOf(owner)
-		if s.pins == 0 || q.Do == RowsKeep {
+		if s.pins == 0 || q.Do == RowsRenew {
 			return s, nil
 		}
 		unpinned := s.unpinned
@@ -188,7 +188,7 @@ func (l *locks) txLocksOf(owner uint64) *txLocks {
 func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowAnswer) (*keyWaiter, error) {
 	height := s.height(q.Top)
 	switch {
-	case q.Do == RowsKeep, q.Do == RowsRegain && height >= 0, q.Do != RowsRegain && height < 0:
+	case q.Do == RowsRenew, q.Do == RowsReclaim && height >= 0, q.Do != RowsReclaim && height < 0:
 		r.Lost = height < 0
 		return nil, nil
 	case q.Ticket <= s.ticket:
@@ -197,7 +197,7 @@ func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowA
 	s.ticket = q.Ticket
 	l.truncate(s, max(height, 0))
 	switch q.Do {
-	case RowsRegain:
+	case RowsReclaim:
 		r.Lost = !l.reclaim(log, s, q, a.now())
 		return nil, nil
 	case RowsNumber:
@@ -222,13 +222,13 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 // reclaim.go, it requires that no other transaction that locked one of the tables has committed since, or has been
 // assigned row numbers that may overlap with this transaction's.
 func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
-	if q.Sure < l.reclaims.predecessor {
+	if q.ValidThrough < l.reclaims.predecessor {
 		return false
 	}
 	for _, x := range q.Locks {
 		ok := l.reclaims.allow(x.Key, x.Modes, now) && l.acquireNow(s, x)
 		if k := l.keys[x.Key]; ok && k != nil && x.Key.Class == engine.LockTable {
-			ok = rowsOf(log, x.Key).LastUsed() <= q.Sure && (x.Next == 0 || !k.numbered)
+			ok = rowsOf(log, x.Key).LastUsed() <= q.ValidThrough && (x.Next == 0 || !k.numbered)
 			k.next = engine.LaterNumber(k.next, x.Next)
 		}
 		if !ok {

@@ -85,8 +85,8 @@ func TestLocksStayWhileTheirCommitIsUnderWay(t *testing.T) {
 		time.Sleep(2 * someLease)
 		y.gets(someRow(1), engine.ForKeyShare, false)
 		unpin(77)
-		if r := y.gets(someRow(1), engine.ForKeyShare, true); r.Seen != 77 {
-			x.t.Errorf("the next holder is to wait for entry %d", r.Seen)
+		if r := y.gets(someRow(1), engine.ForKeyShare, true); r.MustApply != 77 {
+			x.t.Errorf("the next holder is to wait for entry %d", r.MustApply)
 		}
 	})
 }
@@ -99,11 +99,11 @@ func TestLostLocksCommitNothing(t *testing.T) {
 		}
 		time.Sleep(2 * someLease)
 		y.gets(someTable, engine.Exclusive, true)
-		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); !r.Lost || x.pin() != nil {
+		if r, _ := x.ask(RowsReclaim, someTable, engine.RowExclusive); !r.Lost || x.pin() != nil {
 			x.t.Error("a lock that another has counts")
 		}
 		time.Sleep(2 * someLease)
-		if r, _ := x.ask(RowsRegain, someTable, engine.RowExclusive); !r.Lost {
+		if r, _ := x.ask(RowsReclaim, someTable, engine.RowExclusive); !r.Lost {
 			x.t.Error("a lock was reclaimed after another transaction had held it")
 		}
 	})

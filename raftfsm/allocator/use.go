@@ -10,11 +10,11 @@ import (
 
 // Use holds a sequence's usage statistics since the previous call of Uses.
 type Use struct {
-	ID       engine.SequenceID
-	Position engine.Position // The exact position.
-	Drawn    int64           // Number of values allocated, minus those that node caches returned.
-	Returned int64           // Number of returned values that could not be reused.
-	By       uint64          // Session that received the last value; 0 if unknown.
+	ID        engine.SequenceID
+	Position  engine.Position // The exact position.
+	Allocated int64           // Number of values allocated, minus those that node caches returned.
+	Returned  int64           // Number of returned values that could not be reused.
+	LastOwner uint64          // Session that received the last value; 0 if unknown.
 	// Set lists the ranges of values that setval or ALTER SEQUENCE skipped.
 	Set []engine.Run
 }
@@ -88,7 +88,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 }
 
 // SetLastOwner records which session received the last value, for requests that do not pass an owner.
-func (s *Sequence) DrawnBy(owner uint64) {
+func (s *Sequence) SetLastOwner(owner uint64) {
 	s.mu.Lock()
 	s.use.lastOwner = owner
 	s.mu.Unlock()
@@ -107,7 +107,7 @@ func (a *Allocator) Uses() []Use {
 		u := s.use
 		s.use = use{lastOwner: u.lastOwner}
 		if s.dropped == nil {
-			uses = append(uses, Use{ID: s.id, Position: s.position(), Drawn: u.allocated, Returned: u.returned, By: u.lastOwner, Set: u.set})
+			uses = append(uses, Use{ID: s.id, Position: s.position(), Allocated: u.allocated, Returned: u.returned, LastOwner: u.lastOwner, Set: u.set})
 		}
 		s.mu.Unlock()
 	}

@@ -112,7 +112,7 @@ func (a *auditor) allocate(ctx context.Context, owner uint64) (sequence.Block, u
 			return f.Block, f.Epoch, f.Err
 		}
 	}
-	return a.s.NextRun(ctx, owner, 1+rand.Uint64N(aheadMost))
+	return a.s.NextBlock(ctx, owner, 1+rand.Uint64N(aheadMost))
 }
 
 // greatest returns the greatest value returned in the current epoch, or the position at the start of the round if

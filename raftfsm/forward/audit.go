@@ -46,7 +46,7 @@ const (
 )
 
 // Retention limits the allocation records that are kept for each sequence.
-type Keep struct {
+type Retention struct {
 	Size int           // Maximum size in bytes.
 	For  time.Duration // Maximum age; 0 means unlimited.
 }

@@ -27,8 +27,8 @@ type Config struct {
 	Usage *usage.Table
 	// Name is the node's name, which appears in allocation records. Retention limits how many of those records are
 	// kept.
-	Name string
-	Keep Keep
+	Name      string
+	Retention Retention
 }
 
 // Default timeouts.
@@ -62,7 +62,7 @@ type Backend struct {
 	calls      atomic.Int64 // Number of calls to a leader, for tests.
 	usage      *usage.Table
 	name       string
-	retention  Keep
+	retention  Retention
 	audit      auditBuffer
 	reporter   reporter
 	arrived    atomic.Bool // See AwaitInitialSync.
@@ -82,7 +82,7 @@ func New(c Config) *Backend {
 		c.MaxWait = DefaultMaxWait
 	}
 	b := &Backend{
-		node: c.Node, dial: c.Dial, gateway: c.Gateway, maxWait: c.MaxWait, callTimeout: callTimeout, usage: c.Usage, name: c.Name, retention: c.Keep,
+		node: c.Node, dial: c.Dial, gateway: c.Gateway, maxWait: c.MaxWait, callTimeout: callTimeout, usage: c.Usage, name: c.Name, retention: c.Retention,
 		sequences: map[engine.SequenceID]*Sequence{}, sweepAt: sweepMin,
 	}
 	b.ctx, b.end = context.WithCancel(context.Background())
@@ -141,7 +141,7 @@ func (b *Backend) CatchUp(ctx context.Context) error {
 
 // AwaitInitialSync waits until this node has caught up with the leader for the first time since it started. Until
 // then its state may be arbitrarily stale. Later calls return immediately.
-func (b *Backend) Arrive(ctx context.Context) error {
+func (b *Backend) AwaitInitialSync(ctx context.Context) error {
 	if b.arrived.Load() {
 		return nil
 	}

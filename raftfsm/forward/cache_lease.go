@@ -150,9 +150,9 @@ func (b *Backend) maintainCacheLease() {
 	tick := time.NewTicker(cacheLeaseInterval)
 	defer tick.Stop()
 	var lastUsed time.Duration
-	reported, _ := b.node.Voided()
+	reported, _ := b.node.LastInvalidation()
 	for b.ctx.Err() == nil {
-		index, invalidated := b.node.Voided()
+		index, invalidated := b.node.LastInvalidation()
 		if index == reported {
 			select {
 			case <-tick.C:
@@ -209,7 +209,7 @@ func (b *Backend) renewCacheLease(applied uint64) error {
 		local:   b.node.Confirm,
 		answer: func(p *reply) {
 			index = p.body.uint()
-			until = asked + lease.Serve(time.Duration(p.body.uint())*time.Millisecond)
+			until = asked + lease.UsableFor(time.Duration(p.body.uint())*time.Millisecond)
 		},
 	})
 	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {

@@ -56,7 +56,7 @@ type Node interface {
 	// Silence returns the time since this node last heard from a leader or was the leader itself.
 	Silence() time.Duration
 	// UnavailableReason returns why the cluster is unavailable, or "" if this node knows of no reason.
-	Trouble() string
+	UnavailableReason() string
 	// Serving reports whether this node is the leader and its predecessor's lease has expired. LeaderChanged also
 	// signals when the result changes.
 	Serving() bool
@@ -72,7 +72,7 @@ type Node interface {
 	// is closed when another such entry is applied.
 	Now() time.Duration
 	Holds() bool
-	Voided() (index uint64, next <-chan struct{})
+	LastInvalidation() (index uint64, next <-chan struct{})
 	// Rechecked returns the log index of the last engine.Recheck entry that this node has applied. After each such
 	// entry, the node must ask the leader whether a sequence is locked before it uses cached values of that
 	// sequence.
@@ -104,7 +104,7 @@ type Node interface {
 	// IssueCacheLease issues a cache lease to a gateway (see lease.CacheLeases). The lease becomes valid once the
 	// gateway has applied the returned index, and lasts less than d. applied is the log index that the gateway has
 	// applied so far.
-	Grant(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error)
+	IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error)
 	// Checkpoint works on any node, not only on the leader.
 	Checkpoint(context.Context) error
 }
@@ -120,7 +120,7 @@ type Client interface {
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	e := sqlstate.New(sqlstate.CannotConnectNow, "could not reach the cluster leader").
 		WithHint("Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected.")
-	if why := b.node.Trouble(); why != "" {
+	if why := b.node.UnavailableReason(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
 	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown { // Unknown outcomes are reported by operation.outcome, and only for changes.

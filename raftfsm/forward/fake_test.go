@@ -98,7 +98,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 	}
 	for _, n := range c.nodes {
 		n.backend = New(Config{Node: n, Name: fmt.Sprint(n.i), Gateway: uint64(100 + n.i), Dial: func(addr string) Client { return c.dial(n, addr) }})
-		n.server.Own(n.backend)
+		n.server.SetBackend(n.backend)
 	}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -148,7 +148,7 @@ func (c *fakeCluster) lead(i int) {
 	barrier := uint64(len(c.log))
 	c.mu.Unlock()
 	_ = n.fsm.WaitApplied(c.ctx, barrier)
-	n.allocator.GraceKeys(c.names())
+	n.allocator.StartGracePeriod(c.names())
 	n.allocator.Start(term)
 	n.serve(term)
 }
@@ -340,18 +340,18 @@ func (n *fakeNode) Lock(ctx context.Context, owner uint64, id engine.SequenceID)
 func (n *fakeNode) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
 }
-func (n *fakeNode) Now() time.Duration                { return time.Since(n.c.start) }
-func (n *fakeNode) Holds() bool                       { return n.Serving() }
-func (n *fakeNode) Voided() (uint64, <-chan struct{}) { return 0, nil }
-func (n *fakeNode) Grant(context.Context, uint64, uint64) (uint64, time.Duration, error) {
+func (n *fakeNode) Now() time.Duration                          { return time.Since(n.c.start) }
+func (n *fakeNode) Holds() bool                                 { return n.Serving() }
+func (n *fakeNode) LastInvalidation() (uint64, <-chan struct{}) { return 0, nil }
+func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, time.Duration, error) {
 	if !n.Serving() {
 		return 0, 0, allocator.ErrNotServing
 	}
 	return n.Applied(), time.Second, nil
 }
-func (n *fakeNode) Silence() time.Duration { return 0 }
-func (n *fakeNode) Format() uint64         { return codec.EntryVersion }
-func (n *fakeNode) Trouble() string        { return "" }
+func (n *fakeNode) Silence() time.Duration    { return 0 }
+func (n *fakeNode) Format() uint64            { return codec.EntryVersion }
+func (n *fakeNode) UnavailableReason() string { return "" }
 func (n *fakeNode) Locks() []engine.LockState {
 	return n.allocator.Locks()
 }

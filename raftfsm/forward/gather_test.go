@@ -62,17 +62,17 @@ func TestNextBlock(t *testing.T) {
 		n := c.nodes[1]
 		s := n.create(t, "s", func(p *sequence.Params) { p.Max = 120 })
 		before := n.backend.calls.Load()
-		run, epoch, err := s.NextRun(context.Background(), 1, 100)
+		run, epoch, err := s.NextBlock(context.Background(), 1, 100)
 		if err != nil || run != (sequence.Block{First: 1, Last: 100, Increment: 1}) || epoch != s.Epoch() {
 			t.Fatal(run, epoch, err)
 		}
 		if calls := n.backend.calls.Load() - before; calls != 1 {
 			t.Errorf("%d requests", calls)
 		}
-		if run, _, err = s.NextRun(context.Background(), 1, 100); err != nil || run.Count() != 20 {
+		if run, _, err = s.NextBlock(context.Background(), 1, 100); err != nil || run.Count() != 20 {
 			t.Error(run, err)
 		}
-		_, _, err = s.NextRun(context.Background(), 1, 100)
+		_, _, err = s.NextBlock(context.Background(), 1, 100)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded)
 		// The lock holder is served, and other sessions wait.
 		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}); err != nil {
@@ -83,10 +83,10 @@ func TestNextBlock(t *testing.T) {
 		}
 		short, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_, _, err = s.NextRun(short, 2, 10)
+		_, _, err = s.NextBlock(short, 2, 10)
 		wantCode(t, err, sqlstate.QueryCanceled)
 		for got := uint64(0); got < 5; {
-			if run, _, err = s.NextRun(context.Background(), 1, 5); err != nil {
+			if run, _, err = s.NextBlock(context.Background(), 1, 5); err != nil {
 				t.Fatal(err)
 			}
 			got += run.Count()

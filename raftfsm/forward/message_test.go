@@ -32,7 +32,7 @@ func someRequests() map[byte]request {
 	workers.workers = engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Number: -1, Token: math.MaxInt64, Millis: 7,
 		Holder: engine.Holder{Role: "r", Application: "a", Address: "b"}}}
 	rows := q
-	rows.rows = allocator.RowRequest{Do: allocator.RowsRegain, Ticket: 9, Top: 8, Count: 7, Sure: 6,
+	rows.rows = allocator.RowRequest{Do: allocator.RowsReclaim, Ticket: 9, Top: 8, Count: 7, ValidThrough: 6,
 		Locks: []allocator.RowLock{{Key: key.keys[0].key, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockKey: key, kindRenewKeys: key, kindUnlockKey: key, kindLockRows: rows}

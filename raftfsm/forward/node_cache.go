@@ -218,7 +218,7 @@ func (s *Server) ahead(ctx context.Context, q *request) ([]byte, error) {
 		return nil, err
 	}
 	f := seq.NextAhead(ctx, uint64(q.count))
-	seq.DrawnBy(s.gateways.owner(q.gateway, q.owner))
+	seq.SetLastOwner(s.gateways.owner(q.gateway, q.owner))
 	switch {
 	case f.Err != nil:
 		return nil, f.Err

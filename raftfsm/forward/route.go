@@ -317,7 +317,7 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 		return r.unreadable(err)
 	}
 	if o.changes {
-		b.await(ctx, got.reply.applied, b.maxWait+peer.Allowance(q.work))
+		b.await(ctx, got.reply.applied, b.maxWait+peer.MaxTransitTime(q.work))
 	}
 	return nil
 }
@@ -329,7 +329,7 @@ func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, 
 	if waits {
 		return context.WithCancel(r.ctx)
 	}
-	return context.WithTimeout(r.ctx, b.callTimeout+2*peer.Allowance(size))
+	return context.WithTimeout(r.ctx, b.callTimeout+2*peer.MaxTransitTime(size))
 }
 
 // await waits until this node has applied the log up to index, so that a session can read its own writes. It

@@ -114,7 +114,7 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 	r, err := b.askWithLocks(ctx, s, &q)
 	if r.Got {
 		s.mu.Lock()
-		seen := max(s.mustApply, r.Seen)
+		seen := max(s.mustApply, r.MustApply)
 		s.mu.Unlock()
 		err = b.caughtUp(ctx, seen, err)
 	}
@@ -122,7 +122,7 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 	kept, added := len(s.locks), err == nil && r.Got && modes != engine.AwaitingWriter
 	s.inDoubt = err != nil
 	if err == nil {
-		s.validThrough, s.until = r.Sure, max(s.until, until)
+		s.validThrough, s.until = r.ValidThrough, max(s.until, until)
 	}
 	if added {
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
@@ -203,7 +203,7 @@ const maxReclaims = 3
 func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	defer s.lockRenewal()()
 	s.mu.Lock()
-	q, locks, lost := allocator.RowRequest{Do: allocator.RowsKeep, Top: s.top(), Sure: s.validThrough}, s.locks, s.lost
+	q, locks, lost := allocator.RowRequest{Do: allocator.RowsRenew, Top: s.top(), ValidThrough: s.validThrough}, s.locks, s.lost
 	s.mu.Unlock()
 	if lost {
 		return allocator.ErrLocksLost
@@ -211,7 +211,7 @@ func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	asked := b.node.Now()
 	r, err := b.askRows(ctx, s.owner, &q)
 	if err == nil && r.Lost {
-		q.Do, q.Locks = allocator.RowsRegain, slices.Clone(locks)
+		q.Do, q.Locks = allocator.RowsReclaim, slices.Clone(locks)
 		s.mu.Lock()
 		for i := range q.Locks {
 			q.Locks[i].Next = s.next[q.Locks[i].Key]
@@ -224,15 +224,15 @@ func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lost = r.Lost || q.Do == allocator.RowsRegain && b.node.Now() >= s.until; s.lost {
+	if s.lost = r.Lost || q.Do == allocator.RowsReclaim && b.node.Now() >= s.until; s.lost {
 		return allocator.ErrLocksLost
 	}
-	if q.Do == allocator.RowsRegain {
-		s.mustApply = r.Sure
+	if q.Do == allocator.RowsReclaim {
+		s.mustApply = r.ValidThrough
 		s.reclaims++
 	}
 	if s.top() == q.Top {
-		s.validThrough = r.Sure
+		s.validThrough = r.ValidThrough
 	}
 	if q.Top != 0 {
 		s.until = max(s.until, asked+lockLifetime)
@@ -254,7 +254,7 @@ func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowReq
 			return err
 		},
 		answer: func(p *reply) {
-			r = allocator.RowAnswer{Lost: p.body.bool(), Got: p.body.bool(), First: p.body.uint32(), Sure: p.body.uint(), Seen: p.body.uint()}
+			r = allocator.RowAnswer{Lost: p.body.bool(), Got: p.body.bool(), First: p.body.uint32(), ValidThrough: p.body.uint(), MustApply: p.body.uint()}
 		},
 	})
 	return r, err
@@ -293,16 +293,16 @@ func (s *txLocks) committed(reclaims int) {
 func (s *Server) lockRows(ctx context.Context, q *request) ([]byte, error) {
 	q.rows.Lease = allocator.LockLease
 	r, err := s.node.LockRows(ctx, s.gateways.owner(q.gateway, q.owner), q.rows)
-	if r.Seen > q.applied {
-		s.node.Announce(r.Seen)
+	if r.MustApply > q.applied {
+		s.node.Announce(r.MustApply)
 	}
 	b := binary.AppendUvarint(appendBool(appendBool(nil, r.Lost), r.Got), uint64(r.First))
-	return binary.AppendUvarint(binary.AppendUvarint(b, r.Sure), r.Seen), err
+	return binary.AppendUvarint(binary.AppendUvarint(b, r.ValidThrough), r.MustApply), err
 }
 
 func appendRowRequest(b []byte, q *allocator.RowRequest) []byte {
 	b = append(b, byte(q.Do))
-	for _, n := range [...]uint64{q.Ticket, q.Top, uint64(q.Count), q.Sure, uint64(len(q.Locks))} {
+	for _, n := range [...]uint64{q.Ticket, q.Top, uint64(q.Count), q.ValidThrough, uint64(len(q.Locks))} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, l := range q.Locks {
@@ -313,11 +313,11 @@ func appendRowRequest(b []byte, q *allocator.RowRequest) []byte {
 }
 
 func (r *reader) rowRequest() allocator.RowRequest {
-	q := allocator.RowRequest{Do: allocator.RowAction(r.byte()), Ticket: r.uint(), Top: r.uint(), Count: r.uint32(), Sure: r.uint()}
+	q := allocator.RowRequest{Do: allocator.RowAction(r.byte()), Ticket: r.uint(), Top: r.uint(), Count: r.uint32(), ValidThrough: r.uint()}
 	for n := r.count(1 << 24); n > 0 && !r.failed; n-- {
 		q.Locks = append(q.Locks, allocator.RowLock{Key: r.key(), Modes: engine.LockModes(r.uint32()), Ticket: r.uint(), Next: r.uint32()})
 	}
-	if q.Do < allocator.RowsLock || q.Do > allocator.RowsRegain || q.Do <= allocator.RowsNumber && len(q.Locks) != 1 {
+	if q.Do < allocator.RowsLock || q.Do > allocator.RowsReclaim || q.Do <= allocator.RowsNumber && len(q.Locks) != 1 {
 		r.fail()
 	}
 	return q

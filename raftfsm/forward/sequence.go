@@ -94,7 +94,7 @@ func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 // Next allocates CACHE values, or fewer if the sequence reaches its limit or the node cache runs out. It waits
 // while another session holds the sequence's lock.
 func (s *Sequence) Next(ctx context.Context, owner uint64) (sequence.Block, uint64, error) {
-	return s.NextRun(ctx, owner, 1)
+	return s.NextBlock(ctx, owner, 1)
 }
 
 // maxForwardedValues is the maximum number of values that one NextBlock call requests from a remote leader.
@@ -103,7 +103,7 @@ const maxForwardedValues = 1024
 // NextBlock allocates values for a session that already has n nextval calls pending. It performs at least one
 // fetch, and continues until it has n values, or the next values are not immediately available or not contiguous.
 // On a follower, it takes a single request to the leader.
-func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
 		if block, epoch, ok, err := s.nextPerNode(ctx, owner, uint64(perNode)); ok || err != nil {
@@ -112,13 +112,13 @@ func (s *Sequence) NextRun(ctx context.Context, owner, n uint64) (sequence.Block
 		s.invalidateCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
 	if s.b.route.Load().self {
-		block, epoch, err := s.local.NextRun(ctx, owner, n)
+		block, epoch, err := s.local.NextBlock(ctx, owner, n)
 		if err == nil || !errors.Is(err, allocator.ErrNotServing) {
 			return block, epoch, err
 		}
 	}
 	want := 1
-	if s.local.Ones() {
+	if s.local.Uncached() {
 		want = int(min(n, maxForwardedValues))
 	}
 	if want > 1 && s.local.Cycles() { // Individual fetches could cross the wraparound, and the values after it would be skipped.

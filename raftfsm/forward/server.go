@@ -34,7 +34,7 @@ func NewServer(n Node) *Server {
 // SetBackend lets the server recognize requests from its own node. A node that has just become the leader may
 // briefly forward requests to itself, and its sessions must have the same owner IDs as when they call the allocator
 // directly.
-func (s *Server) Own(b *Backend) {
+func (s *Server) SetBackend(b *Backend) {
 	s.gateways.mu.Lock()
 	s.gateways.own = b.gateway
 	s.gateways.mu.Unlock()
@@ -46,18 +46,18 @@ func (s *Server) Register(t *peer.Transport) {
 	t.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		return s.Handle(ctx, kind, body)
 	})
-	t.HandleQuick(peer.StreamRPC, func(_ peer.Identity, kind byte, body, b []byte) ([]byte, bool) {
+	t.HandleFast(peer.StreamRPC, func(_ peer.Identity, kind byte, body, b []byte) ([]byte, bool) {
 		return s.HandleQuick(kind, body, b)
 	})
 }
 
-// fastPathBuffers holds the reusable memory for one HandleQuick call.
+// fastPathBuffers holds the reusable memory for one HandleFast call.
 type fastPathBuffers struct {
 	request request
 	fetches []allocator.Fetch
 }
 
-// HandleQuick is the non-blocking fast path for kindNext requests whose values are already reserved. It appends the
+// HandleFast is the non-blocking fast path for kindNext requests whose values are already reserved. It appends the
 // reply to b. If ok is false, the request must be passed to Handle.
 func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
@@ -333,7 +333,7 @@ func (s *Server) applied(ctx context.Context, _ *request) ([]byte, error) {
 // cacheLease handles kindCacheLease. It replies with the log index that the gateway must apply and the duration of
 // the lease.
 func (s *Server) cacheLease(ctx context.Context, q *request) ([]byte, error) {
-	index, d, err := s.node.Grant(ctx, q.gateway, q.applied)
+	index, d, err := s.node.IssueCacheLease(ctx, q.gateway, q.applied)
 	if err != nil {
 		return nil, err
 	}

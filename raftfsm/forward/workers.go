@@ -56,7 +56,7 @@ func (r *reader) workerID() engine.WorkerID {
 }
 
 func (r *reader) leasedIDs() (ids []engine.LeasedID) {
-	for range r.count(workers.Most) {
+	for range r.count(workers.MaxLeases) {
 		ids = append(ids, engine.LeasedID{WorkerID: r.workerID(), Remaining: r.int()})
 	}
 	return ids

@@ -49,7 +49,7 @@ func newAuditor(t *testing.T, c *fakeCluster) *auditor {
 }
 
 func (a *auditor) next(ctx context.Context, s *Sequence, owner uint64) error {
-	return a.allocate(ctx, s.NextRun, owner, 1)
+	return a.allocate(ctx, s.NextBlock, owner, 1)
 }
 
 // allocate allocates up to n values at once, and checks them.
@@ -232,11 +232,11 @@ func step(t *testing.T, c *fakeCluster, a *auditor, s *Sequence, owner uint64, s
 		}
 		return a.next(ctx, s, owner)
 	case n < 40:
-		return a.allocate(ctx, s.NextRun, owner, 2+rand.IntN(50))
+		return a.allocate(ctx, s.NextBlock, owner, 2+rand.IntN(50))
 	case n < 46:
 		short, cancel := context.WithTimeout(ctx, rand.N(10*time.Millisecond))
 		defer cancel()
-		return a.allocate(short, s.NextRun, owner, 2+rand.IntN(50))
+		return a.allocate(short, s.NextBlock, owner, 2+rand.IntN(50))
 	case n < 48:
 		// If this commit were executed twice, the second execution would fail.
 		oid, err := s.b.AllocateOID(ctx)

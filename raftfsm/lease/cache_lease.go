@@ -35,7 +35,7 @@ import (
 //   - The leader's own sessions check the leader lease instead, because no successor serves before it expires.
 //   - A single-node cluster never waits, not even after a restart. Before a cluster shrinks to one node, it waits
 //     for all cache leases to expire (see SetDisabled).
-type Grants struct {
+type CacheLeases struct {
 	now func() time.Duration
 
 	mu       sync.Mutex
@@ -52,27 +52,27 @@ type leaseholder struct {
 }
 
 // NewCacheLeases returns an empty table.
-func NewGrants(now func() time.Duration) *Grants {
-	return &Grants{now: now, nodes: map[uint64]*leaseholder{}, changed: make(chan struct{})}
+func NewCacheLeases(now func() time.Duration) *CacheLeases {
+	return &CacheLeases{now: now, nodes: map[uint64]*leaseholder{}, changed: make(chan struct{})}
 }
 
 // Open is called when this node becomes the leader. Cache leases issued by earlier leaders may be in use until the
 // time unknown. The table keeps the leases that this node issued in its own earlier terms.
-func (g *Grants) Open(unknown time.Duration) {
+func (g *CacheLeases) Open(unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.unknown = max(g.unknown, unknown)
 }
 
 // SetDisabled stops or resumes issuing cache leases.
-func (g *Grants) Bar(disabled bool) {
+func (g *CacheLeases) SetDisabled(disabled bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.disabled = disabled
 }
 
 // Disabled reports whether issuing cache leases is disabled.
-func (g *Grants) Barred() bool {
+func (g *CacheLeases) Disabled() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.disabled
@@ -83,7 +83,7 @@ func (g *Grants) Barred() bool {
 //
 // The caller must read the index of the last invalidating change after this call. That order ensures that every
 // change is either covered by the index or finds the lease in the table.
-func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
+func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.disabled {
@@ -111,7 +111,7 @@ func (g *Grants) Note(node, applied uint64, d time.Duration) bool {
 
 // Wait blocks until no node can still use state that the log entry at index invalidated. The entry must already
 // have been applied on this node. Wait returns false if stop is closed first.
-func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
+func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	pending, unknown := g.lagging(index)
 	for {
 		g.mu.Lock()
@@ -142,7 +142,7 @@ func (g *Grants) Wait(index uint64, stop <-chan struct{}) bool {
 
 // lagging returns the nodes that may not have applied index, with the expiry times of their cache leases. Leases
 // issued later can be ignored, because they become valid only once the node has applied index.
-func (g *Grants) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
+func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending = map[uint64]time.Duration{}
@@ -155,7 +155,7 @@ func (g *Grants) lagging(index uint64) (pending map[uint64]time.Duration, unknow
 }
 
 // Left returns the time until all cache leases have expired, including those issued by earlier leaders.
-func (g *Grants) Left() time.Duration {
+func (g *CacheLeases) Left() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	end := g.unknown

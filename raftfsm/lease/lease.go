@@ -40,7 +40,7 @@ const (
 
 // UsableFor returns how long the holder may use a lease of duration d, which is 0.8 d. The remainder is a margin
 // for clock drift.
-func Serve(d time.Duration) time.Duration { return d * 8 / 10 }
+func UsableFor(d time.Duration) time.Duration { return d * 8 / 10 }
 
 // Record is a leader lease as stored in the Raft log.
 type Record struct {
@@ -110,7 +110,7 @@ func (h *Holder) Applied(r Record, asked time.Duration) bool {
 		return false
 	}
 	h.asked = max(h.asked, asked)
-	h.until.Store(max(h.until.Load(), int64(asked+Serve(r.Duration()))))
+	h.until.Store(max(h.until.Load(), int64(asked+UsableFor(r.Duration()))))
 	return true
 }
 

@@ -128,10 +128,10 @@ func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (en
 // leader. This covers both node caches and session caches. See allocator/recheck.go for the protocol.
 func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	s := n.allocator.Sequence(id)
-	if s == nil || n.grants.Barred() || n.fsm.Format() < 3 {
+	if s == nil || n.grants.Disabled() || n.fsm.Format() < 3 {
 		return nil // There are no other nodes, or the cluster's format predates Recheck.
 	}
-	unheard, kept, index := s.Unheard()
+	unheard, kept, index := s.NeedsRecheck()
 	if !kept || n.config.Seams.Mistakes.NoRecheck {
 		return nil
 	}

@@ -15,12 +15,12 @@ import (
 // takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.Serve)
 // after the gateway sent its request, by the gateway's clock. Only a leader that holds the leader lease can issue a
 // cache lease.
-func (n *Node) Grant(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
+func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
 	// The order matters. The cache lease is recorded before the leader lease is confirmed, because the next leader
 	// waits only for cache leases recorded before this leader lease ended. It is also recorded before the index is
 	// read, so that any change applied later waits for this gateway.
-	if n.gate.current() == 0 || !n.grants.Note(gateway, applied, d) {
+	if n.gate.current() == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
 	if index, _ = n.invalidations.last(); index > applied {
@@ -49,13 +49,13 @@ func (n *Node) Now() time.Duration { return n.clock() }
 
 // LastInvalidation returns the index of the last log entry that changed the catalog or ended an epoch. next is
 // closed when another such entry is applied.
-func (n *Node) Voided() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
+func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
 // openGrants initializes the table of cache leases for a new leadership. serve calls it after the previous leader's
 // lease has expired.
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
-	n.grants.Bar(alone)
+	n.grants.SetDisabled(alone)
 	if alone {
 		return // No other node has a cache lease: the last peer was removed only after its cache lease expired.
 	}
@@ -65,12 +65,12 @@ func (n *Node) openGrants() {
 // awaitGrants stops issuing cache leases and waits until all existing ones have expired. If ctx is canceled first,
 // it resumes issuing them.
 func (n *Node) awaitGrants(ctx context.Context) error {
-	n.grants.Bar(true)
+	n.grants.SetDisabled(true)
 	for left := n.grants.Left(); left > 0; left = n.grants.Left() {
 		select {
 		case <-time.After(left):
 		case <-ctx.Done():
-			n.grants.Bar(false)
+			n.grants.SetDisabled(false)
 			return context.Cause(ctx)
 		}
 	}

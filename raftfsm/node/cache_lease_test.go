@@ -167,7 +167,7 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 // TestCachedValuesWithoutCacheLeases verifies that the test above detects stale values when cache leases are
 // disabled.
 func TestCachedValuesWithoutCacheLeases(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoGrants: true}}}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 5000, Seams: seams.Node{Mistakes: seams.Mistakes{NoCacheLeases: true}}}).start(3)
 	c := startCachers(x)
 	defer c.end()
 	eventually(t, "a void value", func() bool { return c.stale.Load() != nil })

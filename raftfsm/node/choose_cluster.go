@@ -45,7 +45,7 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	if len(n.servers()) > 1 {
 		return "", nil
 	}
-	anonymous, err := n.config.Peer.Stranger() // The other nodes may belong to a different cluster.
+	anonymous, err := n.config.Peer.Anonymous() // The other nodes may belong to a different cluster.
 	if err != nil {
 		return "", err
 	}
@@ -146,7 +146,7 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 			switch {
 			case err != nil:
 				s.err = errors.Join(s.err, err)
-			case own && status.Life != "" && status.Life != n.instance:
+			case own && status.Instance != "" && status.Instance != n.instance:
 				s.copy = addr
 			case own:
 				return // The address is an alias of this node.

@@ -26,7 +26,7 @@ const (
 )
 
 // DataDirVersion is the version of the data directory layout that this release writes.
-const FolderVersion = 1
+const DataDirVersion = 1
 
 // identity records the node and the cluster that a data directory belongs to. It is stored as JSON in identityFile.
 type identity struct {
@@ -39,7 +39,7 @@ func newIdentity(node string) identity {
 	if node == "" {
 		node = "node-" + strings.ToLower(rand.Text()[:12])
 	}
-	return identity{Format: FolderVersion, Cluster: strings.ToLower(rand.Text()), Node: node}
+	return identity{Format: DataDirVersion, Cluster: strings.ToLower(rand.Text()), Node: node}
 }
 
 // dataDir is a data directory that this process has locked for exclusive use.
@@ -141,12 +141,12 @@ func (d *dataDir) identify(node string) error {
 	id := &d.identity
 	if err := json.Unmarshal(b, id); err != nil || id.Format < 1 || id.Cluster == "" || id.Node == "" {
 		return fmt.Errorf(`%s is damaged, but the Raft log is probably intact. Recreate the file with this content: {"format": %d, "cluster": "…", "node": "…"}. `+
-			"To find the two IDs, run `seqd cluster status` on another node, or use any earlier copy of the file", d.file(identityFile), FolderVersion)
+			"To find the two IDs, run `seqd cluster status` on another node, or use any earlier copy of the file", d.file(identityFile), DataDirVersion)
 	}
 	switch {
-	case id.Format > FolderVersion:
+	case id.Format > DataDirVersion:
 		return fmt.Errorf("data directory %s has format %d, but this release supports only formats up to %d; run the newer release that wrote it",
-			d.path, id.Format, FolderVersion)
+			d.path, id.Format, DataDirVersion)
 	case node != "" && node != id.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass it to seqd restore as well", d.path, id.Node, node)
 	}

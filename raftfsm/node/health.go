@@ -32,7 +32,7 @@ const (
 type health struct{ why atomic.Pointer[string] }
 
 // UnavailableReason returns the reason why this node cannot serve clients, or "" if it knows of none.
-func (n *Node) Trouble() string {
+func (n *Node) UnavailableReason() string {
 	if why := n.health.why.Load(); why != nil {
 		return *why
 	}
@@ -52,7 +52,7 @@ func (n *Node) monitorHealth() {
 			return
 		}
 		w.logDiskState()
-		switch why, before := w.check(), n.Trouble(); {
+		switch why, before := w.check(), n.UnavailableReason(); {
 		case why == "" && before != "":
 			n.health.why.Store(nil)
 			n.config.Logger.Info("cluster available again", "after", time.Since(since).Round(time.Millisecond))
@@ -116,7 +116,7 @@ func (w *healthMonitor) check() string {
 func (w *healthMonitor) checkLeader() string {
 	n, now := w.n, time.Now()
 	term, last, commit := n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
-	if term != w.term || commit != w.commit || commit >= last || (n.config.Peer != nil && now.Before(n.config.Peer.Sending())) {
+	if term != w.term || commit != w.commit || commit >= last || (n.config.Peer != nil && now.Before(n.config.Peer.SendingUntil())) {
 		w.term, w.commit, w.moved = term, commit, now
 		return ""
 	}
@@ -146,19 +146,19 @@ func (n *Node) askLeaderHealth(addr string) string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
-	why, err := n.config.Peer.Admin(addr).Trouble(ctx)
+	why, err := n.config.Peer.Admin(addr).UnavailableReason(ctx)
 	if err != nil {
 		return ""
 	}
 	return why
 }
 
-// Trouble implements peer.Admin.
-func (a admin) Trouble(context.Context) (string, error) {
+// UnavailableReason implements peer.Admin.
+func (a admin) UnavailableReason(context.Context) (string, error) {
 	if !a.n.started.Load() {
 		return "", errors.New("the node has not joined a cluster yet")
 	}
-	return a.n.Trouble(), nil
+	return a.n.UnavailableReason(), nil
 }
 
 // noLeaderReason returns a message that says there is no leader and names the unreachable voters.

@@ -37,7 +37,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q holds or has held data of its own, which joining would delete", reply.Node).
 			WithHint("Start it with an empty data directory and --join, or make the other nodes join this node instead.")
 	}
-	anonymous, err := n.config.Peer.Stranger()
+	anonymous, err := n.config.Peer.Anonymous()
 	if err != nil {
 		return reply, err
 	}

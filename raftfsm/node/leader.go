@@ -106,7 +106,7 @@ func (n *Node) serve() {
 	l := &leadership{term: term, stop: make(chan struct{})}
 	n.leadership = l
 	if len(n.servers()) > 1 {
-		n.allocator.GraceKeys(n.succession.members(n.servers()))
+		n.allocator.StartGracePeriod(n.succession.members(n.servers()))
 	}
 	n.workers.Start()
 	if n.config.Usage != nil {

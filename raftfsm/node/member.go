@@ -176,7 +176,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %q: %w", r.ID, err)
 	}
-	n.grants.Bar(false) // Allow cache leases only now that the node is a member; see openGrants.
+	n.grants.SetDisabled(false) // Allow cache leases only now that the node is a member; see openGrants.
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
 }
 
@@ -273,7 +273,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.leave)
 		if err != nil {
-			n.grants.Bar(false)
+			n.grants.SetDisabled(false)
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %q: %w", id, err)
 		}
 		if n.onlyVoter() {
@@ -317,14 +317,14 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	if !n.started.Load() {
 		// The node is still looking for a cluster.
-		return peer.Status{Node: n.identity.Node, Life: n.instance, Version: n.config.maxFormat()}, nil
+		return peer.Status{Node: n.identity.Node, Instance: n.instance, Version: n.config.maxFormat()}, nil
 	}
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
 		id, addr, self = "", "", false // The other nodes have elected a new leader by now, but raft is blocked and cannot learn of it.
 	}
 	r := n.waiter.Record()
-	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Life: n.instance, Leader: id, LeaderAddr: addr,
+	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.fsm.Applied(), Commit: n.raft.CommitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(),
 		Release: n.config.Release, Started: n.began}

@@ -154,7 +154,7 @@ type Node struct {
 	began         time.Time
 	holder        *lease.Holder
 	waiter        *lease.Waiter
-	grants        *lease.Grants
+	grants        *lease.CacheLeases
 	receipts      *receipts
 	bounded       *boundedLog
 	invalidations invalidations
@@ -249,7 +249,7 @@ func newNode(c Config) *Node {
 	if n.clock == nil {
 		n.clock = lease.NewClock().Now
 	}
-	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewGrants(n.clock)
+	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewCacheLeases(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {
 		n.boot = rand.Text() // Treat a lease of an earlier process as belonging to another node.
 	}

@@ -92,7 +92,7 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 // awaitNodes waits until no node can still use a catalog or cached values that the change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
 	// A retried request also waits, because its first attempt may not have finished waiting.
-	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoGrants && !n.awaitApplied(r.Index) {
+	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil

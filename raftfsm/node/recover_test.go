@@ -311,7 +311,7 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	busy, small := create(t, n, "busy", nil), create(t, n, "small", smallint)
 	next(t, n.Sequence(small))
 	next(t, n.Sequence(busy))
-	statistics.Count(func() []allocator.Use { return []allocator.Use{{ID: busy, Drawn: drawn}} })
+	statistics.Count(func() []allocator.Use { return []allocator.Use{{ID: busy, Allocated: drawn}} })
 	info, h, store, c, err := codec.ReadBackup(bytes.NewReader(backupOf(t, n)))
 	if err != nil || len(info.Rates) != 2 {
 		t.Fatalf("%+v, %v", info, err)

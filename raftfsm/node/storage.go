@@ -45,7 +45,7 @@ func (n *Node) openSimulated() error {
 	if n.storage.isFresh() {
 		n.identity = newIdentity(n.config.NodeID)
 	} else {
-		n.identity = identity{Format: FolderVersion, Cluster: id.Cluster, Node: id.Node}
+		n.identity = identity{Format: DataDirVersion, Cluster: id.Cluster, Node: id.Node}
 	}
 	n.store = newLogStore(d, n.stalled, n.failed)
 	n.snapshots = d.Snapshots()

@@ -13,18 +13,18 @@ import (
 // Kinds of calls on StreamAdmin. The numbers are part of the wire protocol. Bodies are JSON, because these calls
 // are rare and may come from tools of other releases.
 const (
-	AdminStatus   byte = 1  // No request body; returns Status.
-	AdminRemove   byte = 2  // Takes RemoveRequest.
-	AdminTransfer byte = 3  // Takes TransferRequest.
-	AdminSnapshot byte = 4  // No request body.
-	AdminJoin     byte = 5  // Takes JoinRequest; returns JoinReply.
-	AdminSkip     byte = 6  // Takes SkipRequest; returns SkipReply.
-	AdminIndex    byte = 7  // No request body; returns a log index.
-	AdminBackup   byte = 8  // Takes BackupRequest; returns BackupPart.
-	AdminAnnounce byte = 9  // Takes Announcement.
-	AdminEnter    byte = 10 // Takes EnterRequest; returns EnterReply.
-	AdminTrouble  byte = 11 // No request body; returns a string.
-	AdminLeave    byte = 12 // Takes LeaveRequest.
+	AdminStatus            byte = 1  // No request body; returns Status.
+	AdminRemove            byte = 2  // Takes RemoveRequest.
+	AdminTransfer          byte = 3  // Takes TransferRequest.
+	AdminSnapshot          byte = 4  // No request body.
+	AdminJoin              byte = 5  // Takes JoinRequest; returns JoinReply.
+	AdminSkip              byte = 6  // Takes SkipRequest; returns SkipReply.
+	AdminIndex             byte = 7  // No request body; returns a log index.
+	AdminBackup            byte = 8  // Takes BackupRequest; returns BackupPart.
+	AdminAnnounce          byte = 9  // Takes Announcement.
+	AdminEnter             byte = 10 // Takes EnterRequest; returns EnterReply.
+	AdminUnavailableReason byte = 11 // No request body; returns a string.
+	AdminLeave             byte = 12 // Takes LeaveRequest.
 )
 
 // Status is one node's view of the cluster. Only the leader reports the lag of other nodes. The JSON field names
@@ -32,7 +32,7 @@ const (
 type Status struct {
 	ClusterID  string `json:"cluster"`
 	Node       string `json:"node"`   // ID of the responding node.
-	Life       string `json:"life"`   // Random ID of the running process; empty in release 0.1.0.
+	Instance   string `json:"life"`   // Random ID of the running process; empty in release 0.1.0.
 	Leader     string `json:"leader"` // The leader's node ID; empty if there is no leader.
 	LeaderAddr string `json:"leader_addr"`
 	Term       uint64 `json:"term"`
@@ -159,7 +159,7 @@ type Admin interface {
 	Announce(ctx context.Context, a Announcement) error
 	Enter(ctx context.Context, r EnterRequest) (EnterReply, error)
 	// UnavailableReason returns the reason why the node cannot serve clients, or "" if it is healthy.
-	Trouble(ctx context.Context) (string, error)
+	UnavailableReason(ctx context.Context) (string, error)
 	// Leave asks the leader for permission to stop a node. It returns nil once stopping the node will not cause
 	// values to be skipped.
 	Leave(ctx context.Context, id string) error
@@ -251,8 +251,8 @@ func administer(ctx context.Context, a Admin, kind byte, body []byte) (any, erro
 			return nil, err
 		}
 		return a.Enter(ctx, r)
-	case AdminTrouble:
-		return a.Trouble(ctx)
+	case AdminUnavailableReason:
+		return a.UnavailableReason(ctx)
 	case AdminLeave:
 		var r LeaveRequest
 		if err := decode(body, &r); err != nil {
@@ -358,8 +358,8 @@ func (c *AdminClient) Enter(ctx context.Context, r EnterRequest) (reply EnterRep
 
 // UnavailableReason asks the contacted node why it cannot serve clients. The result is empty if the node is
 // healthy.
-func (c *AdminClient) Trouble(ctx context.Context) (why string, err error) {
-	err = c.call(ctx, AdminTrouble, nil, &why)
+func (c *AdminClient) UnavailableReason(ctx context.Context) (why string, err error) {
+	err = c.call(ctx, AdminUnavailableReason, nil, &why)
 	return why, err
 }
 

@@ -53,7 +53,7 @@ func (f *fakeNode) Backup(_ context.Context, r BackupRequest) (BackupPart, error
 func (f *fakeNode) Announce(_ context.Context, a Announcement) error {
 	return f.ask("announce " + a.ID + " " + a.Addr)
 }
-func (f *fakeNode) Trouble(context.Context) (string, error) { return "none", nil }
+func (f *fakeNode) UnavailableReason(context.Context) (string, error) { return "none", nil }
 
 func (f *fakeNode) Leave(_ context.Context, id string) error {
 	return f.Remove(context.Background(), id)

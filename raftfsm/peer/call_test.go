@@ -43,7 +43,7 @@ func TestFastHandler(t *testing.T) {
 	b.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
 		return append([]byte("full "), body...), nil
 	})
-	b.HandleQuick(StreamRPC, func(_ Identity, _ byte, body, out []byte) ([]byte, bool) {
+	b.HandleFast(StreamRPC, func(_ Identity, _ byte, body, out []byte) ([]byte, bool) {
 		out = append(append(out, "quick "...), body...)
 		clear(body) // The FastHandler may modify the body.
 		return out, len(body)%3 != 0

@@ -30,7 +30,7 @@ const (
 
 // MaxTransitTime returns how long a message of the given size takes on the slowest supported link. The sender may
 // see no progress for that long.
-func Allowance(bytes int) time.Duration {
+func MaxTransitTime(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / slowestLink
 }
 

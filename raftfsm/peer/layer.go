@@ -68,7 +68,7 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	}
 	n, err := c.flow.write(b, min(c.timeout, maxStall), c.moved)
 	if err == nil {
-		err = c.Conn.SetReadDeadline(time.Now().Add(c.timeout + Allowance(c.sent)))
+		err = c.Conn.SetReadDeadline(time.Now().Add(c.timeout + MaxTransitTime(c.sent)))
 	}
 	return n, err
 }
@@ -77,13 +77,13 @@ func (c *raftConn) Write(b []byte) (int, error) {
 // them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
 	if c.sent += bytes; c.sent > 2*minWindow {
-		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + Allowance(c.sent)).UnixNano())
+		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + MaxTransitTime(c.sent)).UnixNano())
 	}
 }
 
 // SendingUntil returns the time until which a large Raft message may still be in transit. The time advances while
 // the message makes progress. Until then, the leader does not treat a lack of commits as a failure.
-func (t *Transport) Sending() time.Time {
+func (t *Transport) SendingUntil() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.raft == nil {

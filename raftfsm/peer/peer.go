@@ -43,11 +43,11 @@ type Config struct {
 	Logger *slog.Logger // If nil, nothing is logged.
 	// OnRefusedUser is called whenever a connection from another OS user is refused. If it is nil, the refusal is
 	// logged.
-	TurnedAway func(from string, why error)
+	OnRefusedUser func(from string, why error)
 	// OnOtherUser is set only by command-line tools. It allows a tool that runs as root to connect to a node of any
 	// OS user, and it is called with that user. A node must not set it, because it could then send its Raft log to
 	// another user's process.
-	Met func(loopback.User)
+	OnOtherUser func(loopback.User)
 	// Network, if set, replaces TCP. Its connections are trusted without TLS.
 	Network Network
 }
@@ -88,12 +88,12 @@ type Handler func(ctx context.Context, from Identity, kind byte, body []byte) (r
 // FastHandler serves a call if it can do so without blocking. It runs on the connection's reader goroutine and
 // delays all other calls, so it may wait only for briefly held mutexes. It appends the reply to b. If ok is false,
 // the call is passed to the Handler. A FastHandler must not retain body or b.
-type Quick func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool)
+type FastHandler func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool)
 
 // handlers holds the functions that serve the calls of one stream type.
 type handlers struct {
 	full Handler
-	fast Quick // May be nil.
+	fast FastHandler // May be nil.
 }
 
 // If a call fails in transit, or because its context is done, the error matches exactly one of ErrNotSent and

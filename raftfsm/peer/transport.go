@@ -102,7 +102,7 @@ func Dialer(c Config) (*Transport, error) { return newTransport(c) }
 
 // Anonymous returns a dial-only Transport with an empty identity, like that of a command-line tool. It can
 // therefore send admin requests to nodes of other clusters. The caller must close it.
-func (t *Transport) Stranger() (*Transport, error) {
+func (t *Transport) Anonymous() (*Transport, error) {
 	c := t.config
 	c.Identity, c.NodeAt = func() Identity { return Identity{} }, nil
 	return Dialer(c)
@@ -116,8 +116,8 @@ func newTransport(c Config) (*Transport, error) {
 		c.NodeAt = func(string) string { return "" }
 	}
 	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
-	if c.TurnedAway == nil {
-		t.config.TurnedAway = t.logRefusal
+	if c.OnRefusedUser == nil {
+		t.config.OnRefusedUser = t.logRefusal
 	}
 	t.refusals.Every = time.Hour
 	t.refusing = make(chan struct{}, maxRefusals)
@@ -156,7 +156,7 @@ func (t *Transport) Handle(s StreamType, h Handler) {
 }
 
 // HandleFast sets the FastHandler that is tried first for each call on a stream.
-func (t *Transport) HandleQuick(s StreamType, q Quick) {
+func (t *Transport) HandleFast(s StreamType, q FastHandler) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := t.handlers[s]

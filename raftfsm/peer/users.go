@@ -43,7 +43,7 @@ func (t *Transport) refuseUser(conn net.Conn, why error) {
 	if errors.Is(why, loopback.ErrEnded) {
 		return
 	}
-	t.config.TurnedAway(conn.RemoteAddr().String(), why)
+	t.config.OnRefusedUser(conn.RemoteAddr().String(), why)
 	select {
 	case t.refusing <- struct{}{}:
 	default:
@@ -72,8 +72,8 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 		return refusef("%v; %s", err, certificateAdvice)
 	case u == loopback.Self() || u == loopback.Root:
 		return nil
-	case t.config.Met != nil && loopback.Self() == loopback.Root:
-		t.config.Met(u)
+	case t.config.OnOtherUser != nil && loopback.Self() == loopback.Root:
+		t.config.OnOtherUser(u)
 		return nil
 	}
 	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), certificateAdvice)

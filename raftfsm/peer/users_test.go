@@ -16,7 +16,7 @@ import (
 // and receives the reason.
 func TestOtherUsers(t *testing.T) {
 	seen := make(chan error, 1)
-	a := listen(t, node("a"), func(c *Config) { c.TurnedAway = func(_ string, why error) { seen <- why } })
+	a := listen(t, node("a"), func(c *Config) { c.OnRefusedUser = func(_ string, why error) { seen <- why } })
 	a.Handle(StreamRPC, echo)
 	a.Handle(StreamAdmin, echo)
 	_ = a.RaftLayer()
@@ -46,7 +46,7 @@ func TestOtherUsers(t *testing.T) {
 func TestOtherUsersCannotBlockThePort(t *testing.T) {
 	const many = handshakesMax + maxRefusals
 	seen := make(chan error, many)
-	a := listen(t, node("a"), func(c *Config) { c.TurnedAway = func(_ string, why error) { seen <- why } })
+	a := listen(t, node("a"), func(c *Config) { c.OnRefusedUser = func(_ string, why error) { seen <- why } })
 	a.Handle(StreamRPC, echo)
 	otheruser.Do(t, func() {
 		for range many {
@@ -92,7 +92,7 @@ func TestTakenPort(t *testing.T) {
 			}
 		})
 		defer conn.Close()
-		if d.config.Met != nil {
+		if d.config.OnOtherUser != nil {
 			b, _ := appendOK(nil, node("x"))
 			_, _ = conn.Write(b)
 		}
@@ -105,7 +105,7 @@ func TestTakenPort(t *testing.T) {
 		t.Errorf("a node tells %q: %v", told, err)
 	}
 	var met []loopback.User
-	tool, err := Dialer(Config{Identity: func() Identity { return Identity{} }, Met: func(u loopback.User) { met = append(met, u) }})
+	tool, err := Dialer(Config{Identity: func() Identity { return Identity{} }, OnOtherUser: func(u loopback.User) { met = append(met, u) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ var trials = []trial{
 	{"no lease", seams.Mistakes{NoLease: true}, zombies, quick, false},
 	{"nobody waits for the lease", seams.Mistakes{NoWait: true}, zombies, quick, false},
 	{"no fence", seams.Mistakes{NoFence: true}, relapses, brief, false},
-	{"no grants", seams.Mistakes{NoGrants: true}, zombies, caching, false},
+	{"no grants", seams.Mistakes{NoCacheLeases: true}, zombies, caching, false},
 	{"a transaction brings an old position along", seams.Mistakes{OldMoves: true}, resets, redefining, false},
 	{"cached values beside a lock", seams.Mistakes{NoRecheck: true}, calm, redefiningAlone, false},
 	{"a row that others refer to is not kept", seams.Mistakes{}, resets, writing, true},

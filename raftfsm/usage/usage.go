@@ -163,7 +163,7 @@ func (t *Table) count(uses []allocator.Use) {
 	for _, u := range uses {
 		e := t.rows[u.ID]
 		if e == nil {
-			if u.Drawn <= 0 && len(u.Set) == 0 {
+			if u.Allocated <= 0 && len(u.Set) == 0 {
 				continue
 			}
 			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: u.ID, Since: now}, At: now})
@@ -176,19 +176,19 @@ func (t *Table) count(uses []allocator.Use) {
 			r.addSkipped(engine.SkippedBySetval, run.Block.Count())
 			t.queueSkipped(u.ID, run)
 		}
-		if u.Drawn == 0 {
+		if u.Allocated == 0 {
 			continue
 		}
-		r.Values = engine.AddCounts(r.Values, u.Drawn)
+		r.Values = engine.AddCounts(r.Values, u.Allocated)
 		r.decay(now)
 		for i := range r.Sums {
-			r.Sums[i] = max(0, r.Sums[i]+float64(u.Drawn))
+			r.Sums[i] = max(0, r.Sums[i]+float64(u.Allocated))
 		}
 		r.Last = now
-		if u.By != r.owner || u.By == 0 {
-			r.owner, r.By = u.By, engine.Holder{}
-			if u.By != 0 {
-				t.unnamed[u.By] = append(t.unnamed[u.By], r)
+		if u.LastOwner != r.owner || u.LastOwner == 0 {
+			r.owner, r.By = u.LastOwner, engine.Holder{}
+			if u.LastOwner != 0 {
+				t.unnamed[u.LastOwner] = append(t.unnamed[u.LastOwner], r)
 			}
 		}
 	}

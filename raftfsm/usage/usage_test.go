@@ -34,7 +34,9 @@ func begin(v int64) *Table {
 }
 
 func draw(t *Table, n, last int64, by uint64) {
-	t.Count(func() []allocator.Use { return []allocator.Use{{ID: id, Position: at(last), Drawn: n, By: by}} })
+	t.Count(func() []allocator.Use {
+		return []allocator.Use{{ID: id, Position: at(last), Allocated: n, LastOwner: by}}
+	})
 }
 
 // one returns the statistics of the only sequence in the table.
@@ -166,7 +168,7 @@ func TestMaxRows(t *testing.T) {
 	table := begin(0)
 	for i := range maxRows + 10 {
 		table.Count(func() []allocator.Use {
-			return []allocator.Use{{ID: engine.SequenceID{Database: 5, Sequence: engine.OID(i)}, Position: at(1), Drawn: 1}}
+			return []allocator.Use{{ID: engine.SequenceID{Database: 5, Sequence: engine.OID(i)}, Position: at(1), Allocated: 1}}
 		})
 	}
 	list := table.List(0)

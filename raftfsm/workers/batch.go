@@ -15,7 +15,7 @@ import (
 // requests that arrive while one commit is in flight go into the next commit.
 
 // MaxLeases is the maximum number of worker IDs that can be leased in one database at the same time.
-const Most = 10_000
+const MaxLeases = 10_000
 
 // change is a queued request that modifies the replicated state.
 type change struct {
@@ -186,8 +186,8 @@ func (b *batch) add(c *change, date int64) error {
 	old := pool[id.Number]
 	if old == nil || old.expired {
 		b.count++
-		if b.count > Most {
-			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", Most).
+		if b.count > MaxLeases {
+			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", MaxLeases).
 				WithHint("Release worker IDs that are no longer needed with seqd.release.")
 		}
 	}

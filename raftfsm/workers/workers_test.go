@@ -226,15 +226,15 @@ func TestWorkerIDsAreUnique(t *testing.T) {
 func TestTooMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		errs := make(chan error, Most+1)
-		for range Most + 1 {
+		errs := make(chan error, MaxLeases+1)
+		for range MaxLeases + 1 {
 			go func() {
 				_, err := c.Do(t.Context(), database, engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Millis: 1000}})
 				errs <- err
 			}()
 		}
 		failed := 0
-		for range Most + 1 {
+		for range MaxLeases + 1 {
 			if err := <-errs; err != nil {
 				if failed++; sqlstate.CodeOf(err) != sqlstate.ConfigurationLimitExceeded {
 					t.Error(err)

@@ -101,7 +101,7 @@ type Sequence interface {
 	// NextBlock allocates approximately n values, and at least one. Values are allocated in whole multiples of
 	// CACHE, except at the sequence's limit. All returned values are covered by a committed reservation. NextBlock
 	// waits while another session has the sequence locked.
-	NextRun(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
+	NextBlock(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit.
 	// Otherwise it behaves like NextBlock.
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)

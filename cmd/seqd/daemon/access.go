@@ -92,7 +92,7 @@ func (a *access) mockSecret() []byte {
 // last snapshot, so logins wait until it has caught up with the leader. The console's in-process connections need
 // no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
-	if err := a.member.forward.Arrive(ctx); err != nil {
+	if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
 		return err
 	}
 	if _, ok := client.Conn.NetConn().(*inProcessConn); ok {

@@ -46,7 +46,7 @@ type Mistakes struct {
 	NoFence bool // An entry is applied even if it was logged in a different term than it was proposed in.
 	// NoCacheLeases acknowledges a change while other nodes may still return cached values that the change
 	// invalidates.
-	NoGrants bool
+	NoCacheLeases bool
 	// OldMoves makes a transaction commit the position that it read under its lock, even if it has since lost the
 	// lock and other sessions have allocated values.
 	OldMoves bool
