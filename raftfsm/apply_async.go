@@ -43,19 +43,19 @@ const keptEffects = 10_000
 
 // addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
 // transaction.
-func (f *FSM) addChunk(p *codec.Piece) {
+func (f *FSM) addChunk(p *codec.Chunk) {
 	s := f.state
-	if len(s.Pieces) > 0 && s.Pieces[0].ID != p.ID {
+	if len(s.Chunks) > 0 && s.Chunks[0].ID != p.ID {
 		f.discardChunks()
 	}
-	s.Pieces = append(slices.Clip(s.Pieces), *p) // Clip forces a copy, because a snapshot may share the slice
+	s.Chunks = append(slices.Clip(s.Chunks), *p) // Clip forces a copy, because a snapshot may share the slice
 	if f.tasks.next == nil {
 		f.tasks.next = map[engine.OID]engine.Write{}
 	}
 	bySequence(f.tasks.next, p.Writes)
 }
 
-func (f *FSM) discardChunks() { f.state.Pieces, f.tasks.next = nil, nil }
+func (f *FSM) discardChunks() { f.state.Chunks, f.tasks.next = nil, nil }
 
 // bySequence adds the writes of sequences and other relations to a map keyed by OID.
 func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
@@ -70,22 +70,22 @@ func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 // its writes keyed by relation OID. It returns nil if the chunks have been discarded, which happens if the
 // transaction was started in an earlier term. Chunks are always discarded all together.
 func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
-	if len(f.state.Pieces) == 0 || f.state.Pieces[0].ID != id {
+	if len(f.state.Chunks) == 0 || f.state.Chunks[0].ID != id {
 		return nil, nil
 	}
 	n := len(c.Writes)
-	for i := range f.state.Pieces {
-		n += len(f.state.Pieces[i].Writes)
+	for i := range f.state.Chunks {
+		n += len(f.state.Chunks[i].Writes)
 	}
 	whole := *c
 	whole.Writes = make([]engine.Write, 0, n)
-	for i := range f.state.Pieces {
-		whole.Writes = append(whole.Writes, f.state.Pieces[i].Writes...)
+	for i := range f.state.Chunks {
+		whole.Writes = append(whole.Writes, f.state.Chunks[i].Writes...)
 	}
 	whole.Writes = append(whole.Writes, c.Writes...)
 	whole.Rows = nil
-	for i := range f.state.Pieces {
-		whole.Rows = append(whole.Rows, f.state.Pieces[i].Rows...)
+	for i := range f.state.Chunks {
+		whole.Rows = append(whole.Rows, f.state.Chunks[i].Rows...)
 	}
 	whole.Rows = append(whole.Rows, c.Rows...)
 	writes := f.tasks.next

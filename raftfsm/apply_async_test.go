@@ -39,10 +39,10 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 		}
 		add(&whole, index, e)
 		if c, ok := e.Command.(*engine.Commit); ok && len(c.Writes) > 1 && rng.IntN(4) > 0 {
-			e.Join = codec.PieceID(1+(index+9)/200, uint64(i))
+			e.Join = codec.ChunkID(1+(index+9)/200, uint64(i))
 			n := min(8, len(c.Writes)-1)
 			for k, w := range c.Writes[:n] {
-				add(&pieces, index-9+uint64(k), codec.Entry{Piece: &codec.Piece{ID: e.Join, Writes: []engine.Write{w}}})
+				add(&pieces, index-9+uint64(k), codec.Entry{Chunk: &codec.Chunk{ID: e.Join, Writes: []engine.Write{w}}})
 			}
 			last := *c
 			last.Writes = c.Writes[n:]
@@ -148,8 +148,8 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 		change.Writes = append(change.Writes, &w)
 	}
 	change.Writes = append(change.Writes, &engine.DropSequence{OID: first + n - 1, Expect: made})
-	apply(codec.Entry{Piece: &codec.Piece{ID: codec.PieceID(term, 1), Writes: change.Writes[:150]}})
-	r := apply(codec.Entry{Join: codec.PieceID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
+	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(term, 1), Writes: change.Writes[:150]}})
+	r := apply(codec.Entry{Join: codec.ChunkID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
 	if r.Late == nil {
 		t.Fatal("it was not executed beside the log")
 	}

@@ -94,7 +94,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	f.seams.Apply(l)
 	r := Response{Index: l.Index, Fenced: e.Term != l.Term && !f.seams.Mistakes.NoFence}
 	f.mu.Lock()
-	if p := f.state.Pieces; len(p) > 0 && p[0].Term() != l.Term {
+	if p := f.state.Chunks; len(p) > 0 && p[0].Term() != l.Term {
 		f.discardChunks()
 	}
 	if !r.Fenced {
@@ -124,8 +124,8 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 		putMember(f.state, e.Member)
 	}
 	f.state.Format = max(f.state.Format, e.Format)
-	if e.Piece != nil {
-		f.addChunk(e.Piece)
+	if e.Chunk != nil {
+		f.addChunk(e.Chunk)
 	}
 	if f.applyAsync(index, term, e, r) || r.Fenced || e.Command == nil {
 		return
@@ -207,11 +207,11 @@ func (f *FSM) Restore(in io.ReadCloser) error {
 		return err
 	}
 	f.tasks.next = nil
-	for i := range state.Pieces {
+	for i := range state.Chunks {
 		if f.tasks.next == nil {
 			f.tasks.next = map[engine.OID]engine.Write{}
 		}
-		bySequence(f.tasks.next, state.Pieces[i].Writes)
+		bySequence(f.tasks.next, state.Chunks[i].Writes)
 	}
 	f.store, f.state, f.index, f.term = store, state, h.Index, h.Term
 	f.publish()

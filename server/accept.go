@@ -27,7 +27,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	defer s.removeListener(ln)
 	var delay time.Duration
-	failures := logthrottle.Repeats[struct{}]{Every: logInterval}
+	failures := logthrottle.Throttle[struct{}]{Every: logInterval}
 	for {
 		err := s.checkSocketLimit()
 		if err == nil {

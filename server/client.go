@@ -37,7 +37,7 @@ func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 // AcquireSlot waits until the client may compute its authentication proof, which only a limited number of clients
 // may do concurrently (see slotsPerCPU). cost is an estimate of the CPU time that the client needs for the proof.
 // The caller must call done once the proof has arrived.
-func (c *Client) Turn(cost time.Duration) (done func(), err error) { return c.acquireSlot(cost) }
+func (c *Client) AcquireSlot(cost time.Duration) (done func(), err error) { return c.acquireSlot(cost) }
 
 // Displaced reports whether the server closed this connection during authentication to make room for others. The
 // server has already logged this, so the Authenticator does not need to.

@@ -44,7 +44,7 @@ const readBurst = 8
 func (c *connection) serve() {
 	for n := 0; c.conn.Next(c.again); n++ {
 		if n == readBurst {
-			c.conn.PassOn()
+			c.conn.HandOff()
 		}
 		if !c.run() {
 			return
@@ -144,7 +144,7 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 		if times > 0 {
 			s.log.Log(context.Background(), level, "connection ended", attrs...)
 		}
-		if !hangup && !conn.SaidFarewell() {
+		if !hangup && !conn.SentFatal() {
 			fatal := *e
 			fatal.Severity = sqlstate.SeverityFatal
 			_ = conn.SendError(&fatal) // SendError can fail only for a notice

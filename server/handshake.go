@@ -81,7 +81,7 @@ type handoffContext struct {
 
 // Done implements context.Context.
 func (p *handoffContext) Done() <-chan struct{} {
-	p.once.Do(p.client.Conn.PassOn)
+	p.once.Do(p.client.Conn.HandOff)
 	return p.Context.Done()
 }
 
@@ -97,7 +97,7 @@ const (
 // acquireSlot waits for a slot in a queue, and then resets the read deadline to a full AuthTimeout. A connection
 // that is waiting for a slot or holding one is never closed to make room for others.
 func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration) (done func(), err error) {
-	l.conn.PassOn()
+	l.conn.HandOff()
 	s.pending.markBusy(l)
 	from := Network(Address(l.conn.RemoteAddr()))
 	slot, err := queue.acquire(s.ctx, from, lateAfter)

@@ -112,7 +112,7 @@ func (p *pending) enlist(l *login) {
 // input, the delay is the server's fault, so it is moved to the end of the list instead.
 func (p *pending) evictOldest(silent *list.List, why string) bool {
 	oldest := silent.Front().Value.(*login)
-	if oldest.conn.PeerWaits() {
+	if oldest.conn.PeerHasInput() {
 		silent.MoveToBack(oldest.silent)
 		return false
 	}

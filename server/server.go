@@ -128,7 +128,7 @@ type Server struct {
 	sockets            atomic.Int64 // number of open connections
 	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. For
 	// example, a node that tries to join the cluster through the client port retries indefinitely.
-	badStartups logthrottle.Repeats[[2]string]
+	badStartups logthrottle.Throttle[[2]string]
 	ctx         context.Context // canceled when the server starts to close
 	end         context.CancelFunc
 
@@ -151,13 +151,13 @@ func New(cfg Config) *Server {
 		registry:    newRegistry(cfg.MaxConnections),
 		idleGC:      newIdleGC(),
 		listeners:   map[net.Listener]struct{}{},
-		badStartups: logthrottle.Repeats[[2]string]{Every: time.Hour},
+		badStartups: logthrottle.Throttle[[2]string]{Every: time.Hour},
 	}
 }
 
 // SessionsTrimmed notifies the server that the given number of idle sessions have trimmed their caches. Once enough
 // have done so, the server returns the freed memory to the OS.
-func (s *Server) Shed(sessions int) { s.idleGC.count(sessions) }
+func (s *Server) SessionsTrimmed(sessions int) { s.idleGC.count(sessions) }
 
 // Stats holds connection counts.
 type Stats struct {

@@ -117,7 +117,7 @@ func TestOnlySilentClientsAreEvicted(t *testing.T) {
 	client, eager := connect()
 	_, silent := connect()
 	client.send(&pgproto3.SSLRequest{})
-	eventually(t, "the packet has arrived", eager.conn.PeerWaits)
+	eventually(t, "the packet has arrived", eager.conn.PeerHasInput)
 	p.makeRoom()
 	p.makeRoom()
 	if p.evicted(eager) || !p.evicted(silent) {

@@ -33,7 +33,7 @@ var UTF8 = &encodings[6]
 func (e *Encoding) Plain() bool { return e == UTF8 || e.Number == 0 }
 
 // Supported reports whether text can be converted between e and UTF8.
-func (e *Encoding) Served() bool { return e.Plain() || e.text != nil }
+func (e *Encoding) Supported() bool { return e.Plain() || e.text != nil }
 
 // ByNumber returns the encoding with ID n, or nil if there is none.
 func ByNumber(n int64) *Encoding {
@@ -80,7 +80,7 @@ func (e *Encoding) Decode(dst, text []byte) ([]byte, error) {
 		return append(dst, text...), nil
 	}
 	if e.text == nil {
-		return dst, Missing(e, UTF8)
+		return dst, NoConversion(e, UTF8)
 	}
 	t := e.tables()
 	for len(text) > 0 {
@@ -107,7 +107,7 @@ func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
 		return append(dst, text...), nil
 	}
 	if e.text == nil {
-		return dst, Missing(UTF8, e)
+		return dst, NoConversion(UTF8, e)
 	}
 	t := e.tables()
 	for len(text) > 0 {
@@ -148,7 +148,7 @@ func (e *Encoding) EncodeString(text string) (string, error) {
 
 // NoConversion returns the error for an unsupported conversion. For MULE_INTERNAL it returns PostgreSQL's error,
 // because PostgreSQL cannot convert that encoding to or from UTF8 either.
-func Missing(from, to *Encoding) error {
+func NoConversion(from, to *Encoding) error {
 	if from.Name == "MULE_INTERNAL" || to.Name == "MULE_INTERNAL" {
 		return sqlstate.Errorf(sqlstate.UndefinedFunction,
 			`default conversion function for encoding "%s" to "%s" does not exist`, from.Name, to.Name)

@@ -63,7 +63,7 @@ var encodings = [...]Encoding{
 const firstClientOnly = 35
 
 // ClientOnly reports whether e can be a client encoding only, and not the encoding of a database.
-func (e *Encoding) OfClientsOnly() bool { return e.Number >= firstClientOnly }
+func (e *Encoding) ClientOnly() bool { return e.Number >= firstClientOnly }
 
 func single(name string, text encoding.Encoding) Encoding {
 	return Encoding{Name: name, MaxLength: 1, text: text, length: singleLength}

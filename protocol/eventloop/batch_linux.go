@@ -17,7 +17,7 @@ type response struct {
 // SendAndPark asks the poller to call Send and then Park at the end of its round. If it returns false, neither
 // happens and the caller still owns the connection. If it returns true, serve must call Unsent before it writes
 // anything.
-func (c *Conn) SendBack(b []byte, serve func()) bool {
+func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
 	// the swap prevents the poller from being replaced while it is modified below
 	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
@@ -59,7 +59,7 @@ func (p *poller) send() {
 		}
 		if len(rest) > 0 { // after a send error, the owner retries and gets the error itself
 			c.unsent = string(rest)
-		} else if c.Back(c.serve) {
+		} else if c.Park(c.serve) {
 			continue
 		}
 		go c.serve()

@@ -24,7 +24,7 @@ func TestSendAndParkWithFullSocket(t *testing.T) {
 		answer := bytes.Repeat([]byte{byte(i)}, batchMax-1)
 		sent = append(sent, answer...)
 		c.poller = l
-		if !c.SendBack(answer, serve) {
+		if !c.SendAndPark(answer, serve) {
 			t.Fatal("the poller has not taken the answer")
 		}
 		clear(answer)
@@ -50,7 +50,7 @@ func TestSendAndParkIsRefused(t *testing.T) {
 		"there is no room": {n: 2, output: make([]byte, batchMax)},
 	} {
 		c.poller = l
-		if c.SendBack([]byte("x"), nil) {
+		if c.SendAndPark([]byte("x"), nil) {
 			t.Error("taken although ", why)
 		}
 	}

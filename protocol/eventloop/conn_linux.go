@@ -57,7 +57,7 @@ func (errWouldBlock) Timeout() bool   { return false }
 func (errWouldBlock) Temporary() bool { return true }
 
 // ErrWouldBlock is returned by a nonblocking Read when no input is available. See SetNonblocking.
-var ErrNothing net.Error = errWouldBlock{}
+var ErrWouldBlock net.Error = errWouldBlock{}
 
 // Adopt moves conn to the event loop. The caller owns the returned Conn and must stop using conn. Adopt returns
 // nil, and leaves conn usable, if conn is not a socket or cannot be registered.
@@ -160,7 +160,7 @@ func (c *Conn) Wake() {
 // Park gives up ownership of the connection. The event loop calls serve when input arrives or Wake is called. Park
 // returns false if more input may already be available; the caller then still owns the connection and must read
 // again.
-func (c *Conn) Back(serve func()) bool {
+func (c *Conn) Park(serve func()) bool {
 	if !c.drained {
 		return false
 	}
@@ -200,7 +200,7 @@ func (c *Conn) ackEvents() {
 
 // HandOff must be called before the owner blocks or starts a long computation. If the owner is running a poller,
 // another goroutine takes over the poller, and the caller continues as the connection's own goroutine.
-func (c *Conn) PassOn() {
+func (c *Conn) HandOff() {
 	if p := c.poller; p != nil {
 		c.poller = nil
 		p.replace(c.generation)
@@ -208,7 +208,7 @@ func (c *Conn) PassOn() {
 }
 
 // SetNonblocking sets whether Read returns ErrWouldBlock instead of blocking.
-func (c *Conn) Impatient(yes bool) { c.nonblocking = yes }
+func (c *Conn) SetNonblocking(yes bool) { c.nonblocking = yes }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
@@ -233,7 +233,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			}
 		}
 		if c.nonblocking {
-			return 0, ErrNothing
+			return 0, ErrWouldBlock
 		}
 		if err := c.Await(); err != nil {
 			return 0, err
@@ -278,7 +278,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 
 // InterruptWrites makes current and future writes fail instead of blocking. Writes that can complete immediately
 // still succeed. It may be called from any goroutine.
-func (c *Conn) Hurry() {
+func (c *Conn) InterruptWrites() {
 	c.writesInterrupted.Store(true)
 	c.Wake()
 }
@@ -304,7 +304,7 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 // await blocks until ready returns true, the deadline expires or the connection is closed. It checks ready again
 // after each call to notify.
 func (c *Conn) await(until *deadline, ready func() bool) error {
-	c.PassOn()
+	c.HandOff()
 	w := c.waiter.Load()
 	if w == nil {
 		made := make(chan struct{}, 1)

@@ -45,10 +45,10 @@ type echo struct {
 
 func (e *echo) serve() {
 	var b [64]byte
-	e.Impatient(true)
-	for !e.Back(e.serve) {
+	e.SetNonblocking(true)
+	for !e.Park(e.serve) {
 		n, err := e.Read(b[:])
-		if errors.Is(err, ErrNothing) {
+		if errors.Is(err, ErrWouldBlock) {
 			continue
 		}
 		if err != nil {
@@ -91,7 +91,7 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 // computing, whether or not it calls HandOff.
 func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 	for name, wait := range map[string]func(c *Conn, until chan struct{}){
-		"PassOn":    func(c *Conn, until chan struct{}) { c.PassOn(); <-until },
+		"PassOn":    func(c *Conn, until chan struct{}) { c.HandOff(); <-until },
 		"forgetful": func(_ *Conn, until chan struct{}) { <-until },
 		"busy": func(_ *Conn, until chan struct{}) {
 			for len(until) == 0 {
@@ -136,7 +136,7 @@ func TestCrowd(t *testing.T) {
 					}
 					switch b % 16 {
 					case 0:
-						c.PassOn()
+						c.HandOff()
 						time.Sleep(100 * time.Microsecond)
 					case 1:
 						time.Sleep(10 * time.Microsecond)
@@ -218,7 +218,7 @@ func TestWriteWaits(t *testing.T) {
 		t.Errorf("a client that does not read: %v", err)
 	}
 	_ = c.SetWriteDeadline(time.Time{})
-	go func() { time.Sleep(time.Millisecond); c.Hurry() }()
+	go func() { time.Sleep(time.Millisecond); c.InterruptWrites() }()
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("Hurry has not ended a write that waits: %v", err)
 	}
@@ -232,15 +232,15 @@ func TestWriteWaits(t *testing.T) {
 func TestDeadlineDuringRead(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
-	c.Impatient(true)
+	c.SetNonblocking(true)
 	b := make([]byte, 1)
 	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
 		_ = c.SetReadDeadline(time.Now().Add(time.Hour))
 		var set atomic.Bool
 		var setter sync.WaitGroup
 		setter.Go(func() { _ = c.SetReadDeadline(time.Unix(1, 0)); set.Store(true) })
-		for _, err := c.Read(b); err == ErrNothing; _, err = c.Read(b) {
-			if set.Load() && c.Back(func() {}) {
+		for _, err := c.Read(b); err == ErrWouldBlock; _, err = c.Read(b) {
+			if set.Load() && c.Park(func() {}) {
 				t.Fatal("the connection waits beyond its deadline")
 			}
 		}

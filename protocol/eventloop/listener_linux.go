@@ -47,7 +47,7 @@ func (l *listener) tryAccept() (*Conn, error) {
 		fd, remote, err = syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 	}
 	if s.drained = err == unix.EAGAIN; s.drained {
-		return nil, ErrNothing
+		return nil, ErrWouldBlock
 	}
 	if err != nil {
 		return nil, cmp.Or(s.checkOpen(&s.readDeadline), os.NewSyscallError("accept4", err))
@@ -92,7 +92,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 	serve = func() {
 		for n := 0; ; n++ {
 			if n == acceptBurst {
-				l.socket.PassOn()
+				l.socket.HandOff()
 			}
 			c, err := l.tryAccept()
 			if err == nil {
@@ -100,11 +100,11 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			}
 			switch {
 			case err == nil:
-			case err != ErrNothing:
+			case err != ErrWouldBlock:
 				l.socket.poller = nil // ownership of the socket returns to the caller of AcceptAll
 				failed <- err
 				return
-			case l.socket.Back(serve):
+			case l.socket.Park(serve):
 				return
 			}
 		}
@@ -122,7 +122,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err == nil {
 			return c, nil
 		}
-		if err == ErrNothing {
+		if err == ErrWouldBlock {
 			err = l.socket.Await()
 		}
 		if err != nil {

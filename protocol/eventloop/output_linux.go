@@ -12,7 +12,7 @@ import (
 // SetPeerTimeout sets how long a write blocks when the client's host is unreachable. As in PostgreSQL, there is no
 // limit if the host responds but the client application is not reading. Zero leaves both cases to the kernel's TCP
 // timeouts.
-func (c *Conn) SetPatience(d time.Duration) { c.peerTimeout = d }
+func (c *Conn) SetPeerTimeout(d time.Duration) { c.peerTimeout = d }
 
 // awaitOutput blocks until the socket is writable.
 func (c *Conn) awaitOutput() error {

@@ -13,7 +13,7 @@ const maxKinds = 100
 // Throttle decides when to log a repeated event. The first event of each kind is reported immediately. After that,
 // a kind is reported at most once per interval, with the number of events since its last report. The zero value is
 // ready to use.
-type Repeats[Kind comparable] struct {
+type Throttle[Kind comparable] struct {
 	Every  time.Duration // the interval; 0 means one minute
 	mu     sync.Mutex
 	latest map[Kind]*repeat
@@ -26,7 +26,7 @@ type repeat struct {
 
 // Due records an event of kind x. If the event should be logged now, Due returns the number of events of that kind
 // since the last report, including this one. Otherwise it returns 0.
-func (r *Repeats[Kind]) Due(x Kind, now time.Time) int {
+func (r *Throttle[Kind]) Due(x Kind, now time.Time) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	repeatEvery := cmp.Or(r.Every, time.Minute)

@@ -7,7 +7,7 @@ import (
 
 // TestThrottle checks that a repeated event is reported immediately, and then once per interval with a count.
 func TestThrottle(t *testing.T) {
-	r := Repeats[string]{Every: time.Hour}
+	r := Throttle[string]{Every: time.Hour}
 	start := time.Now()
 	var told []int
 	for i := range 3 * 120 { // every 30 seconds for three hours

@@ -37,9 +37,9 @@ func (u User) String() string {
 }
 
 // UntrustedError is the error for a local user who is not allowed to use a port.
-type Stranger struct{ User User }
+type UntrustedError struct{ User User }
 
-func (s *Stranger) Error() string {
+func (s *UntrustedError) Error() string {
 	who := "root and the server's user (" + Self().String() + ")"
 	if Self() == Root {
 		who = "root, which runs the server"
@@ -53,16 +53,16 @@ func (s *Stranger) Error() string {
 func Trust(ctx context.Context, conn net.Conn) error {
 	u, err := Peer(ctx, conn)
 	if err == nil && u != Self() && u != Root {
-		err = &Stranger{u}
+		err = &UntrustedError{u}
 	}
 	return err
 }
 
 // Reasons why the peer's user cannot be identified. Every error returned by Peer wraps one of them.
 var (
-	ErrElsewhere = errors.New("the connection comes from another machine")
-	ErrEnded     = errors.New("the connection was closed")
-	ErrUnknown   = errors.New("cannot identify the OS user at the other end of the connection")
+	ErrRemote  = errors.New("the connection comes from another machine")
+	ErrClosed  = errors.New("the connection was closed")
+	ErrUnknown = errors.New("cannot identify the OS user at the other end of the connection")
 )
 
 // Peer returns the user who owns the other end of conn. If this process is the client, the other end has no owner
@@ -81,14 +81,14 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 	here, there := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
 	if !there.Addr().IsLoopback() {
-		return 0, ErrElsewhere
+		return 0, ErrRemote
 	}
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		u, known, err := socketOwner(there, here)
 		// This check must follow the lookup. While our end is open, no other connection can have the same addresses
 		// and ports. If it has been closed, the lookup may have found a newer connection.
 		if open, err := established(socket); err != nil || !open {
-			return 0, ErrEnded
+			return 0, ErrClosed
 		}
 		if err != nil {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, err)

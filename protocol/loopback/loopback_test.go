@@ -58,7 +58,7 @@ func TestOtherUser(t *testing.T) {
 	as := func(f func()) { otheruser.Do(t, f) }
 	for _, address := range [][2]string{{"127.0.0.1:0", "127.0.0.1"}, {"[::1]:0", "::1"}} {
 		accepted, dialled := pair(t, address[0], address[1], as)
-		var stranger *loopback.Stranger
+		var stranger *loopback.UntrustedError
 		if err := loopback.Trust(soon(t), accepted); !errors.As(err, &stranger) || stranger.User != otheruser.Nobody {
 			t.Errorf("who has dialled %s: %v", address[0], err)
 		}
@@ -112,7 +112,7 @@ func TestClosedPeer(t *testing.T) {
 		if err := end(dialled.(*net.TCPConn)); err != nil {
 			t.Fatal(err)
 		}
-		if u, err := loopback.Peer(soon(t), accepted); !errors.Is(err, loopback.ErrEnded) {
+		if u, err := loopback.Peer(soon(t), accepted); !errors.Is(err, loopback.ErrClosed) {
 			t.Errorf("%s: user %d, %v", name, u, err)
 		}
 	}

@@ -18,7 +18,7 @@ func peerOfUnix(conn syscall.Conn) (u User, err error) {
 // SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace, so that it could
 // also have connected over loopback. It returns an error for a container that has its own network and reaches the
 // socket through a shared directory.
-func Near(conn net.Conn) error {
+func SameNetwork(conn net.Conn) error {
 	socket, ok := conn.(syscall.Conn)
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !ok || !local {
 		return ErrUnknown
@@ -29,11 +29,11 @@ func Near(conn net.Conn) error {
 func control(conn syscall.Conn, f func(fd int) error) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
-		return ErrEnded
+		return ErrClosed
 	}
 	var failed error
 	if err := raw.Control(func(fd uintptr) { failed = f(int(fd)) }); err != nil {
-		return ErrEnded
+		return ErrClosed
 	}
 	return failed
 }

@@ -77,7 +77,7 @@ func TestUnixPeer(t *testing.T) {
 		if u, err := Peer(t.Context(), conn); err != nil || u != User(c.user) {
 			t.Errorf("%s: %v, %v", c.name, u, err)
 		}
-		if err := Near(conn); !errors.Is(err, c.near) {
+		if err := SameNetwork(conn); !errors.Is(err, c.near) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		_ = conn.Close()

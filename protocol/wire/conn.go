@@ -102,7 +102,7 @@ func (c *Conn) Interrupt() {
 	defer c.deadlines.Unlock()
 	c.deadlines.interrupted = true
 	if c.loop != nil {
-		c.loop.Hurry()
+		c.loop.InterruptWrites()
 	}
 	_ = c.net.SetReadDeadline(aLongTimeAgo) // fails only if the connection is closed
 }

@@ -198,7 +198,7 @@ func TestInterrupt(t *testing.T) {
 	if err := c.Flush(); err != nil {
 		t.Error(err)
 	}
-	if line := <-got; line != "FATAL 57P01 bye" || !c.SaidFarewell() {
+	if line := <-got; line != "FATAL 57P01 bye" || !c.SentFatal() {
 		t.Errorf("got %q", line)
 	}
 }

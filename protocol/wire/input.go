@@ -66,7 +66,7 @@ func (in *input) fill(n int) error {
 		}
 		if in.r == in.w && in.loop != nil {
 			err := in.tryRead()
-			if err == eventloop.ErrNothing {
+			if err == eventloop.ErrWouldBlock {
 				err = in.loop.Await()
 			}
 			if err != nil {
@@ -99,13 +99,13 @@ func (in *input) tryRead() error {
 	in.dropBuffer()
 	pool := in.pool()
 	lent := pool.Get().(*[]byte)
-	in.loop.Impatient(true)
+	in.loop.SetNonblocking(true)
 	n, err := in.src.Read(*lent)
-	in.loop.Impatient(false)
+	in.loop.SetNonblocking(false)
 	if n == 0 {
 		pool.Put(lent)
 		if err == nil { // TLS consumed a record that has no application data
-			err = eventloop.ErrNothing
+			err = eventloop.ErrWouldBlock
 		}
 		return err
 	}

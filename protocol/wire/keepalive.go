@@ -26,7 +26,7 @@ func (c *Conn) SetKeepAlive(k net.KeepAliveConfig, userTimeout time.Duration) {
 		if userTimeout > 0 {
 			peerTimeout = 0
 		}
-		c.loop.SetPatience(peerTimeout)
+		c.loop.SetPeerTimeout(peerTimeout)
 	}
 	if _, tcp := c.net.LocalAddr().(*net.TCPAddr); !tcp {
 		return

@@ -12,7 +12,7 @@ import (
 // is called. Without an event loop, it calls serve immediately in a new goroutine. Ownership of the connection
 // passes to serve, so the caller must not use it afterward.
 func (c *Conn) First(serve func()) {
-	if c.loop == nil || !c.loop.Back(serve) {
+	if c.loop == nil || !c.loop.Park(serve) {
 		go serve()
 	}
 }
@@ -45,14 +45,14 @@ func (c *Conn) Next(serve func()) bool {
 		return true
 	}
 	for !c.woken.Load() || !c.woken.Swap(false) {
-		if c.tls == nil && c.loop.Back(serve) {
+		if c.tls == nil && c.loop.Park(serve) {
 			return false
 		}
 		if c.pollInput() {
 			return true
 		}
 		// check woken again, because the read may have consumed the event of a Wake
-		if c.tls != nil && !c.woken.Load() && c.loop.Back(serve) {
+		if c.tls != nil && !c.woken.Load() && c.loop.Park(serve) {
 			return false
 		}
 	}
@@ -62,7 +62,7 @@ func (c *Conn) Next(serve func()) bool {
 // pollInput reads without blocking and reports whether Receive has input or an error to return. With TLS this is
 // the only way to find out, because the TLS layer may have buffered records.
 func (c *Conn) pollInput() bool {
-	if err := c.in.tryRead(); err != nil && err != eventloop.ErrNothing {
+	if err := c.in.tryRead(); err != nil && err != eventloop.ErrWouldBlock {
 		c.in.failed = err
 	}
 	return c.Ready()
@@ -83,7 +83,7 @@ func (c *Conn) sendAndPark(serve func()) bool {
 	}
 	buf, lent, from := o.buf, o.lent, o.from
 	o.buf, o.lent, o.due = nil, nil, false // reset these first, because another goroutine may own c once it is parked
-	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendBack(buf, serve)
+	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndPark(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
 	}
@@ -169,8 +169,8 @@ func (c *Conn) Borrow(f func()) bool {
 
 // HandOff frees the event loop to serve other connections. The goroutine that serves this connection must call it
 // before it blocks on anything other than the client, and before a long computation. See eventloop.Conn.HandOff.
-func (c *Conn) PassOn() {
+func (c *Conn) HandOff() {
 	if c.loop != nil {
-		c.loop.PassOn()
+		c.loop.HandOff()
 	}
 }

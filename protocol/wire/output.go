@@ -200,4 +200,4 @@ func (c *Conn) Err() error { return c.out.err }
 
 // SentFatal reports whether a FATAL error was sent, in which case the client already knows why the connection is
 // closing.
-func (c *Conn) SaidFarewell() bool { return c.out.sentFatal }
+func (c *Conn) SentFatal() bool { return c.out.sentFatal }

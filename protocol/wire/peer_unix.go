@@ -36,7 +36,7 @@ func (c *Conn) PeerGone() bool {
 
 // PeerHasInput reports whether the socket has unread input. It makes one system call and may be called from any
 // goroutine.
-func (c *Conn) PeerWaits() bool {
+func (c *Conn) PeerHasInput() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {
 		return false

@@ -118,7 +118,7 @@ func TestSlowReader(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		client, c := socketPair(t, network)
 		if c.loop != nil {
-			c.loop.SetPatience(4 * time.Millisecond)
+			c.loop.SetPeerTimeout(4 * time.Millisecond)
 		}
 		row := &pgproto3.CommandComplete{CommandTag: bytes.Repeat([]byte("x"), 30_000)}
 		const rows = 1000

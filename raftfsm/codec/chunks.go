@@ -13,7 +13,7 @@ import (
 // Chunks have no effect by themselves. The Commit that refers to them in Entry.Join applies their writes first, and
 // then its own. The state machine keeps the chunks until that Commit arrives. It discards them if it sees a chunk
 // of another transaction, or an entry from another term.
-type Piece struct {
+type Chunk struct {
 	ID     uint64 // shared by all chunks of a transaction; see ChunkID
 	Writes []engine.Write
 	Rows   []engine.ChangeRows
@@ -23,12 +23,12 @@ type Piece struct {
 const chunkBits = 24
 
 // ChunkID returns the chunk ID for the n-th chunked transaction of a term.
-func PieceID(term, n uint64) uint64 { return term<<chunkBits | n%(1<<chunkBits) }
+func ChunkID(term, n uint64) uint64 { return term<<chunkBits | n%(1<<chunkBits) }
 
 // Term returns the Raft term in which the chunk was proposed.
-func (p *Piece) Term() uint64 { return p.ID >> chunkBits }
+func (p *Chunk) Term() uint64 { return p.ID >> chunkBits }
 
-func appendChunk(b []byte, p *Piece) []byte {
+func appendChunk(b []byte, p *Chunk) []byte {
 	b = appendUint(b, 1, p.ID)
 	for _, w := range p.Writes {
 		b = appendMessage(b, 2, func(b []byte) []byte { return appendWrite(b, w) })
@@ -36,7 +36,7 @@ func appendChunk(b []byte, p *Piece) []byte {
 	return appendAll(b, 3, p.Rows, appendChangeRows)
 }
 
-func decodeChunk(b []byte, p *Piece) error {
+func decodeChunk(b []byte, p *Chunk) error {
 	err := eachField(b, func(x field) error {
 		switch x.number {
 		case 1:
@@ -60,14 +60,14 @@ func decodeChunk(b []byte, p *Piece) error {
 
 // chunk decodes a Chunk record, which has the same encoding as in a log entry.
 func (l *loader) chunk(b []byte) error {
-	var p Piece
+	var p Chunk
 	if err := decodeChunk(b, &p); err != nil {
 		return err
 	}
-	if list := l.cluster.Pieces; len(list) > 0 && list[0].ID != p.ID {
+	if list := l.cluster.Chunks; len(list) > 0 && list[0].ID != p.ID {
 		return errors.New("chunks belong to more than one transaction")
 	}
-	l.cluster.Pieces = append(l.cluster.Pieces, p)
+	l.cluster.Chunks = append(l.cluster.Chunks, p)
 	return nil
 }
 
@@ -79,8 +79,8 @@ func Encodable(e Entry) error {
 	var writes []engine.Write
 	if c, ok := e.Command.(*engine.Commit); ok {
 		writes = c.Writes
-	} else if e.Piece != nil {
-		writes = e.Piece.Writes
+	} else if e.Chunk != nil {
+		writes = e.Chunk.Writes
 	}
 	for _, w := range writes {
 		switch w.(type) {

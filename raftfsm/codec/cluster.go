@@ -22,7 +22,7 @@ type Cluster struct {
 	// Largest is the number of values in the largest reservation made since the cluster reached format 2.
 	Largest uint64
 	// Chunks holds the chunks of a large transaction whose Commit has not been applied yet.
-	Pieces []Piece
+	Chunks []Chunk
 
 	rates string // encoded BackupInfo.Rates; set only while a backup is written or read
 }

@@ -81,13 +81,13 @@ func goldenEntries() map[string]Entry {
 		"types":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
 		"view":    {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
 		"recheck": {Term: 3, Command: &engine.Recheck{}},
-		"piece":   {Term: 3, Piece: &Piece{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
+		"piece":   {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"rows-locked": {Term: 3, Command: &engine.Commit{Database: 5, Ticket: 4711, Rows: []engine.ChangeRows{
 			{Table: 16386, Touch: true, Locked: true, Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 70<<32 | 1}}}}}},
 		"rows-relied": {Term: 3, Command: &engine.Commit{Database: 5, Rows: []engine.ChangeRows{
 			{Table: 16386, Expect: 70, Relied: 71, Touch: true, Delete: []uint32{1}}}}},
-		"piece-rows":    {Term: 3, Piece: &Piece{ID: PieceID(3, 1), Rows: []engine.ChangeRows{{Table: 16386, Touch: true, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
-		"joined":        {Term: 3, Join: PieceID(3, 1), Command: &engine.Commit{Database: 5, Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
+		"piece-rows":    {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Rows: []engine.ChangeRows{{Table: 16386, Touch: true, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
+		"joined":        {Term: 3, Join: ChunkID(3, 1), Command: &engine.Commit{Database: 5, Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"drop-database": {Term: 3, Command: &engine.DropDatabase{OID: 16399, Expect: 88}},
 	}
 }
@@ -214,7 +214,7 @@ func someCluster() *Cluster {
 	id := engine.SequenceID{Database: 5, Sequence: 16384}
 	return &Cluster{
 		Format: 6, Largest: 1 << 63,
-		Pieces: []Piece{{ID: PieceID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}},
+		Chunks: []Chunk{{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}},
 			Rows: []engine.ChangeRows{{Table: 16386, Expect: 70, Relied: 71, Touch: true, Clear: true, Locked: true,
 				Delete: []uint32{1}, Put: []engine.Row{{Number: 9, Values: "a", Origin: 3}}}}}},
 		Lease:   lease.Record{Holder: "a", Boot: "b", Term: 3, Millis: 1500},
@@ -334,7 +334,7 @@ func describeCluster(c *Cluster) string {
 	if c.Format != 0 {
 		fmt.Fprintf(&b, "format %d largest reservation %d\n", c.Format, c.Largest)
 	}
-	for _, p := range c.Pieces {
+	for _, p := range c.Chunks {
 		fmt.Fprintf(&b, "piece %d of %d writes\n", p.ID, len(p.Writes))
 	}
 	return b.String()

@@ -57,7 +57,7 @@ func typeOf(e Entry) (byte, error) {
 		return typeMember, nil
 	case e.Format != 0:
 		return typeFormat, nil
-	case e.Piece != nil:
+	case e.Chunk != nil:
 		return typeChunk, nil
 	case e.Lease != nil:
 		return typeLease, nil

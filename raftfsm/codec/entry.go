@@ -56,11 +56,11 @@ func FormatOf(e Entry) uint64 {
 		return format
 	}
 	switch {
-	case e.Piece != nil && len(e.Piece.Rows) > 0:
+	case e.Chunk != nil && len(e.Chunk.Rows) > 0:
 		return rowsFormat
-	case e.Piece != nil:
+	case e.Chunk != nil:
 		format := uint64(3)
-		for _, w := range e.Piece.Writes {
+		for _, w := range e.Chunk.Writes {
 			format = max(format, formatOfWrite(w))
 		}
 		return format
@@ -219,7 +219,7 @@ type Entry struct {
 	Member  *PutMember
 	// Format is the cluster format that takes effect with this entry. All members support it.
 	Format uint64
-	Piece  *Piece
+	Chunk  *Chunk
 }
 
 // EncodeEntry encodes an entry. Equal entries produce identical bytes.
@@ -240,8 +240,8 @@ func EncodeEntry(e Entry) ([]byte, error) {
 		switch {
 		case e.Member != nil:
 			return appendBool(appendMember(b, e.Member.Member), 5, e.Member.Gone)
-		case e.Piece != nil:
-			return appendChunk(b, e.Piece)
+		case e.Chunk != nil:
+			return appendChunk(b, e.Chunk)
 		}
 		return appendCommand(appendUint(b, 1, e.Format), e.Command)
 	})
@@ -326,8 +326,8 @@ func (e *Entry) decodeBody(typ byte, body []byte) (err error) {
 			return &VersionError{What: "the cluster", Have: int(e.Format), Know: EntryVersion}
 		}
 	case typeChunk:
-		e.Piece = &Piece{}
-		return decodeChunk(body, e.Piece)
+		e.Chunk = &Chunk{}
+		return decodeChunk(body, e.Chunk)
 	default:
 		e.Command, err = decodeCommand(typ, body)
 	}

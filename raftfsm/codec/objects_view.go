@@ -14,7 +14,7 @@ func hasViews(e Entry) bool {
 	if c, ok := e.Command.(*engine.Commit); ok {
 		return slices.ContainsFunc(c.Writes, putsView)
 	}
-	return e.Piece != nil && slices.ContainsFunc(e.Piece.Writes, putsView)
+	return e.Chunk != nil && slices.ContainsFunc(e.Chunk.Writes, putsView)
 }
 
 func putsView(w engine.Write) bool {

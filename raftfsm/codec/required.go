@@ -19,8 +19,8 @@ func RequiredFormat(e Entry) uint64 {
 	var writes []engine.Write
 	if c, ok := e.Command.(*engine.Commit); ok {
 		writes = c.Writes
-	} else if e.Piece != nil {
-		writes = e.Piece.Writes
+	} else if e.Chunk != nil {
+		writes = e.Chunk.Writes
 	}
 	format := FormatOf(e)
 	for _, w := range writes {

@@ -22,7 +22,7 @@ func hasRowLocks(e Entry) bool {
 	if c, ok := e.Command.(*engine.Commit); ok {
 		return c.Ticket != 0 || slices.ContainsFunc(c.Rows, newer)
 	}
-	return e.Piece != nil && slices.ContainsFunc(e.Piece.Rows, newer)
+	return e.Chunk != nil && slices.ContainsFunc(e.Chunk.Rows, newer)
 }
 
 // withoutOrigins returns a copy of list with the Origin of every row cleared, for formats before RowLocksFormat.

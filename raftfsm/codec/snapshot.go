@@ -227,8 +227,8 @@ func (w *recordWriter) cluster(c *Cluster) {
 	if c.Format >= formatRecord {
 		w.record(tagFormat, func(b []byte) []byte { return appendFormat(b, c) })
 	}
-	for i := range c.Pieces { // chunks exist only since format 3
-		w.record(tagChunk, func(b []byte) []byte { return appendChunk(b, &c.Pieces[i]) })
+	for i := range c.Chunks { // chunks exist only since format 3
+		w.record(tagChunk, func(b []byte) []byte { return appendChunk(b, &c.Chunks[i]) })
 	}
 }
 

@@ -112,18 +112,18 @@ func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 		return r, allocator.ErrNotServing
 	}
 	n.large++
-	e.Join = codec.PieceID(e.Term, n.large)
+	e.Join = codec.ChunkID(e.Term, n.large)
 	rest, size := c.Writes, n.config.firstChunk(c.Writes)
 	rows := divideRows(c.Rows)
 	for len(rest) > size || len(rows) > 1 {
-		chunk := &codec.Piece{ID: e.Join}
+		chunk := &codec.Chunk{ID: e.Join}
 		if len(rest) > size {
 			chunk.Writes, rest = rest[:size], rest[size:]
 			size = n.config.firstChunk(rest)
 		} else {
 			chunk.Rows, rows = rows[0], rows[1:]
 		}
-		if _, err := n.log(codec.Entry{Term: e.Term, Piece: chunk}, stalled); err != nil {
+		if _, err := n.log(codec.Entry{Term: e.Term, Chunk: chunk}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 				err = allocator.ErrNotServing // A chunk changes nothing by itself, so the transaction has certainly not committed.
 			}

@@ -28,8 +28,8 @@ type Transport struct {
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
 
-	refusing chan struct{}                  // Semaphore that limits how many refusals are sent to other OS users at once.
-	refusals logthrottle.Repeats[[2]string] // Throttles log messages by remote host and reason.
+	refusing chan struct{}                   // Semaphore that limits how many refusals are sent to other OS users at once.
+	refusals logthrottle.Throttle[[2]string] // Throttles log messages by remote host and reason.
 
 	mu         sync.Mutex
 	closed     bool

@@ -40,7 +40,7 @@ func (t *Transport) checkCaller(raw net.Conn) error {
 // need.
 func (t *Transport) refuseUser(conn net.Conn, why error) {
 	defer conn.Close()
-	if errors.Is(why, loopback.ErrEnded) {
+	if errors.Is(why, loopback.ErrClosed) {
 		return
 	}
 	t.config.OnRefusedUser(conn.RemoteAddr().String(), why)
@@ -64,7 +64,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 	}
 	u, err := loopback.Peer(ctx, raw)
 	switch {
-	case errors.Is(err, loopback.ErrEnded):
+	case errors.Is(err, loopback.ErrClosed):
 		return err
 	case ctx.Err() != nil:
 		return fmt.Errorf("no response: either the node is hung, or its OS user cannot be determined (%s): %w", certificateAdvice, ctx.Err())

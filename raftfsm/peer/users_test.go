@@ -33,7 +33,7 @@ func TestOtherUsers(t *testing.T) {
 			if !errors.As(err, &no) || !strings.Contains(no.Reason, "not for user "+otheruser.Nobody.String()) || !strings.Contains(no.Reason, "--cluster-cert") {
 				t.Errorf("%s, %s: %v", who, s, err)
 			}
-			var stranger *loopback.Stranger
+			var stranger *loopback.UntrustedError
 			if why := <-seen; !errors.As(why, &stranger) || stranger.User != otheruser.Nobody {
 				t.Errorf("%s, %s is known as: %v", who, s, why)
 			}

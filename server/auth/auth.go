@@ -101,7 +101,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client)
 		err = c.run(ctx, r)
 	}
 	if err != nil {
-		client.Conn.PassOn() // writing to the audit log may block
+		client.Conn.HandOff() // writing to the audit log may block
 		c.record(err)
 	}
 	return err
@@ -132,7 +132,7 @@ func (a *Authenticator) Admit(client *server.Client, sessions int) error {
 
 // Refused records in the audit log that a client was refused after it had authenticated successfully.
 func (a *Authenticator) Refused(client *server.Client, err error) {
-	client.Conn.PassOn()
+	client.Conn.HandOff()
 	(&conversation{Authenticator: a, client: client, addr: server.Address(client.Conn.RemoteAddr())}).record(err)
 }
 
@@ -163,12 +163,12 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		return c.refuse(sqlstate.InvalidAuthorization, `pg_hba.conf rejects connection for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
 	case hba.SCRAM, hba.MD5, hba.Password:
-		c.client.Conn.PassOn()
+		c.client.Conn.HandOff()
 		if err := c.password(ctx); err != nil {
 			return err
 		}
 	case hba.Peer:
-		c.client.Conn.PassOn()
+		c.client.Conn.HandOff()
 		return c.systemUser(ctx, r.ident)
 	}
 	if c.rule.ClientCert == hba.VerifyFull {

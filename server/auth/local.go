@@ -20,7 +20,7 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {
 		return nil
 	}
-	err := loopback.Near(conn)
+	err := loopback.SameNetwork(conn)
 	if errors.Is(err, loopback.ErrUnknown) {
 		err = loopback.Trust(ctx, conn)
 	}

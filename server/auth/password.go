@@ -140,7 +140,7 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 	if err != nil {
 		return nil, nil, err
 	}
-	done, err := c.client.Turn(time.Duration(verifier.Iterations) * iterationCost)
+	done, err := c.client.AcquireSlot(time.Duration(verifier.Iterations) * iterationCost)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -52,7 +52,7 @@ type Conn interface {
 	Borrow(f func()) bool
 	// HandOff lets another goroutine take over as the event loop's poller. It must be called before Session.Run
 	// blocks on anything other than the client, or starts long-running work.
-	PassOn()
+	HandOff()
 	// SetReadDeadline sets a deadline for reading the rest of a message. The zero time means no deadline.
 	SetReadDeadline(time.Time) error
 	// Interrupt makes the current read and all later reads fail. It can be called from any goroutine.

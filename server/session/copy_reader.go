@@ -97,7 +97,7 @@ func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 			quoted = !quoted // A doubled quote toggles this twice.
 		case r.format.csv && c == r.format.escape[0] && quoted:
 			at++
-		case !r.format.csv && c == '\\' && (r.encoding == nil || !r.encoding.OfClientsOnly()):
+		case !r.format.csv && c == '\\' && (r.encoding == nil || !r.encoding.ClientOnly()):
 			// Skip the escaped byte, which may be a newline. In client-only encodings, a backslash byte may instead
 			// be part of a multibyte character.
 			at++

@@ -66,7 +66,7 @@ func (c *script) Err() error                                      { return nil }
 func (c *script) InputWaiting() bool                              { return len(c.in) > 0 }
 func (c *script) Ready() bool                                     { return !c.waits || len(c.in) > 0 }
 func (c *script) Borrow(func()) bool                              { return false }
-func (c *script) PassOn()                                         {}
+func (c *script) HandOff()                                        {}
 func (c *script) Wake()                                           {}
 func (c *script) LocalAddr() net.Addr                             { return nil }
 func (c *script) SetReadDeadline(time.Time) error                 { return nil }

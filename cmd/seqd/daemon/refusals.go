@@ -16,7 +16,7 @@ import (
 type refusals struct {
 	audit    audit.Sink
 	now      func() time.Time
-	throttle logthrottle.Repeats[refusal]
+	throttle logthrottle.Throttle[refusal]
 }
 
 // refusal is the key by which audit entries are rate limited.
@@ -27,7 +27,7 @@ func (r *refusals) at(port string) func(string, error) {
 	return func(from string, why error) {
 		address, _, _ := net.SplitHostPort(from)
 		who := "unknown"
-		if stranger := new(loopback.Stranger); errors.As(why, &stranger) {
+		if stranger := new(loopback.UntrustedError); errors.As(why, &stranger) {
 			who = stranger.User.String()
 		}
 		if times := r.throttle.Due(refusal{port, who}, r.now()); times > 0 {

@@ -20,7 +20,7 @@ func TestRefusalsDoNotFlood(t *testing.T) {
 	now := time.Unix(0, 0)
 	r := &refusals{audit: &told, now: func() time.Time { return now }}
 	const from = "127.0.0.1:4711"
-	try := func(port string, u loopback.User) { r.at(port)(from, &loopback.Stranger{User: u}) }
+	try := func(port string, u loopback.User) { r.at(port)(from, &loopback.UntrustedError{User: u}) }
 	for range 1000 {
 		try("cluster", 123456)
 	}

@@ -193,7 +193,7 @@ var errHostName = errors.New("the host name in the request is not allowed, to pr
 // in which a website points its own name at this machine and reads the page through the user's browser.
 func trustBrowser(r *http.Request, turnedAway func(string, error)) error {
 	if err := trust(r); err != nil {
-		var stranger *loopback.Stranger
+		var stranger *loopback.UntrustedError
 		if errors.As(err, &stranger) && !encrypted(r) {
 			turnedAway(r.RemoteAddr, err)
 		}
