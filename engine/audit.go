@@ -15,7 +15,7 @@ import (
 // sequence. Only the leader writes them (see raftfsm/forward).
 //
 // The field names are part of a JSON format (see raftfsm/usage).
-type Run struct {
+type AllocationRecord struct {
 	Block       sequence.Block
 	Fate        Fate
 	From, Until int64 // allocation times of the first and last value, in Unix milliseconds
@@ -37,8 +37,8 @@ type Fate byte
 
 // Fates that do not correspond to a SkipReason.
 const (
-	Given  Fate = 0
-	Unkept Fate = 100 // details were dropped because there were too many records
+	Allocated  Fate = 0
+	Unrecorded Fate = 100 // details were dropped because there were too many records
 )
 
 // Skipped returns the Fate of values that were skipped for the given reason.
@@ -66,7 +66,7 @@ func (l *SecurityLabel) Audits() bool { return l.Class == ClassRelation && l.Pro
 func (d *Database) Audited(seq OID) bool { return d.notes.find(AuditLabel(seq).Key()) != nil }
 
 // AuditPages returns the pages that store the allocation records of a sequence, oldest first.
-func (d *Database) RunPages(seq OID) (pages []*SecurityLabel) {
+func (d *Database) AuditPages(seq OID) (pages []*SecurityLabel) {
 	list, _ := d.notes.get(seq)
 	for _, o := range list {
 		if l, ok := o.(*SecurityLabel); ok && strings.HasPrefix(l.Provider, auditProvider+" ") {
@@ -91,14 +91,14 @@ type PageHead struct{ Least, Most, From, Until int64 }
 const headFormat = "%d %d %d %d\n"
 
 // ReadPageHead returns the header of an audit page.
-func RunPageHead(l *SecurityLabel) (h PageHead) {
+func ReadPageHead(l *SecurityLabel) (h PageHead) {
 	// an unreadable header has time 0, so the page counts as old
 	_, _ = fmt.Sscanf(l.Label, headFormat, &h.Least, &h.Most, &h.From, &h.Until)
 	return h
 }
 
 // ReadRecords returns the allocation records stored in an audit page.
-func Runs(l *SecurityLabel) (runs []Run) {
+func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 	_, body, _ := strings.Cut(l.Label, "\n")
 	var p auditPage
 	if json.Unmarshal([]byte(body), &p) != nil {
@@ -108,7 +108,7 @@ func Runs(l *SecurityLabel) (runs []Run) {
 		if r[0] < 0 || r[0] >= int64(len(p.Takers)) {
 			continue
 		}
-		runs = append(runs, Run{Taker: p.Takers[r[0]], Fate: Fate(r[1]), Block: sequence.Block{First: r[2], Last: r[3], Increment: r[4]},
+		runs = append(runs, AllocationRecord{Taker: p.Takers[r[0]], Fate: Fate(r[1]), Block: sequence.Block{First: r[2], Last: r[3], Increment: r[4]},
 			From: r[5], Until: r[5] + r[6]})
 	}
 	return runs
@@ -116,12 +116,12 @@ func Runs(l *SecurityLabel) (runs []Run) {
 
 // AppendRecords appends records to the audit pages of a sequence and returns the pages to write: the updated last
 // page, unless it was full, and any new pages. last is the current last page, or nil if there is none.
-func AddRuns(seq OID, last *SecurityLabel, runs []Run) (pages []*SecurityLabel) {
+func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages []*SecurityLabel) {
 	number := 1
 	if last != nil {
 		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // cannot fail, because this function wrote the name
 		if len(last.Label) < pageSize {
-			runs = JoinRuns(append(Runs(last), runs...))
+			runs = MergeRecords(append(ReadRecords(last), runs...))
 		} else {
 			number++
 		}
@@ -138,7 +138,7 @@ func AddRuns(seq OID, last *SecurityLabel, runs []Run) (pages []*SecurityLabel) 
 
 // writePage encodes as many records as fit in one page. It returns the page's text and the number of records
 // encoded.
-func writePage(runs []Run) (text string, n int) {
+func writePage(runs []AllocationRecord) (text string, n int) {
 	var p auditPage
 	known, size := map[Taker]int64{}, 0
 	h := PageHead{Least: runs[0].Block.First, Most: runs[0].Block.First, From: runs[0].From, Until: runs[0].Until}
@@ -164,7 +164,7 @@ func writePage(runs []Run) (text string, n int) {
 
 // MergeRecords merges adjacent records that have the same Taker and Fate and cover consecutive values. It modifies
 // the slice in place.
-func JoinRuns(runs []Run) []Run {
+func MergeRecords(runs []AllocationRecord) []AllocationRecord {
 	joined := runs[:0]
 	for _, r := range runs {
 		if n := len(joined); n > 0 {
@@ -179,7 +179,7 @@ func JoinRuns(runs []Run) []Run {
 }
 
 // Contains reports whether v is one of the record's values.
-func (r *Run) Contains(v int64) bool {
+func (r *AllocationRecord) Contains(v int64) bool {
 	b := r.Block
 	if b.Increment == 0 || v < min(b.First, b.Last) || v > max(b.First, b.Last) {
 		return false

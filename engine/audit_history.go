@@ -7,9 +7,9 @@ import (
 
 // RecordsContaining returns the stored allocation records of a sequence that contain value. It also returns the
 // range of values and times covered by all of the sequence's records, which is zero if there are none.
-func (d *Database) RunsWith(seq OID, value int64) (runs []Run, all PageHead) {
-	for i, page := range d.RunPages(seq) {
-		h := RunPageHead(page)
+func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRecord, all PageHead) {
+	for i, page := range d.AuditPages(seq) {
+		h := ReadPageHead(page)
 		if i == 0 {
 			all = h
 		}
@@ -17,7 +17,7 @@ func (d *Database) RunsWith(seq OID, value int64) (runs []Run, all PageHead) {
 		if value < h.Least || value > h.Most {
 			continue
 		}
-		for _, r := range Runs(page) {
+		for _, r := range ReadRecords(page) {
 			if r.Contains(value) {
 				runs = append(runs, r)
 			}
@@ -33,9 +33,9 @@ func (d *Database) RunsWith(seq OID, value int64) (runs []Run, all PageHead) {
 //   - If a session cached the value and then discarded it, the discard replaces that session's allocation.
 //     Allocations by other sessions are kept.
 //   - An uncertain record (see Fate.uncertain) is returned only if no session or node has a record of the value.
-func History(runs []Run) (list []Run) {
-	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Compare(a.From, b.From) })
-	recorded := slices.ContainsFunc(runs, func(r Run) bool { return r.Taker != Taker{} })
+func History(runs []AllocationRecord) (list []AllocationRecord) {
+	slices.SortStableFunc(runs, func(a, b AllocationRecord) int { return cmp.Compare(a.From, b.From) })
+	recorded := slices.ContainsFunc(runs, func(r AllocationRecord) bool { return r.Taker != Taker{} })
 	for i, r := range runs {
 		if recorded && r.Fate.uncertain() || slices.ContainsFunc(runs[:i], r.repeats) {
 			continue
@@ -53,13 +53,13 @@ func History(runs []Run) (list []Run) {
 // uncertain reports whether a record with this fate is only approximate, so that some values in its range may have
 // had a different fate.
 func (f Fate) uncertain() bool {
-	return f == Unkept || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
+	return f == Unrecorded || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
 }
 
 // repeats reports whether r duplicates an earlier record that contains the same value. Either copy may have been
 // merged with an adjacent record. The records of one session never overlap in time, but records that combine
 // several sessions (PID 0) can.
-func (r Run) repeats(earlier Run) bool {
+func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
 	}
@@ -68,12 +68,12 @@ func (r Run) repeats(earlier Run) bool {
 
 // discards returns the index in list of the allocation that r cancels, or -1 if there is none. Only values in a
 // session cache are first recorded as allocated and later as skipped.
-func (r Run) discards(list []Run) int {
+func (r AllocationRecord) discards(list []AllocationRecord) int {
 	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
 		return -1
 	}
 	for i, x := range slices.Backward(list) {
-		if x.Fate == Given && r.Taker.mayBe(x.Taker) {
+		if x.Fate == Allocated && r.Taker.mayBe(x.Taker) {
 			return i
 		}
 	}

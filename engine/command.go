@@ -128,11 +128,11 @@ type PutSequence struct {
 	Expect uint64
 	// Position is the initial position of a new sequence. For an existing sequence, Move determines how Position is
 	// used.
-	Position     *sequence.State
-	ExpectSerial uint64         // for MoveSeen: the Position.Serial that the transaction saw
-	Move         Move           // ignored for a new sequence
-	From         sequence.State // for MoveOn and MoveTo: the position from which the transaction allocated; zero if unknown
-	LogAnew      bool           // for MoveNone: reset log_cnt to 0
+	Position      *sequence.State
+	ExpectSerial  uint64         // for MoveSeen: the Position.Serial that the transaction saw
+	Move          Move           // ignored for a new sequence
+	From          sequence.State // for MoveOn and MoveTo: the position from which the transaction allocated; zero if unknown
+	ResetLogCount bool           // for MoveNone: reset log_cnt to 0
 }
 
 // Move specifies how a change to an existing sequence affects its position. It ensures that a position moves
@@ -200,7 +200,7 @@ type EffectKind byte
 
 // Kinds of effects.
 const (
-	EffectRefused         EffectKind = iota // the item was rejected: stale epoch, unknown sequence, or sequence exhausted
+	EffectRejected        EffectKind = iota // the item was rejected: stale epoch, unknown sequence, or sequence exhausted
 	EffectReserved                          // the proposer can now allocate the values in Block
 	EffectReset                             // State is the new position; earlier reservations are invalid (see also EndsEpoch)
 	EffectDropped                           // the sequence was dropped

@@ -25,7 +25,7 @@ type LockKey struct {
 
 // Renewed reports whether the session's node keeps renewing a lock of this class with the leader for as long as the
 // session needs it. Only name locks are not renewed.
-func (k LockKey) Kept() bool { return k.Class != LockName }
+func (k LockKey) Renewed() bool { return k.Class != LockName }
 
 // OfTransaction reports whether a lock of this kind protects only the transaction's own changes. If it
 // is lost, the commit fails, but the session is not terminated.
@@ -39,7 +39,7 @@ func TableKey(database, table OID) LockKey {
 // RowLevel reports whether the key belongs to a class that pg_locks does not list: row and unique-key locks, of
 // which a transaction can hold thousands, and LockSerializable. As in PostgreSQL, a session that waits for such a
 // lock is shown as waiting for a transaction.
-func (k LockKey) WithinTables() bool { return k.Class >= LockRow }
+func (k LockKey) RowLevel() bool { return k.Class >= LockRow }
 
 // LockState describes a lock on a sequence or a key that a session holds or is waiting for.
 type LockState struct {

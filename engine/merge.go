@@ -9,7 +9,7 @@ import "reflect"
 // Conflicts reports whether a command that changes the position of sequence id must wait for the command earlier,
 // because their order affects the result. If earlier is a Commit, writes holds its writes keyed by relation OID. c
 // is the catalog before either command.
-func Concerns(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
+func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
 	switch earlier := earlier.(type) {
 	case *Commit:
 		w, ok := writes[id.Sequence]
@@ -46,7 +46,7 @@ func (w *PutSequence) definesOnly() bool {
 //
 // Invariant: since start, s has changed only positions, and only those for which Conflicts returned false. The
 // result is then the same as if s had applied all commands in Raft log order.
-func (s *Store) Rejoin(start, next *Store) {
+func (s *Store) Merge(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
 	positions := next.positions.fork()
 	s.owner = &owner{}

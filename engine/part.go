@@ -31,7 +31,7 @@ type Part interface {
 	// the range.
 	Range() (first OID, level int)
 	// Occupied returns a bitmap of the 64 slots that have an entry or a child. Bit 0 is the first slot.
-	There() uint64
+	Occupied() uint64
 	// Child returns the i-th child.
 	Child(i int) Part
 	// Objects yields the i-th entry. This is a single object or, for NoteParts, all comments and security labels on
@@ -78,7 +78,7 @@ func partOf[V any](n *node[V]) Part {
 func (n *node[V]) Range() (OID, int) { return n.first, int(n.level) }
 
 // Occupied implements Part.
-func (n *node[V]) There() uint64 { return n.occupied }
+func (n *node[V]) Occupied() uint64 { return n.occupied }
 
 // Child implements Part.
 func (n *node[V]) Child(i int) Part { return n.children[i] }

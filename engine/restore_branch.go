@@ -11,7 +11,7 @@ import (
 // Snapshots do not contain lookup indexes. Fill forks the indexes of the most similar database restored so far and
 // applies the differences. Branches therefore share their indexes again after a restore, and use time and memory
 // only for their differences.
-func (r *Restore) Hold(database OID, roots [PartKinds]int) error {
+func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
 	if v == nil || r.filled[database] {
 		return fmt.Errorf("database with OID %d does not exist or has already been restored", database)

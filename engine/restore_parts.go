@@ -9,10 +9,10 @@ import (
 // NewPart is the description of a Part in a snapshot. It can be encoded as a delta against Base, an earlier Part
 // with the same range.
 type NewPart struct {
-	Kind  PartKind
-	First OID
-	Level int
-	There uint64
+	Kind     PartKind
+	First    OID
+	Level    int
+	Occupied uint64
 	// Base is the 1-based number of a previously added Part, or 0 if there is none. Fresh is the bitmap of the
 	// slots whose contents are listed in this NewPart. All other occupied slots are copied from Base.
 	Base  int
@@ -165,8 +165,8 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 // newNode builds the node that p describes. It rejects a node that dense.put could not have produced. place returns
 // the OID of an entry. It is nil for positions, which do not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
-	n := &node[V]{first: p.First, level: uint8(p.Level), occupied: p.There}
-	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.There == 0 || p.Fresh&^p.There != 0 {
+	n := &node[V]{first: p.First, level: uint8(p.Level), occupied: p.Occupied}
+	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.Occupied == 0 || p.Fresh&^p.Occupied != 0 {
 		return nil, errPartRange
 	}
 	base := &node[V]{}
@@ -176,7 +176,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 			return nil, errPartBase
 		}
 	}
-	if p.Fresh|base.occupied&p.There != p.There {
+	if p.Fresh|base.occupied&p.Occupied != p.Occupied {
 		return nil, errPartBase
 	}
 	if p.Level > 0 {
@@ -185,9 +185,9 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	if len(items) != bits.OnesCount64(p.Fresh) || len(p.Children) > 0 {
 		return nil, errPartRange
 	}
-	n.count = bits.OnesCount64(p.There)
+	n.count = bits.OnesCount64(p.Occupied)
 	n.items = make([]V, 0, n.count)
-	for rest := p.There; rest != 0; rest &= rest - 1 {
+	for rest := p.Occupied; rest != 0; rest &= rest - 1 {
 		slot := bits.TrailingZeros64(rest)
 		if p.Fresh>>slot&1 == 0 {
 			n.items = append(n.items, base.items[bits.OnesCount64(base.occupied&(1<<slot-1))])
@@ -205,10 +205,10 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 // slot.
 func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 	fresh := p.Children
-	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.There) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
+	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
 		return errPartRange
 	}
-	for rest := p.There; rest != 0; rest &= rest - 1 {
+	for rest := p.Occupied; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
 		var c *node[V]
 		if p.Fresh&bit == 0 {

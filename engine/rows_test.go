@@ -181,7 +181,7 @@ func TestBytesOfBranches(t *testing.T) {
 	check := func(rows int64, exact bool) {
 		t.Helper()
 		bytes := s.Contents().Bytes()
-		bound, sure := s.Contents().AtMost()
+		bound, sure := s.Contents().MaxBytes()
 		if bytes != rows*int64(RowSize("12345678")) || bound < bytes || sure != exact || exact && bound != bytes {
 			t.Errorf("%d bytes, at most %d, exact %v", bytes, bound, sure)
 		}
@@ -199,7 +199,7 @@ func TestBytesOfBranches(t *testing.T) {
 	if bytes := s.Contents().Bytes(); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
 		t.Errorf("%d bytes", bytes)
 	}
-	if bound, exact := s.Contents().AtMost(); exact || bound != 2640*int64(RowSize("12345678")) {
+	if bound, exact := s.Contents().MaxBytes(); exact || bound != 2640*int64(RowSize("12345678")) {
 		t.Errorf("at most %d, %v", bound, exact)
 	}
 }

@@ -148,7 +148,7 @@ func (r Room) By(d *Database, s *Sequence) string {
 
 // TimeLeft returns the number of seconds until the sequence is exhausted at its daily average rate. ends is false
 // if it will not be exhausted within 10,000 years.
-func (r Room) Lasts(u *SequenceUse) (seconds float64, ends bool) {
+func (r Room) TimeLeft(u *SequenceUse) (seconds float64, ends bool) {
 	seconds = float64(r.Left) / u.Day
 	if r.Left == 0 {
 		seconds = 0

@@ -70,7 +70,7 @@ func TestSkipAll(t *testing.T) {
 	}
 	id := SequenceID{1000, 1002}
 	r := s.Apply(78, &Reserve{Items: []ReserveItem{{ID: id, Epoch: 1, Count: 5}, {ID: id, Epoch: 77, Count: 5}}})
-	if r.Effects[0].Kind != EffectRefused || r.Effects[1].Block.First != before[id].State.LastValue+1001 {
+	if r.Effects[0].Kind != EffectRejected || r.Effects[1].Block.First != before[id].State.LastValue+1001 {
 		t.Errorf("%+v", r.Effects)
 	}
 }

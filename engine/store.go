@@ -120,7 +120,7 @@ func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
-		r.Effects[i] = Effect{Kind: EffectRefused, ID: item.ID, Epoch: item.Epoch}
+		r.Effects[i] = Effect{Kind: EffectRejected, ID: item.ID, Epoch: item.Epoch}
 		seq, pos, ok := s.at(item.ID, item.Epoch)
 		if !ok || item.Count == 0 {
 			continue
@@ -138,7 +138,7 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 func (s *Store) applyRelease(index uint64, c *Release) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
-		r.Effects[i] = Effect{Kind: EffectRefused, ID: item.ID, Epoch: item.Epoch}
+		r.Effects[i] = Effect{Kind: EffectRejected, ID: item.ID, Epoch: item.Epoch}
 		seq, pos, ok := s.at(item.ID, item.Epoch)
 		if !ok || !seq.Params.InBounds(item.State.LastValue) {
 			continue
@@ -246,7 +246,7 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 		}
 		return put.Position, nil
 	}
-	if put.LogAnew {
+	if put.ResetLogCount {
 		at.LogCount = 0
 	}
 	if !put.Sequence.Params.InBounds(at.LastValue) {

@@ -65,7 +65,7 @@ func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 const privateEpoch = 1 << 63
 
 // Advance updates the position after the transaction has allocated values. to is the position after the allocation.
-func (p *PrivatePosition) Draw(to sequence.State) {
+func (p *PrivatePosition) Advance(to sequence.State) {
 	p.State = to
 	if p.move == MoveNone {
 		p.move = MoveOn
@@ -192,7 +192,7 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	w.Position = &state
 	if w.Expect != 0 {
 		w.Move, w.From = p.move, p.from
-		w.LogAnew = p.move == MoveNone && state.LogCount == 0
+		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
 	}
 }
 

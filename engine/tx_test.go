@@ -246,11 +246,11 @@ func TestMoves(t *testing.T) {
 	increment, restart := Option{Kind: OptionIncrement, Value: "1"}, Option{Kind: OptionRestart, Value: "3"}
 	called := func(v int64) sequence.State { return sequence.State{LastValue: v, IsCalled: true} }
 	definition := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment) }
-	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Draw(called(11)) }
+	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Advance(called(11)) }
 	sets := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Set(called(4)) }
 	restarts := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, restart) }
 	restartsAndDraws := func(s *script, tx *Tx, oid OID) {
-		alter(s, tx, oid, restart).Draw(called(3))
+		alter(s, tx, oid, restart).Advance(called(3))
 		alter(s, tx, oid, increment)
 	}
 	nobody := func(*script, OID) {}
@@ -307,12 +307,12 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 	id := SequenceID{PostgresDatabase, oid}
 	epoch := s.position(oid).Epoch
 	r := s.apply(&Reserve{Items: []ReserveItem{{ID: id, Epoch: epoch, Count: 33}, {ID: id, Epoch: epoch + 1, Count: 1}, {ID: SequenceID{PostgresDatabase, 1}, Epoch: 1, Count: 1}}})
-	if r.Effects[0].Kind != EffectReserved || r.Effects[0].Block.Last != 33 || r.Effects[1].Kind != EffectRefused || r.Effects[2].Kind != EffectRefused {
+	if r.Effects[0].Kind != EffectReserved || r.Effects[0].Block.Last != 33 || r.Effects[1].Kind != EffectRejected || r.Effects[2].Kind != EffectRejected {
 		t.Errorf("%+v", r.Effects)
 	}
 	s.apply(&SetVal{ID: id, State: sequence.State{LastValue: 100}})
 	r = s.apply(&Release{Items: []ReleaseItem{{ID: id, Epoch: epoch, State: sequence.State{LastValue: 3, IsCalled: true}}}})
-	if r.Effects[0].Kind != EffectRefused || s.position(oid).State.LastValue != 100 {
+	if r.Effects[0].Kind != EffectRejected || s.position(oid).State.LastValue != 100 {
 		t.Errorf("a release from before setval was taken: %+v", s.position(oid))
 	}
 }

@@ -227,13 +227,13 @@ func (v *draft) checkObject(o Object) *sqlstate.Error {
 	}
 	// Two concurrent transactions can each grant one half of a membership cycle.
 	if m, ok := o.(*Membership); ok && (Access{Catalog: v.c}).IsMemberNotSuper(m.Role, m.Member) {
-		return v.c.ErrCircle(m.Role, m.Member)
+		return v.c.ErrCircularMembership(m.Role, m.Member)
 	}
 	return nil
 }
 
 // ErrCircularMembership returns the error for granting role to member when role is already a member of member.
-func (c *Catalog) ErrCircle(role, member OID) *sqlstate.Error {
+func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 	name := func(oid OID) string {
 		r, ok := c.RoleByOID(oid)
 		if !ok {

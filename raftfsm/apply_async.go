@@ -137,7 +137,7 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	if f.tasks.list = append(f.tasks.list, t); len(f.tasks.list) == 1 {
 		go f.runTasks()
 	}
-	r.Late = t.result
+	r.Async = t.result
 	return true
 }
 
@@ -159,7 +159,7 @@ func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 	}
 	for _, t := range f.tasks.list {
 		for _, id := range ids {
-			if engine.Concerns(t.command, t.writes, f.store.Catalog(), id) {
+			if engine.Conflicts(t.command, t.writes, f.store.Catalog(), id) {
 				return true
 			}
 		}
@@ -182,7 +182,7 @@ func (f *FSM) await() {
 
 // WaitAsync waits until all asynchronously applied commands have finished. A new leader calls it before serving
 // requests.
-func (f *FSM) Settle() {
+func (f *FSM) WaitAsync() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.await()
@@ -198,9 +198,9 @@ func (f *FSM) runTasks() {
 		next := start.Snapshot()
 		r := Response{Index: t.index}
 		r.Result = next.Apply(t.index, t.command)
-		r.Voids = invalidates(start.Catalog(), t.index, t.command, r.Result)
+		r.Invalidates = invalidates(start.Catalog(), t.index, t.command, r.Result)
 		f.mu.Lock()
-		f.store.Rejoin(start, next)
+		f.store.Merge(start, next)
 		f.publish()
 		t.done = true
 		effects := r.Result

@@ -79,7 +79,7 @@ func TestChunksAreOneTransaction(t *testing.T) {
 			b.Apply(l)
 			snapshots = append(snapshots, capture(t, b))
 		}
-		b.Settle()
+		b.WaitAsync()
 		if !bytes.Equal(state(t, a), state(t, b)) {
 			t.Fatalf("seed %d: pieces lead elsewhere", seed)
 		}
@@ -90,7 +90,7 @@ func TestChunksAreOneTransaction(t *testing.T) {
 				t.Fatal(err)
 			}
 			replay(f, pieces[i:])
-			f.Settle()
+			f.WaitAsync()
 			if f.Applied() != pieces[len(pieces)-1].Index {
 				t.Fatalf("applied %d", f.Applied())
 			}
@@ -150,7 +150,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	change.Writes = append(change.Writes, &engine.DropSequence{OID: first + n - 1, Expect: made})
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(term, 1), Writes: change.Writes[:150]}})
 	r := apply(codec.Entry{Join: codec.ChunkID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
-	if r.Late == nil {
+	if r.Async == nil {
 		t.Fatal("it was not executed beside the log")
 	}
 	<-s.large
@@ -171,10 +171,10 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	default:
 	}
 	close(s.goOn)
-	if r := <-done; r.Result.Effects[0].Kind != engine.EffectRefused {
+	if r := <-done; r.Result.Effects[0].Kind != engine.EffectRejected {
 		t.Errorf("%+v", r)
 	}
-	if r := <-r.Late; r.Result.Err != nil || len(r.Result.Effects) != 0 {
+	if r := <-r.Async; r.Result.Err != nil || len(r.Result.Effects) != 0 {
 		t.Errorf("%+v", r.Result)
 	}
 	if f.Applied() != index {

@@ -44,10 +44,10 @@ type Response struct {
 	Repeated bool
 	// Async delivers the final response if the command is applied asynchronously (see apply_async.go). If it is not
 	// nil, Index is the only other valid field.
-	Late <-chan Response
+	Async <-chan Response
 	// Invalidates is set if the command made the catalogs or cached values on other nodes stale. The leader waits
 	// for those nodes before it replies (see visible.go).
-	Voids bool
+	Invalidates bool
 }
 
 // FSM implements raft.FSM on top of an engine.Store. Reading a position takes the FSM's lock. Reading the catalog
@@ -107,7 +107,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 		if e.Lease != nil {
 			f.observer.Leased(l.Index, l.Term, *e.Lease)
 		}
-		if e.Command != nil && !r.Repeated && r.Late == nil {
+		if e.Command != nil && !r.Repeated && r.Async == nil {
 			f.observer.Applied(l.Index, l.Term, e.Command, r.Result)
 		}
 	}
@@ -139,7 +139,7 @@ func (f *FSM) execute(index, term uint64, e *codec.Entry, r *Response) {
 	before := f.store.Catalog()
 	r.Result = f.store.Apply(index, e.Command)
 	noteReservations(f.state, r.Result)
-	r.Voids = invalidates(before, index, e.Command, r.Result)
+	r.Invalidates = invalidates(before, index, e.Command, r.Result)
 	if repeatable {
 		remember(f.state, index, e.Request, r.Result)
 	}

@@ -29,7 +29,7 @@ func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Resul
 		last := i+1 == len(r.Effects) || r.Effects[i+1].ID != e.ID
 		s.mu.Lock()
 		switch e.Kind {
-		case engine.EffectReserved, engine.EffectRefused:
+		case engine.EffectReserved, engine.EffectRejected:
 			s.reserved(index, term, e, last)
 		case engine.EffectReset:
 			if e.EndsEpoch(index) {
@@ -72,7 +72,7 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 		return
 	}
 	s.inflight = false
-	if e.Kind == engine.EffectRefused && e.Epoch == s.epoch.Load() {
+	if e.Kind == engine.EffectRejected && e.Epoch == s.epoch.Load() {
 		// This indicates a bug: plan only requests reservations that the state machine accepts.
 		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "reservation for sequence \"%s\" was rejected", s.def.Name))
 	}

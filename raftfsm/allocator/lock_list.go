@@ -15,7 +15,7 @@ func (a *Allocator) Locks() []engine.LockState {
 		}
 	}
 	for key, k := range l.keys {
-		if key.WithinTables() {
+		if key.RowLevel() {
 			continue
 		}
 		for owner, h := range k.holders {
@@ -31,7 +31,7 @@ func (a *Allocator) Locks() []engine.LockState {
 			list = append(list, engine.LockState{Owner: owner, Sequence: w.seq.id, Mode: w.want.lockMode(), Waited: (now - w.at).Microseconds()})
 		case *keyWaiter:
 			state := engine.LockState{Owner: owner, Key: w.lock.key, Mode: w.modes.String(), Waited: (now - w.at).Microseconds()}
-			if state.Key.WithinTables() {
+			if state.Key.RowLevel() {
 				for _, b := range w.holders() {
 					state.Blockers = append(state.Blockers, b.owner)
 				}

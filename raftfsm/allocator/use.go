@@ -16,7 +16,7 @@ type Use struct {
 	Returned  int64           // Number of returned values that could not be reused.
 	LastOwner uint64          // Session that received the last value; 0 if unknown.
 	// Set lists the ranges of values that setval or ALTER SEQUENCE skipped.
-	Set []engine.Run
+	Set []engine.AllocationRecord
 }
 
 // use accumulates a sequence's statistics. It is guarded by Sequence.mu, which allocation holds anyway, and is
@@ -25,7 +25,7 @@ type use struct {
 	allocated int64
 	returned  int64 // See Use.Returned.
 	lastOwner uint64
-	set       []engine.Run
+	set       []engine.AllocationRecord
 	listed    bool // The sequence is in Allocator.used.
 }
 
@@ -59,7 +59,7 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled {
 		now := time.Now().UnixMilli()
-		s.use.set = append(s.use.set, engine.Run{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
+		s.use.set = append(s.use.set, engine.AllocationRecord{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})
 	}
 	if !s.use.listed {

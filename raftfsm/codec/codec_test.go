@@ -68,7 +68,7 @@ func goldenEntries() map[string]Entry {
 		"create-database": {Term: 3, Command: &engine.CreateDatabase{Database: *someDatabase(), Template: 1,
 			Exact: []engine.ReleaseItem{{ID: id, Epoch: 9, State: state}}}},
 		"moves": {Term: 3, Command: &engine.Commit{Database: 5, Exact: []engine.ReleaseItem{{ID: id, Epoch: 9, State: state}}, Writes: []engine.Write{
-			&engine.PutSequence{Sequence: seq, Expect: 70, Move: engine.MoveNone, LogAnew: true},
+			&engine.PutSequence{Sequence: seq, Expect: 70, Move: engine.MoveNone, ResetLogCount: true},
 			&engine.PutSequence{Sequence: seq, Expect: 70, Move: engine.MoveOn, Position: &state, From: sequence.State{LastValue: 4}},
 			&engine.PutSequence{Sequence: seq, Expect: 70, Move: engine.MoveTo, Position: &state},
 		}}},

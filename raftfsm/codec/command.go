@@ -311,7 +311,7 @@ func appendWrite(b []byte, w engine.Write) []byte {
 			if w.From != (sequence.State{}) {
 				b = appendMessage(b, 6, func(b []byte) []byte { return appendState(b, w.From) })
 			}
-			return appendBool(b, 7, w.LogAnew)
+			return appendBool(b, 7, w.ResetLogCount)
 		})
 	case *engine.DropSequence:
 		return appendMessage(b, 2, func(b []byte) []byte {
@@ -380,7 +380,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 		case 6:
 			return embedded(x, func(b []byte) error { return decodeState(b, &put.From) })
 		case 7:
-			return x.bool(&put.LogAnew)
+			return x.bool(&put.ResetLogCount)
 		}
 		return errUnknownField
 	})

@@ -110,7 +110,7 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 		}
 		fit := *put
 		if format < 3 {
-			fit.Move, fit.From, fit.LogAnew = engine.MoveSeen, sequence.State{}, false
+			fit.Move, fit.From, fit.ResetLogCount = engine.MoveSeen, sequence.State{}, false
 		} else {
 			fit.ExpectSerial = 0
 			if put.Move == engine.MoveNone {

@@ -103,7 +103,7 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 		return n
 	}
 	first, level := x.Range()
-	there := x.There()
+	there := x.Occupied()
 	for i := range bits.OnesCount64(there) {
 		if level > 0 {
 			p.part(kind, x.Child(i))
@@ -144,7 +144,7 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 // begin makes x the current node and returns the checksum of its entries.
 func (p *partWriter) begin(kind engine.PartKind, x engine.Part) uint32 {
 	p.kind, p.node, p.entries, p.ends = kind, x, p.entries[:0], p.ends[:0]
-	count := bits.OnesCount64(x.There())
+	count := bits.OnesCount64(x.Occupied())
 	for i := 0; i < count && len(p.entries) < partBytes; i++ {
 		p.entries = p.appendEntry(p.entries, x, i)
 		p.ends = append(p.ends, len(p.entries))
@@ -195,7 +195,7 @@ func appendWhere(b []byte, pos engine.Position) []byte {
 // same compares the current node with another node for the same OID range. there is the bitmap of the current
 // node's entries. The result is the bitmap of the entries that are equal in both nodes.
 func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
-	theirs := other.There()
+	theirs := other.Occupied()
 	for rest := there & theirs; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
 		p.other = p.appendEntry(p.other[:0], other, rank(theirs, bit))
@@ -249,7 +249,7 @@ func (l *loader) part(b []byte) error {
 		case 3:
 			return number(x, &p.Level)
 		case 4:
-			return x.uint(&p.There)
+			return x.uint(&p.Occupied)
 		case 5:
 			return number(x, &p.Base)
 		case 6:
@@ -283,7 +283,7 @@ func (l *loader) part(b []byte) error {
 		return err
 	}
 	if p.Base == 0 {
-		p.Fresh = p.There
+		p.Fresh = p.Occupied
 	}
 	p.Kind = engine.PartKind(kind)
 	return l.pipeline.put(l.restore, decoded{part: p})

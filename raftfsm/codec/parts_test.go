@@ -261,26 +261,26 @@ func TestBranchesCostWhatDiffers(t *testing.T) {
 }
 
 func TestInvalidParts(t *testing.T) {
-	run := engine.NewPart{Kind: engine.PositionParts, First: 64, There: 1, Fresh: 1, Positions: make([]engine.Position, 1)}
+	run := engine.NewPart{Kind: engine.PositionParts, First: 64, Occupied: 1, Fresh: 1, Positions: make([]engine.Position, 1)}
 	other := run
 	other.First = 128
 	for name, parts := range map[string][]engine.NewPart{
 		"nothing there":           {{Kind: engine.PositionParts, First: 64}},
-		"an unknown kind":         {{Kind: engine.PartKinds, There: 1, Fresh: 1}},
-		"not where a run begins":  {{Kind: run.Kind, First: 65, There: 1, Fresh: 1, Positions: run.Positions}},
-		"an entry too many":       {{Kind: run.Kind, First: 64, There: 1, Fresh: 1, Positions: make([]engine.Position, 2)}},
-		"an entry too few":        {{Kind: run.Kind, First: 64, There: 3, Fresh: 3, Positions: run.Positions}},
-		"a level too high":        {run, other, {Kind: run.Kind, Level: 6, There: 6, Fresh: 6, Children: []int{1, 2}}},
-		"itself as a child":       {run, {Kind: run.Kind, Level: 1, There: 6, Fresh: 6, Children: []int{1, 2}}},
-		"itself as the base":      {{Kind: run.Kind, First: 64, There: 1, Base: 1}},
-		"one child twice":         {run, {Kind: run.Kind, Level: 1, There: 6, Fresh: 6, Children: []int{1, 1}}},
-		"one child":               {run, {Kind: run.Kind, Level: 1, There: 2, Fresh: 2, Children: []int{1}}},
-		"a child of another kind": {run, {Kind: engine.SequenceParts, Level: 1, There: 6, Fresh: 6, Children: []int{1, 1}}},
-		"a base of another range": {run, {Kind: run.Kind, First: 128, There: 1, Base: 1}},
-		"a base that has less":    {run, {Kind: run.Kind, First: 64, There: 3, Fresh: 0, Base: 1}},
-		"an object elsewhere": {{Kind: engine.SchemaParts, First: 64, There: 1, Fresh: 1,
+		"an unknown kind":         {{Kind: engine.PartKinds, Occupied: 1, Fresh: 1}},
+		"not where a run begins":  {{Kind: run.Kind, First: 65, Occupied: 1, Fresh: 1, Positions: run.Positions}},
+		"an entry too many":       {{Kind: run.Kind, First: 64, Occupied: 1, Fresh: 1, Positions: make([]engine.Position, 2)}},
+		"an entry too few":        {{Kind: run.Kind, First: 64, Occupied: 3, Fresh: 3, Positions: run.Positions}},
+		"a level too high":        {run, other, {Kind: run.Kind, Level: 6, Occupied: 6, Fresh: 6, Children: []int{1, 2}}},
+		"itself as a child":       {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 2}}},
+		"itself as the base":      {{Kind: run.Kind, First: 64, Occupied: 1, Base: 1}},
+		"one child twice":         {run, {Kind: run.Kind, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}}},
+		"one child":               {run, {Kind: run.Kind, Level: 1, Occupied: 2, Fresh: 2, Children: []int{1}}},
+		"a child of another kind": {run, {Kind: engine.SequenceParts, Level: 1, Occupied: 6, Fresh: 6, Children: []int{1, 1}}},
+		"a base of another range": {run, {Kind: run.Kind, First: 128, Occupied: 1, Base: 1}},
+		"a base that has less":    {run, {Kind: run.Kind, First: 64, Occupied: 3, Fresh: 0, Base: 1}},
+		"an object elsewhere": {{Kind: engine.SchemaParts, First: 64, Occupied: 1, Fresh: 1,
 			Objects: []engine.Object{&engine.Schema{OID: 65}}}},
-		"an object of another kind": {{Kind: engine.SchemaParts, First: 64, There: 1, Fresh: 1,
+		"an object of another kind": {{Kind: engine.SchemaParts, First: 64, Occupied: 1, Fresh: 1,
 			Objects: []engine.Object{&engine.Sequence{OID: 64}}}},
 	} {
 		r := engine.NewRestore(1 << 20)

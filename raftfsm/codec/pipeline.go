@@ -97,7 +97,7 @@ func (x *decoded) restore(to *engine.Restore) (err error) {
 	case x.part != nil:
 		err = to.Part(x.part)
 	case x.roots != nil:
-		err = to.Hold(x.roots.database, x.roots.roots)
+		err = to.Fill(x.roots.database, x.roots.roots)
 	case x.object != nil:
 		err = to.In(x.database, x.object)
 	default:

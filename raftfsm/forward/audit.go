@@ -26,8 +26,8 @@ import (
 // auditBuffer holds allocation records that have not yet been moved to the outbox.
 type auditBuffer struct {
 	mu        sync.Mutex
-	records   map[engine.SequenceID][]engine.Run // Records of this node's sessions; see Took.
-	drainedAt int64                              // Time of the last drainAudit call, in Unix milliseconds.
+	records   map[engine.SequenceID][]engine.AllocationRecord // Records of this node's sessions; see Took.
+	drainedAt int64                                           // Time of the last drainAudit call, in Unix milliseconds.
 
 	writing sync.Mutex // Held during writeAudit.
 	swept   time.Time
@@ -53,10 +53,10 @@ type Retention struct {
 
 // Took records that a session received a block of values from an audited sequence.
 func (s *Sequence) Took(session uint32, b sequence.Block) {
-	s.b.addRecord(s.id, engine.Run{Block: b, Taker: engine.Taker{PID: session}})
+	s.b.addRecord(s.id, engine.AllocationRecord{Block: b, Taker: engine.Taker{PID: session}})
 }
 
-func (b *Backend) addRecord(id engine.SequenceID, r engine.Run) {
+func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	k := &b.audit
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -65,17 +65,17 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.Run) {
 	now := max(time.Now().UnixMilli(), k.drainedAt+1)
 	r.From, r.Until = now, now
 	if k.records == nil {
-		k.records = map[engine.SequenceID][]engine.Run{}
+		k.records = map[engine.SequenceID][]engine.AllocationRecord{}
 	}
 	list := k.records[id]
 	if len(list) == maxAuditRecords {
 		list = b.identify(list)
 	}
 	// Records of discarded values have a higher limit, because without them those values would be reported as used.
-	if len(list) >= maxAuditRecords && (r.Fate == engine.Given || len(list) >= 2*maxAuditRecords) {
+	if len(list) >= maxAuditRecords && (r.Fate == engine.Allocated || len(list) >= 2*maxAuditRecords) {
 		last := &list[len(list)-1]
-		if last.Fate != engine.Unkept {
-			list = append(list, engine.Run{Block: r.Block, Fate: engine.Unkept, From: now})
+		if last.Fate != engine.Unrecorded {
+			list = append(list, engine.AllocationRecord{Block: r.Block, Fate: engine.Unrecorded, From: now})
 			last = &list[len(list)-1]
 		}
 		last.Block.Last, last.Until = r.Block.Last, now
@@ -87,7 +87,7 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.Run) {
 		r.From = max(now, list[end].Until+1)
 		r.Until = r.From
 	}
-	k.records[id] = append(list[:end], engine.JoinRuns(append(list[end:], r))...)
+	k.records[id] = append(list[:end], engine.MergeRecords(append(list[end:], r))...)
 }
 
 // drainAudit removes and returns the buffered allocation records, with the details of their sessions filled in.
@@ -97,7 +97,7 @@ func (b *Backend) drainAudit() (all []usage.Taken) {
 	b.audit.records, b.audit.drainedAt = nil, time.Now().UnixMilli()
 	b.audit.mu.Unlock()
 	for id, runs := range taken {
-		all = append(all, usage.Taken{ID: id, Runs: b.identify(runs)})
+		all = append(all, usage.Taken{ID: id, Records: b.identify(runs)})
 	}
 	return all
 }
@@ -105,7 +105,7 @@ func (b *Backend) drainAudit() (all []usage.Taken) {
 // identify fills in the node, role, application and address of each record's session. If there are more than
 // mergeThreshold records, it also drops the process IDs, so that adjacent records of the same application can be
 // merged.
-func (b *Backend) identify(runs []engine.Run) []engine.Run {
+func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRecord {
 	who := map[uint32]engine.Holder{}
 	many := len(runs) > mergeThreshold
 	for i := range runs {
@@ -124,13 +124,13 @@ func (b *Backend) identify(runs []engine.Run) []engine.Run {
 	if !many {
 		return runs
 	}
-	slices.SortStableFunc(runs, func(x, y engine.Run) int {
+	slices.SortStableFunc(runs, func(x, y engine.AllocationRecord) int {
 		if x.Block.Increment < 0 {
 			x, y = y, x
 		}
 		return cmp.Compare(x.Block.First, y.Block.First)
 	})
-	return engine.JoinRuns(runs)
+	return engine.MergeRecords(runs)
 }
 
 // writeAudit commits the allocation records that another node reported, together with those in this node's outbox.
@@ -161,7 +161,7 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
-	runs := map[engine.SequenceID][]engine.Run{}
+	runs := map[engine.SequenceID][]engine.AllocationRecord{}
 	if k := &b.audit; time.Since(k.swept) > auditSweepInterval {
 		k.swept = time.Now()
 		for _, u := range b.usage.List(0) {
@@ -169,7 +169,7 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 		}
 	}
 	for _, t := range list {
-		runs[t.ID] = append(runs[t.ID], t.Runs...)
+		runs[t.ID] = append(runs[t.ID], t.Records...)
 	}
 	catalog, changes := b.node.Catalog(), map[engine.OID][]engine.Write{}
 	for id, runs := range runs {
@@ -196,8 +196,8 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 
 // pages returns the writes that append allocation records to a sequence's stored pages of records, and that drop
 // pages beyond the retention limits.
-func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Run) (writes []engine.Write) {
-	old := db.RunPages(seq)
+func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.AllocationRecord) (writes []engine.Write) {
+	old := db.AuditPages(seq)
 	var last *engine.SecurityLabel
 	if len(old) > 0 {
 		last = old[len(old)-1]
@@ -208,7 +208,7 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Run) 
 		size += len(p.Label)
 		versions[p.Provider] = p.Version
 	}
-	written := engine.AddRuns(seq, last, runs)
+	written := engine.AppendRecords(seq, last, runs)
 	if len(runs) == 0 {
 		written = nil
 	}
@@ -218,7 +218,7 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Run) 
 	}
 	oldest := time.Now().Add(-b.retention.For).UnixMilli()
 	for _, p := range old {
-		if p == last || size <= b.retention.Size && (b.retention.For == 0 || engine.RunPageHead(p).Until > oldest) {
+		if p == last || size <= b.retention.Size && (b.retention.For == 0 || engine.ReadPageHead(p).Until > oldest) {
 			break
 		}
 		size -= len(p.Label)

@@ -81,7 +81,7 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 		if got {
 			err = b.caughtUp(ctx, index, err)
 		}
-		if err == nil && (!got || !key.Kept() || b.addKey(k, g)) {
+		if err == nil && (!got || !key.Renewed() || b.addKey(k, g)) {
 			return got, nil
 		}
 		if err == nil && try && attempts == staleTries {

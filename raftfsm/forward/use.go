@@ -71,7 +71,7 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 		if session == 0 {
 			taker.Node = s.b.name
 		}
-		s.b.addRecord(s.id, engine.Run{Block: b, Fate: engine.Skipped(why), Taker: taker})
+		s.b.addRecord(s.id, engine.AllocationRecord{Block: b, Fate: engine.Skipped(why), Taker: taker})
 	}
 }
 
@@ -195,8 +195,8 @@ func (b *Backend) withdrawReport() {
 // leader.
 func (b *Backend) countUses() {
 	b.usage.Count(b.node.Uses)
-	b.usage.Hold(b.gateway, b.reporter.held())
-	b.usage.Abandon()
+	b.usage.SetOwnCaches(b.gateway, b.reporter.held())
+	b.usage.ExpireSilentNodes()
 	if skips := b.reporter.takeSkips(); !b.usage.Unused(skips...) {
 		b.reporter.addSkips(skips...) // Keep them for the next leader.
 	}
@@ -292,18 +292,18 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	for session, h := range r.Names {
 		b.usage.Name(gateway|uint64(session), h)
 	}
-	if len(r.Taken) > 0 && !b.usage.Knows(q.gateway, r.Number) {
+	if len(r.Taken) > 0 && !b.usage.HasReport(q.gateway, r.Number) {
 		if err := b.writeAudit(r.Taken...); err != nil {
 			return nil, err
 		}
 	}
-	if !b.usage.Told(q.gateway, &r) {
+	if !b.usage.AcceptReport(q.gateway, &r) {
 		return nil, allocator.ErrNotServing
 	}
 	if r.Last {
-		b.usage.Leave(q.gateway)
+		b.usage.SkipPoll(q.gateway)
 	} else {
-		b.usage.Visit(ctx, q.gateway, over)
+		b.usage.LongPoll(ctx, q.gateway, over)
 	}
 	if s.node.Serving() {
 		b.countUses()

@@ -135,7 +135,7 @@ func (n *Node) applyAll(term uint64) bool {
 	for begun := time.Now(); n.leads(term); {
 		err := n.await(func() error { return n.raft.Barrier(0).Error() }, n.leave)
 		if err == nil {
-			n.fsm.Settle()
+			n.fsm.WaitAsync()
 			return true
 		}
 		if errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Since(begun) > unavailableAfter*n.timing.Election {

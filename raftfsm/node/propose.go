@@ -92,7 +92,7 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 // awaitNodes waits until no node can still use a catalog or cached values that the change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
 	// A retried request also waits, because its first attempt may not have finished waiting.
-	if (r.Voids || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
+	if (r.Invalidates || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
@@ -191,9 +191,9 @@ func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, 
 		return r, sqlstate.UnknownOutcome(nil)
 	case r.Fenced:
 		return r, allocator.ErrNotServing
-	case r.Late != nil:
+	case r.Async != nil:
 		select {
-		case r = <-r.Late:
+		case r = <-r.Async:
 		case <-n.down:
 			return r, sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 		}

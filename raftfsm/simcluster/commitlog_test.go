@@ -123,8 +123,8 @@ func (g *commitLog) replay() *executed {
 			x.late++
 		}
 		r := fsm.Apply(l).(raftfsm.Response)
-		if r.Late != nil {
-			r = <-r.Late
+		if r.Async != nil {
+			r = <-r.Async
 		}
 		x.count(l.Term, &e, r)
 		x.rows.follow(fsm, asked, g.c.fail)

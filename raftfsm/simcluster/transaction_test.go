@@ -67,7 +67,7 @@ func (s *session) allocatePrivately(tx *engine.Tx, q *seq, n int) (drawn []*oper
 			if err != nil {
 				break
 			}
-			p.Draw(f.State)
+			p.Advance(f.State)
 			left.Block = f.Block
 		}
 		o := s.c.begin(s, next, q)

@@ -92,8 +92,8 @@ type Report struct {
 
 // Taken holds allocation records of one sequence.
 type Taken struct {
-	ID   engine.SequenceID
-	Runs []engine.Run `json:"Runs"`
+	ID      engine.SequenceID
+	Records []engine.AllocationRecord `json:"Runs"`
 }
 
 // Skip holds the number of discarded values of a sequence and the reason for discarding them.
@@ -105,7 +105,7 @@ type Skip struct {
 
 // HasReport reports whether AcceptReport has accepted a report with this number or a later one from the gateway (a
 // node's process).
-func (t *Table) Knows(gateway, number uint64) bool {
+func (t *Table) HasReport(gateway, number uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.reports[gateway] >= number
@@ -114,7 +114,7 @@ func (t *Table) Knows(gateway, number uint64) bool {
 // AcceptReport adds a node's report to the statistics. The skipped values in a retried report are counted only
 // once. If this node is not the leader, AcceptReport does nothing and returns false, and the report must be sent to
 // the next leader.
-func (t *Table) Told(gateway uint64, r *Report) bool {
+func (t *Table) AcceptReport(gateway uint64, r *Report) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.leads {

@@ -35,7 +35,7 @@ type longPoll struct {
 
 // LongPoll delays the reply to a gateway's report. It returns when Gather is called, over is closed, ctx is done,
 // or pollInterval has passed.
-func (t *Table) Visit(ctx context.Context, gateway uint64, over <-chan struct{}) {
+func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct{}) {
 	v := &t.polls
 	v.mu.Lock()
 	if v.last == nil {
@@ -119,7 +119,7 @@ func (t *Table) Gather(ctx context.Context) bool {
 
 // SkipPoll is called instead of LongPoll for a report that needs an immediate reply. Gather does not wait for the
 // gateway until it polls again.
-func (t *Table) Leave(gateway uint64) {
+func (t *Table) SkipPoll(gateway uint64) {
 	v := &t.polls
 	v.mu.Lock()
 	defer v.mu.Unlock()

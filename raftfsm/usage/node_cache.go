@@ -97,7 +97,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 }
 
 // SetOwnCaches records the values that remain in the leader's own node cache from when it was a follower.
-func (t *Table) Hold(gateway uint64, list []Skip) {
+func (t *Table) SetOwnCaches(gateway uint64, list []Skip) {
 	t.mu.Lock()
 	t.setNodeCaches(gateway, list)
 	t.mu.Unlock()
@@ -106,7 +106,7 @@ func (t *Table) Hold(gateway uint64, list []Skip) {
 // ExpireSilentNodes counts the cached values of nodes that have stopped reporting as skipped. Such a node may also
 // have discarded cached values without reporting it, so the counts of all sequences that use caching are marked as
 // estimated.
-func (t *Table) Abandon() {
+func (t *Table) ExpireSilentNodes() {
 	late := t.polls.late()
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -39,7 +39,7 @@ func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
 		if o.records < maxQueuedRecords {
-			o.list, o.records = append(o.list, x), o.records+len(x.Runs)
+			o.list, o.records = append(o.list, x), o.records+len(x.Records)
 			t.serial++
 		}
 	}
@@ -47,9 +47,9 @@ func (t *Table) queue(list ...Taken) {
 
 // queueSkipped queues a record of values that the leader skipped, if the sequence is audited. The caller must hold
 // t.mu.
-func (t *Table) queueSkipped(id engine.SequenceID, run engine.Run) {
+func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) {
 	if db, ok := t.state.Catalog().DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
-		t.queue(Taken{id, []engine.Run{run}})
+		t.queue(Taken{id, []engine.AllocationRecord{run}})
 	}
 }
 
@@ -65,7 +65,7 @@ func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 func (o *outbox) batch() []Taken {
 	n := 0
 	for runs := 0; n < len(o.list) && runs < maxBatchRecords; n++ {
-		runs += len(o.list[n].Runs)
+		runs += len(o.list[n].Records)
 	}
 	return slices.Clone(o.list[:n])
 }
@@ -75,7 +75,7 @@ func (t *Table) Dequeue(end uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for o := &t.outbox; o.first < end; o.first++ {
-		o.records -= len(o.list[0].Runs)
+		o.records -= len(o.list[0].Records)
 		o.list[0] = Taken{}
 		o.list = o.list[1:]
 		t.serial++

@@ -14,9 +14,9 @@ func TestOutboxSurvivesTheProcess(t *testing.T) {
 	table := New()
 	table.Open(path)
 	table.Begin("c", state(at(0)), false)
-	table.Queue(Taken{id, []engine.Run{{From: 1}}})
+	table.Queue(Taken{id, []engine.AllocationRecord{{From: 1}}})
 	_, end, _ := table.Queued()
-	table.Queue(Taken{id, []engine.Run{{From: 2}}})
+	table.Queue(Taken{id, []engine.AllocationRecord{{From: 2}}})
 	table.Dequeue(end)
 	table.Dequeue(end)
 	table.Defer([]Skip{{ID: id, Count: 3}})
@@ -29,7 +29,7 @@ func TestOutboxSurvivesTheProcess(t *testing.T) {
 	copied(t, table, successor)
 	successor.Begin("c", state(at(0)), true)
 	for name, table := range map[string]*Table{"next process": restarted, "next leader": successor} {
-		if list, _, _ := table.Queued(); len(list) != 1 || list[0].Runs[0].From != 2 {
+		if list, _, _ := table.Queued(); len(list) != 1 || list[0].Records[0].From != 2 {
 			t.Errorf("%s: %+v", name, list)
 		}
 	}
@@ -59,7 +59,7 @@ func TestOutdatedCopy(t *testing.T) {
 func TestFormerLeaderRejectsReports(t *testing.T) {
 	table := begin(0)
 	table.End()
-	if table.Told(100, &Report{Number: 1}) || table.Unused(Skip{ID: id, Count: 1}) {
+	if table.AcceptReport(100, &Report{Number: 1}) || table.Unused(Skip{ID: id, Count: 1}) {
 		t.Error("the former leader accepted a report")
 	}
 }

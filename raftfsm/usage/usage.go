@@ -133,7 +133,7 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 		}
 		r.addSkipped(reason, n)
 		now := t.date().UnixMilli()
-		t.queueSkipped(r.ID, engine.Run{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
+		t.queueSkipped(r.ID, engine.AllocationRecord{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
 			From: now, Until: now})
 	}
 	return true
@@ -200,7 +200,7 @@ func (r *row) addSkipped(why engine.SkipReason, n uint64) {
 
 // Track adds a row for a sequence even though no values have been allocated from it, and reports whether it added
 // one. It does nothing if the row exists or this node is not the leader.
-func (t *Table) Watch(id engine.SequenceID, at engine.Position) bool {
+func (t *Table) Track(id engine.SequenceID, at engine.Position) bool {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -156,8 +156,8 @@ func TestReportsCountOnce(t *testing.T) {
 	r.Number = 1
 	r.Add(Skip{id, 2, engine.SkippedBySession})
 	r.Add(Skip{id, 3, engine.SkippedBySession})
-	table.Told(100, &r)
-	table.Told(100, &r)
+	table.AcceptReport(100, &r)
+	table.AcceptReport(100, &r)
 	if u := one(t, table); u.Values != 5 || u.Skipped[engine.SkippedBySession] != 5 {
 		t.Errorf("%+v", u)
 	}
@@ -196,16 +196,16 @@ func TestNodeCache(t *testing.T) {
 			t.Errorf("%s: %+v", what, u)
 		}
 	}
-	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
+	table.AcceptReport(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
 	table.polls.last = map[uint64]longPoll{100: {at: time.Now()}}
-	table.Abandon()
+	table.ExpireSilentNodes()
 	check("it reports", 10, 0)
 	table.polls.last[100] = longPoll{at: time.Now().Add(-2 * silentAfter)}
-	table.Abandon()
+	table.ExpireSilentNodes()
 	check("it is gone", 10, 30)
-	table.Told(100, &Report{Number: 2, Held: []Skip{{ID: id, Count: 20}}})
+	table.AcceptReport(100, &Report{Number: 2, Held: []Skip{{ID: id, Count: 20}}})
 	check("it is back", 20, 0)
-	table.Told(100, &Report{Number: 3})
+	table.AcceptReport(100, &Report{Number: 3})
 	check("all is given", 40, 0)
 }
 
@@ -214,14 +214,14 @@ func TestNodeCache(t *testing.T) {
 func TestNodeCacheSurvivesFailover(t *testing.T) {
 	table := begin(0)
 	draw(table, 64, 64, 1<<32)
-	table.Told(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
-	table.Told(200, &Report{Number: 1, Held: []Skip{{ID: id, Count: 27}}})
+	table.AcceptReport(100, &Report{Number: 1, Held: []Skip{{ID: id, Count: 30}}})
+	table.AcceptReport(200, &Report{Number: 1, Held: []Skip{{ID: id, Count: 27}}})
 	for i := range uint64(3) { // Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
 		next := New()
 		copied(t, table, next)
 		table = next
 		table.Begin("c", state(at(64)), false)
-		table.Told(100, &Report{Number: 2 + i, Held: []Skip{{ID: id, Count: 29 - i}}})
+		table.AcceptReport(100, &Report{Number: 2 + i, Held: []Skip{{ID: id, Count: 29 - i}}})
 		if u := one(t, table); u.Values != int64(8+i) || u.Skipped[engine.SkippedByNode] != 27 {
 			t.Errorf("successor %d: %+v", i+1, u)
 		}

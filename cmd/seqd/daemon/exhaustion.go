@@ -115,7 +115,7 @@ func (f *exhaustionMonitor) known() []fillLevel {
 		schema, _ := db.SchemaByOID(seq.Schema)
 		l := fillLevel{SequenceUse: u, Room: db.RoomOf(seq, u.Position.State), seq: seq, database: db.Name, schema: schema.Name, name: seq.Name}
 		l.by = l.Room.By(db, seq)
-		if seconds, ends := l.Lasts(&u); ends {
+		if seconds, ends := l.TimeLeft(&u); ends {
 			l.lasts = time.Duration(min(seconds*float64(time.Second), math.MaxInt64/2))
 		}
 		soon := l.lasts > 0 && l.lasts < f.within && now-u.Since > minRateHistory.Microseconds()

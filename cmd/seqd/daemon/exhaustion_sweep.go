@@ -31,7 +31,7 @@ all:
 				continue
 			}
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
-			if at, ok := m.node.Replicated(id); ok && f.full(db.RoomOf(seq, at.State)) && m.usage.Watch(id, at) {
+			if at, ok := m.node.Replicated(id); ok && f.full(db.RoomOf(seq, at.State)) && m.usage.Track(id, at) {
 				found++
 			}
 		}

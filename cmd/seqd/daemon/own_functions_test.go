@@ -153,7 +153,7 @@ func TestWho(t *testing.T) {
 		{"DROP TABLE i; DROP SEQUENCE laps; SELECT 1", "1"},
 	})
 	db, _ := s.member.node.Catalog().Database("postgres")
-	if seq := slices.Collect(db.Sequences)[0]; len(db.RunPages(seq.OID)) > 0 {
+	if seq := slices.Collect(db.Sequences)[0]; len(db.AuditPages(seq.OID)) > 0 {
 		t.Error("what was kept is still there")
 	}
 }
