@@ -12,13 +12,13 @@ import (
 // Budget implements query.Session.
 func (e evaluator) Budget() *budget.Node { return e.s.budget }
 
-// Turn implements query.Session.
-func (e evaluator) Turn() *budget.Turn { return e.s.timeSlice() }
+// TimeSlice implements query.Session.
+func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
 
 // timeSlice returns the session's CPU time slice, which it creates on first use.
-func (s *state) timeSlice() *budget.Turn {
+func (s *state) timeSlice() *budget.TimeSlice {
 	if s.slice == nil {
-		s.slice = s.budget.NewTurn(s.interrupt.Done)
+		s.slice = s.budget.NewTimeSlice(s.interrupt.Done)
 	}
 	return s.slice
 }

@@ -42,11 +42,11 @@ func (p *deferred) isDeferred(c *engine.Constraint) bool {
 	return c.Deferred
 }
 
-// Postponed implements query.Session.
-func (e evaluator) Postponed(c *engine.Constraint) bool { return e.s.tx.deferred.isDeferred(c) }
+// Deferred implements query.Session.
+func (e evaluator) Deferred(c *engine.Constraint) bool { return e.s.tx.deferred.isDeferred(c) }
 
-// Postpone implements query.Session.
-func (e evaluator) Postpone(c *engine.Constraint, table engine.OID, check func(query.Session) error) {
+// Defer implements query.Session.
+func (e evaluator) Defer(c *engine.Constraint, table engine.OID, check func(query.Session) error) {
 	p := &e.s.tx.deferred
 	p.checks = append(p.checks, deferredCheck{c, table, check})
 }

@@ -106,7 +106,7 @@ func makesSequences(stmt parser.Statement) bool {
 	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt:
 		return true
 	case *parser.CreateTableStmt:
-		return stmt.Unserved != "OF" // A typed table gets its columns from a composite type, which does not exist here.
+		return stmt.Unsupported != "OF" // A typed table gets its columns from a composite type, which does not exist here.
 	case *parser.AlterSequenceStmt:
 		return !stmt.OnlyOwnedBy()
 	case *parser.AlterTableStmt:
@@ -134,8 +134,8 @@ func (s *state) internalSavepoint() (undo func()) {
 
 // omitStatement handles an unsupported statement. It skips the statement in restore mode, and returns an error
 // otherwise.
-func (s *state) omitStatement(u *parser.UnservedStmt) (string, error) {
-	return ddl.Skipped, s.omit(ddl.OmitStatement, ddl.Unserved(u.Tag))
+func (s *state) omitStatement(u *parser.UnsupportedStmt) (string, error) {
+	return ddl.Skipped, s.omit(ddl.OmitStatement, ddl.Unsupported(u.Tag))
 }
 
 // logOmissions writes the number of omissions of each kind to the server log.

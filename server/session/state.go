@@ -58,7 +58,7 @@ type state struct {
 
 	budget      *budget.Node
 	tableMemory *TableMemory
-	slice       *budget.Turn // CPU time slice; nil until a statement needs one.
+	slice       *budget.TimeSlice // CPU time slice; nil until a statement needs one.
 }
 
 // sessionHooks lists the only Session methods that a state can call.

@@ -33,7 +33,7 @@ func newGate(processors int) gate { return make(gate, max(1, processors-1)) }
 
 // TimeSlice schedules a session's statements so that a long-running statement does not delay other sessions. It is
 // not safe for concurrent use. A nil TimeSlice never waits.
-type Turn struct {
+type TimeSlice struct {
 	node *Node
 	stop func() <-chan struct{}
 
@@ -56,12 +56,12 @@ const (
 
 // NewTimeSlice returns the TimeSlice of a session. stop returns the channel that is closed when the session's
 // statement is canceled. It is called before each wait, and also once a statement turns out not to be brief.
-func (n *Node) NewTurn(stop func() <-chan struct{}) *Turn {
-	return &Turn{node: n, stop: stop, left: firstCheck, every: firstCheck}
+func (n *Node) NewTimeSlice(stop func() <-chan struct{}) *TimeSlice {
+	return &TimeSlice{node: n, stop: stop, left: firstCheck, every: firstCheck}
 }
 
 // Begin resets the TimeSlice for a new statement.
-func (t *Turn) Begin() {
+func (t *TimeSlice) Begin() {
 	if t == nil {
 		return
 	}
@@ -70,7 +70,7 @@ func (t *Turn) Begin() {
 }
 
 // Tick counts one unit of work and reports whether the caller should call Step.
-func (t *Turn) Tick() bool {
+func (t *TimeSlice) Tick() bool {
 	if t == nil {
 		return false
 	}
@@ -80,7 +80,7 @@ func (t *Turn) Tick() bool {
 
 // Step yields the CPU if the statement is long-running. It may block, and the statement may have been canceled by
 // the time it returns.
-func (t *Turn) Step() {
+func (t *TimeSlice) Step() {
 	if t == nil {
 		return
 	}
@@ -114,7 +114,7 @@ func (t *Turn) Step() {
 }
 
 // notify informs the session, once per statement, that the statement is not brief.
-func (t *Turn) notify() {
+func (t *TimeSlice) notify() {
 	if !t.notified {
 		t.notified = true
 		t.stop()
@@ -122,7 +122,7 @@ func (t *Turn) notify() {
 }
 
 // Enter waits for one of the slots for long-running statements. Call it before work that is known to be slow.
-func (t *Turn) Enter() {
+func (t *TimeSlice) Enter() {
 	if t == nil || t.node == nil || t.inside {
 		return
 	}
@@ -142,7 +142,7 @@ func (t *Turn) Enter() {
 
 // Do runs slow work that cannot check for cancellation. If the statement is canceled, Do stops waiting and returns
 // false. The work then continues in the background and keeps its slot until it finishes.
-func (t *Turn) Do(work func()) bool {
+func (t *TimeSlice) Do(work func()) bool {
 	if t == nil || t.node == nil {
 		work()
 		return true
@@ -173,7 +173,7 @@ func (t *Turn) Do(work func()) bool {
 }
 
 // again releases the slot and queues for a new one.
-func (t *Turn) again() {
+func (t *TimeSlice) again() {
 	t.Leave()
 	if t.node.alone {
 		time.Sleep(rest / 2)
@@ -182,7 +182,7 @@ func (t *Turn) again() {
 }
 
 // Leave releases the statement's slot, if it has one. Call it when the statement finishes or is about to block.
-func (t *Turn) Leave() {
+func (t *TimeSlice) Leave() {
 	if t != nil && t.inside {
 		t.inside = false
 		<-t.node.gate

@@ -17,7 +17,7 @@ func TestCanceledDoKeepsSlot(t *testing.T) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	close(stopped)
 	running, end := make(chan struct{}), make(chan struct{})
-	ts := node.NewTurn(func() <-chan struct{} { return stop })
+	ts := node.NewTimeSlice(func() <-chan struct{} { return stop })
 	go func() {
 		<-running
 		close(stop)
@@ -26,12 +26,12 @@ func TestCanceledDoKeepsSlot(t *testing.T) {
 		t.Fatal("it has waited to the end")
 	}
 	ts.Leave()
-	other := node.NewTurn(func() <-chan struct{} { return stopped })
+	other := node.NewTimeSlice(func() <-chan struct{} { return stopped })
 	if other.Enter(); other.inside {
 		t.Error("the place was free while the function ran")
 	}
 	close(end)
-	waiter := node.NewTurn(func() <-chan struct{} { return nil })
+	waiter := node.NewTimeSlice(func() <-chan struct{} { return nil })
 	waiter.Enter() // waits until it is free
 	waiter.Leave()
 }
@@ -43,7 +43,7 @@ func TestDoPanics(t *testing.T) {
 			t.Errorf("%v", p)
 		}
 	}()
-	ts := (&Node{gate: newGate(2)}).NewTurn(func() <-chan struct{} { return nil })
+	ts := (&Node{gate: newGate(2)}).NewTimeSlice(func() <-chan struct{} { return nil })
 	defer ts.Leave()
 	ts.Do(func() { panic("oh") })
 }
@@ -51,7 +51,7 @@ func TestDoPanics(t *testing.T) {
 // Work that is known to be slow never calls Tick, so Enter must notify the session even if a slot is free.
 func TestEnterNotifiesSession(t *testing.T) {
 	notified := 0
-	ts := NewNode(1, 1, 2).NewTurn(func() <-chan struct{} { notified++; return nil })
+	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} { notified++; return nil })
 	for statements := 1; statements <= 2; statements++ {
 		ts.Begin()
 		ts.Enter()

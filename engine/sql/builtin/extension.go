@@ -28,7 +28,7 @@ var supportedExtensions = map[string]bool{
 }
 
 // Supported reports whether the extension can be created in seqd.
-func (x *Extension) Served() bool { return supportedExtensions[x.Name] }
+func (x *Extension) Supported() bool { return supportedExtensions[x.Name] }
 
 type extensionTables struct {
 	list      []*Extension

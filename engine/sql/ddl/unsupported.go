@@ -5,7 +5,7 @@ import (
 )
 
 // Unsupported returns the error for a PostgreSQL statement that seqd does not support.
-func Unserved(tag string) error {
+func Unsupported(tag string) error {
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s", tag)
 	if hint, ok := hints[tag]; ok {
 		return err.WithHint("%s", hint)

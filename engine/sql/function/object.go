@@ -165,7 +165,7 @@ func tokenTypes(_ Session, c *Call, _ []Value) (Set, error) {
 func availableExtensions(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for _, x := range builtin.Extensions() {
-		if x.Served() {
+		if x.Supported() {
 			rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(x.Name), pgtypes.NewText(x.Version), pgtypes.NewText(x.Comment)}))
 		}
 	}
@@ -175,7 +175,7 @@ func availableExtensions(_ Session, c *Call, _ []Value) (Set, error) {
 func availableVersions(_ Session, c *Call, _ []Value) (Set, error) {
 	var rows []Value
 	for _, x := range builtin.Extensions() {
-		if !x.Served() {
+		if !x.Supported() {
 			continue
 		}
 		var schema Value

@@ -324,7 +324,7 @@ type ExplainStmt struct {
 
 // UnsupportedStmt is a PostgreSQL 15 statement that seqd does not support, as identified by its leading keywords.
 // The session rejects it with 0A000 (feature_not_supported).
-type UnservedStmt struct {
+type UnsupportedStmt struct {
 	Tag string // PostgreSQL's command tag: "CREATE FUNCTION", "DO" …
 	Pos Pos
 }
@@ -372,4 +372,4 @@ func (*ExecuteStmt) statement()           {}
 func (*DeallocateStmt) statement()        {}
 func (*ExplainStmt) statement()           {}
 func (*CopyStmt) statement()              {}
-func (*UnservedStmt) statement()          {}
+func (*UnsupportedStmt) statement()       {}

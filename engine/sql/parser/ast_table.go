@@ -105,7 +105,7 @@ type CreateTableStmt struct {
 	Elements    []TableElement
 	OnCommit    OnCommit
 	Tablespace  string
-	Unserved    string
+	Unsupported string
 	Parents     []RangeVar
 }
 

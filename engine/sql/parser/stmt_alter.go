@@ -143,5 +143,5 @@ func (p *parser) alterRest(tag string, pos Pos) Statement {
 		p.unexpected()
 	}
 	p.skipStatement(false)
-	return &UnservedStmt{Tag: tag, Pos: pos}
+	return &UnsupportedStmt{Tag: tag, Pos: pos}
 }

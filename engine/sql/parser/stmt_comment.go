@@ -68,5 +68,5 @@ func (p *parser) otherComment(pos Pos) Statement {
 		p.unexpected()
 	}
 	p.skipStatement(false)
-	return &UnservedStmt{Tag: "COMMENT", Pos: pos}
+	return &UnsupportedStmt{Tag: "COMMENT", Pos: pos}
 }

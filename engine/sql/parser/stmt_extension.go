@@ -49,7 +49,7 @@ func (p *parser) alterExtension() Statement {
 			p.unexpected()
 		}
 		p.skipStatement(false)
-		return &UnservedStmt{Tag: "ALTER EXTENSION", Pos: pos}
+		return &UnsupportedStmt{Tag: "ALTER EXTENSION", Pos: pos}
 	}
 	p.want(kwUpdate)
 	s := &AlterExtensionStmt{Name: name}

@@ -29,7 +29,7 @@ func (p *parser) createTable(persistence Persistence) Statement {
 	}
 	p.want(')')
 	if p.got(kwInherits) {
-		s.Unserved = "INHERITS"
+		s.Unsupported = "INHERITS"
 		p.want('(')
 		p.list(func() { s.Parents = append(s.Parents, p.qualifiedName()) })
 		p.want(')')
@@ -57,7 +57,7 @@ func (p *parser) isNameList() bool {
 
 // otherTable skips what is left of a table that seqd does not declare.
 func (p *parser) otherTable(s *CreateTableStmt, what string) Statement {
-	s.Unserved = what
+	s.Unsupported = what
 	if p.tok.kind == tokEOF || p.tok.kind == ';' {
 		p.unexpected()
 	}

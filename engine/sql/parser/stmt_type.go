@@ -11,7 +11,7 @@ func (p *parser) createType(u *unsupportedWords) Statement {
 			p.unexpected()
 		}
 		p.skipStatement(false)
-		return &UnservedStmt{Tag: "CREATE TYPE", Pos: u.pos}
+		return &UnsupportedStmt{Tag: "CREATE TYPE", Pos: u.pos}
 	}
 	p.wants(kwAs, kwEnum, '(')
 	s := &CreateEnumStmt{Name: name, Labels: []string{}}
@@ -74,7 +74,7 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 	}
 	p.advance()
 	p.skipStatement(false)
-	return &UnservedStmt{Tag: "ALTER TYPE", Pos: u.pos}
+	return &UnsupportedStmt{Tag: "ALTER TYPE", Pos: u.pos}
 }
 
 // alterTypeName reads what ALTER TYPE and ALTER DOMAIN share; nil if it is not that.

@@ -129,7 +129,7 @@ func (u *unsupportedWords) step(p *parser) {
 }
 
 // finish reads on to the longest phrase, and skips the rest of the statement.
-func (u *unsupportedWords) finish(p *parser) *UnservedStmt {
+func (u *unsupportedWords) finish(p *parser) *UnsupportedStmt {
 	if u.at == nil {
 		p.unexpected()
 	}
@@ -140,13 +140,13 @@ func (u *unsupportedWords) finish(p *parser) *UnservedStmt {
 	if u.at.tag == "" || u.at.more && (p.tok.kind == tokEOF || p.tok.kind == ';' || p.tok.kind == ')') {
 		p.unexpected()
 	}
-	s := &UnservedStmt{Tag: u.at.tag, Pos: u.pos}
+	s := &UnsupportedStmt{Tag: u.at.tag, Pos: u.pos}
 	p.skipStatement(u.at.tag == "CREATE RULE")
 	return s
 }
 
 // unsupported parses an unsupported statement that begins at the current token.
-func (p *parser) unsupported() *UnservedStmt {
+func (p *parser) unsupported() *UnsupportedStmt {
 	u := p.startUnsupported()
 	if u.at == nil {
 		p.unexpected()

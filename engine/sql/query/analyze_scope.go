@@ -62,7 +62,7 @@ const (
 // grow counts memory of the plan. An analysis that takes long lets others run here, and ends if
 // its statement is cancelled.
 func (a *analyzer) grow(bytes int) error {
-	if ts := a.s.Turn(); ts.Tick() {
+	if ts := a.s.TimeSlice(); ts.Tick() {
 		ts.Step()
 		if err := a.s.Interrupted(); err != nil {
 			return err

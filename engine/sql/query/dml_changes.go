@@ -171,8 +171,8 @@ func (c *changes) finish(p *Plan) error {
 	for i := 0; i < len(c.unique); i++ {
 		d := c.unique[i]
 		constraint := d.t.rel.t.ConstraintOf(d.k.index.OID)
-		if c.live.Postponed(constraint) {
-			c.live.Postpone(constraint, d.t.rel.t.OID, func(s Session) error {
+		if c.live.Deferred(constraint) {
+			c.live.Defer(constraint, d.t.rel.t.OID, func(s Session) error {
 				return later(s, func(c *changes) error { return c.again(d) })
 			})
 			continue
@@ -194,5 +194,5 @@ func later(s Session, check func(*changes) error) error {
 
 // newExecution returns an execution for evaluating expressions outside of a plan.
 func newExecution(s Session) *execution {
-	return &execution{Session: s, memory: s.Budget().Open(), timeSlice: s.Turn()}
+	return &execution{Session: s, memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 }

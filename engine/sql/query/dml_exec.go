@@ -75,7 +75,7 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	}
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
-	r := &execution{Session: seen, args: p.named(s, args), timeSlice: s.Turn(), memory: &out.memory, cells: make([]value, p.cells)}
+	r := &execution{Session: seen, args: p.named(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
 	r.changes = &changes{execution: r, live: s}
 	if err = p.mayStart(r); err != nil {
 		out.Close()

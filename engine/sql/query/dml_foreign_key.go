@@ -100,8 +100,8 @@ func (c *changes) followKeys() error {
 	for i := 0; i < len(c.events); i++ {
 		e := c.events[i]
 		acts := e.old != nil && e.action() != 'a'
-		if !acts && c.live.Postponed(e.key.Constraint) {
-			c.live.Postpone(e.key.Constraint, e.t.rel.t.OID, func(s Session) error {
+		if !acts && c.live.Deferred(e.key.Constraint) {
+			c.live.Defer(e.key.Constraint, e.t.rel.t.OID, func(s Session) error {
 				return later(s, func(c *changes) error { return c.follow(e) })
 			})
 			continue

@@ -24,7 +24,7 @@ type execution struct {
 	hashed map[*hashedSource]*hashedRows
 	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.
 	memory    *budget.Account
-	timeSlice *budget.Turn
+	timeSlice *budget.TimeSlice
 	// changes are the rows that the statement changes, nil if it only reads.
 	changes *changes
 }

@@ -208,7 +208,7 @@ func (it *recursiveRows) nextRound() (bool, error) {
 	if def.working == nil {
 		def.working = map[int][][]value{}
 	}
-	it.rounds.Give(it.taken)
+	it.rounds.Release(it.taken)
 	it.taken = 0
 	for _, row := range it.round {
 		it.taken += budget.RowBytes(row)

@@ -133,7 +133,7 @@ func immutableIO(t pgtypes.OID) bool {
 
 // replace computes a node, and puts a constant in its place.
 func (f *constFolder) replace(e *expr) {
-	r := &execution{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), timeSlice: f.a.s.Turn()}
+	r := &execution{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
 	defer r.memory.Close()
 	v, err := (*e).eval(&frame{execution: r})
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {

@@ -196,7 +196,7 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
 	have := x.known(id, k)
 	if x.level == ofServer && have.farBehind(rows) {
-		s.Turn().Leave() // The session that is building an index may need this slot.
+		s.TimeSlice().Leave() // The session that is building an index may need this slot.
 		x.making.Lock()
 		defer x.making.Unlock()
 		have = x.known(id, k)
@@ -230,7 +230,7 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	tree := t.tree // Copy would write to what others may read
 	next := &tableIndex{key: k, rows: rows, tree: *tree.Copy()}
-	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.Turn()}
+	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
 	f := &frame{execution: r, row: make([]value, len(k.rel.columns))}
 	var failed error
