@@ -47,7 +47,7 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 		}
 		server := fmt.Sprintf("%s:%d", conn.Config().Host, conn.Config().Port)
 		if !r.Super && !made[server] {
-			sql = append(r.Make(), sql...)
+			sql = append(r.SetupSQL(), sql...)
 		}
 		made[server] = true
 		for _, statement := range sql {
@@ -67,10 +67,10 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 // true.
 func doctorGrants(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error) {
 	return func(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, notes []string, err error) {
-		if sql, err = r.ToRead(ctx, conn); err != nil || !fix {
+		if sql, err = r.GrantsToRead(ctx, conn); err != nil || !fix {
 			return sql, nil, err
 		}
-		change, notes, err := r.ToChange(ctx, conn)
+		change, notes, err := r.GrantsToAlter(ctx, conn)
 		return append(sql, change...), notes, err
 	}
 }
@@ -79,10 +79,10 @@ func doctorGrants(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (s
 // database in to.
 func feedGrants(from string, to []string) (all []grantTarget) {
 	if from != "" {
-		all = append(all, grantTarget{from, feed.SourceRights})
+		all = append(all, grantTarget{from, feed.SourcePrivileges})
 	}
 	for _, dsn := range to {
-		all = append(all, grantTarget{dsn, feed.TargetRights})
+		all = append(all, grantTarget{dsn, feed.TargetPrivileges})
 	}
 	return all
 }

@@ -150,6 +150,6 @@ func (sh *shell) feed(line string) {
 
 func (sh *shell) endFeed() {
 	if sh.feeding != nil {
-		_ = sh.feeding.End(syscall.SIGTERM, seqdserver.StopTimeout)
+		_ = sh.feeding.Stop(syscall.SIGTERM, seqdserver.StopTimeout)
 	}
 }

@@ -9,12 +9,12 @@ import (
 
 // AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile           string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag, seqd requires no password, so it rejects non-loopback addresses in --listen. SIGHUP reloads the file."`
-	IdentFile         string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
-	AllowUnauthorized bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
-	TLSCert           string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
-	TLSKey            string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM). The file must not be readable by other users."`
-	TLSClientCA       string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying client certificates (PEM). Requires --tls-cert."`
+	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag, seqd requires no password, so it rejects non-loopback addresses in --listen. SIGHUP reloads the file."`
+	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
+	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
+	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
+	TLSKey               string `name:"tls-key" type:"path" placeholder:"FILE" help:"Private key for --tls-cert (PEM). The file must not be readable by other users."`
+	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying client certificates (PEM). Requires --tls-cert."`
 }
 
 // Cert holds the arguments of seqd cert.
@@ -34,9 +34,9 @@ func (a *AccessFlags) validate(listen, host string) error {
 		return errors.New("--tls-client-ca: requires --tls-cert and --tls-key")
 	case a.IdentFile != "" && a.HBAFile == "":
 		return errors.New("--ident-file: requires --hba-file")
-	case a.HBAFile != "" && a.AllowUnauthorized:
+	case a.HBAFile != "" && a.AllowUnauthenticated:
 		return errors.New("--allow-unauthenticated: cannot be combined with --hba-file; to allow logins without a password, add a trust rule to that file")
-	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthorized:
+	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated:
 		return firstSteps(listen, host)
 	}
 	return nil

@@ -20,7 +20,7 @@ func TestRightsIsAnAliasOfPrintGrants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			roles := map[string]string{"doctor": cli.Doctor.Rights, "feed": cli.Feed.Rights, "return": cli.Return.Rights}
+			roles := map[string]string{"doctor": cli.Doctor.PrintGrants, "feed": cli.Feed.PrintGrants, "return": cli.Return.PrintGrants}
 			if got := roles[command[0]]; got != want {
 				t.Errorf("%s %v: role %q, want %q", command[0], args, got, want)
 			}

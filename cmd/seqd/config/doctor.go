@@ -17,7 +17,7 @@ type Doctor struct {
 	Soon time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). If the rate of a sequence is unknown, it is reported when 80% of its values are used."`
 	Scan Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 
-	Rights string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
+	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
 }
 
 // Feed holds the arguments of seqd feed.
@@ -25,18 +25,18 @@ type Feed struct {
 	From string   `placeholder:"DSN" help:"Connection string of the seqd server. For a cluster, list all nodes as hosts."`
 	To   []string `sep:"none" placeholder:"DSN" help:"Connection string of a PostgreSQL database to feed. The role must be allowed to alter the database's sequences. Repeat the flag for each database."`
 
-	Block   uint64        `placeholder:"N" help:"Minimum number of values in a block (default: 1000000, or 20000 for the type integer). It must cover the peak demand between two checks and exceed the largest batch insert."`
-	Ahead   time.Duration `default:"24h" placeholder:"TIME" help:"How long a block should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while seqd or this command is down."`
-	Every   time.Duration `default:"10s" placeholder:"TIME" help:"Interval between checks of the databases (default: ${default})."`
-	Metrics string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show how long each block will last."`
-	Once    bool          `help:"Check the databases once, assign blocks where needed, and exit."`
-	Scan    Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when a sequence is first fed and no index provides the column's maximum value (default: ${default})."`
-	Rights  string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
+	Block       uint64        `placeholder:"N" help:"Minimum number of values in a block (default: 1000000, or 20000 for the type integer). It must cover the peak demand between two checks and exceed the largest batch insert."`
+	Ahead       time.Duration `default:"24h" placeholder:"TIME" help:"How long a block should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while seqd or this command is down."`
+	Every       time.Duration `default:"10s" placeholder:"TIME" help:"Interval between checks of the databases (default: ${default})."`
+	Metrics     string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show how long each block will last."`
+	Once        bool          `help:"Check the databases once, assign blocks where needed, and exit."`
+	Scan        Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when a sequence is first fed and no index provides the column's maximum value (default: ${default})."`
+	PrintGrants string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
 }
 
 func (f *Feed) validate() error {
 	switch {
-	case f.Rights != "":
+	case f.PrintGrants != "":
 		return requireDatabase(f.From, f.To)
 	case f.From == "" || len(f.To) == 0:
 		return errors.New("both --from (the seqd server) and --to (a database to feed) are required")
@@ -57,7 +57,7 @@ type Return struct {
 	Scan  Bytes  `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 	Shard string `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Do not take further values of these sequences from seqd."`
 
-	Rights string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
+	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
 
 	Number int64 `kong:"-"` // K in --shard K/N.
 	Of     int64 `kong:"-"` // N in --shard K/N.
@@ -72,7 +72,7 @@ func requireDatabase(from string, to []string) error {
 }
 
 func (r *Return) validate() error {
-	if r.Rights != "" {
+	if r.PrintGrants != "" {
 		return requireDatabase(r.From, r.Databases())
 	}
 	if r.To == "" {

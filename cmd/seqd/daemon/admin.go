@@ -54,7 +54,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	w := &adminServer{version: cfg.Version, ring: ring}
 	w.server = admin.New(admin.Config{
 		Version: cfg.Version, State: w.state, TurnedAway: refused.at("admin"), Logger: logger,
-		Console: &console.Console{Look: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
+		Console: &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
 	})
 	go func() {
 		if err := w.server.Serve(l); err != nil {

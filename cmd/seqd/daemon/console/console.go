@@ -37,7 +37,7 @@ func (d *Denied) Error() string { return d.Text }
 type Console struct {
 	// Fetch returns the data for a request from the given address. login is nil for the OS user who runs the
 	// server. If the login may not see the page, the error is a *Denied.
-	Look func(ctx context.Context, from net.Addr, login *Login) (*Data, error)
+	Fetch func(ctx context.Context, from net.Addr, login *Login) (*Data, error)
 	// TLS reports whether the port supports TLS, which password logins require.
 	TLS bool
 
@@ -95,12 +95,12 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	if at, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		from = net.TCPAddrFromAddrPort(at)
 	}
-	data, err := c.Look(ctx, from, login)
+	data, err := c.Fetch(ctx, from, login)
 	if err == nil && c.counted.none(data.Now) {
 		// Rates need two samples, so the first request takes a second one after a short pause.
 		c.counted.add(data)
 		time.Sleep(firstPause)
-		data, err = c.Look(ctx, from, login)
+		data, err = c.Fetch(ctx, from, login)
 	}
 	var denied *Denied
 	switch {

@@ -31,7 +31,7 @@ type Ring struct {
 
 // Tee returns a logger that writes to logger's handler and also adds messages of level from or higher to the Ring,
 // regardless of logger's own level.
-func (r *Ring) Tell(logger *slog.Logger, from slog.Level) *slog.Logger {
+func (r *Ring) Tee(logger *slog.Logger, from slog.Level) *slog.Logger {
 	inner := logger.Handler()
 	if t, ok := inner.(*tap); ok {
 		inner = t.Handler

@@ -23,7 +23,7 @@ type Config struct {
 	// Progress is called before each point of a round. Notify is called with messages that the user should see
 	// immediately.
 	Progress func(done, total int, what string)
-	Say      func(text string)
+	Notify   func(text string)
 }
 
 // cleanupTimeout limits the time spent dropping the benchmark's objects and stopping its servers.
@@ -98,6 +98,6 @@ func (r *runner) problem(i int, problem string) {
 	t := r.Targets[i]
 	if t.Info.Problem == "" {
 		t.Info.Problem = problem
-		r.Say(t.Info.Name + ": " + problem)
+		r.Notify(t.Info.Name + ": " + problem)
 	}
 }

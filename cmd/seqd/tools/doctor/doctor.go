@@ -57,7 +57,7 @@ type Options struct {
 }
 
 // Examine connects to a database and checks its sequences. Errors are returned in Report.Error.
-func Look(ctx context.Context, dsn string, o Options) *Report {
+func Examine(ctx context.Context, dsn string, o Options) *Report {
 	conn, err := pginspect.Connect(ctx, dsn)
 	if err != nil {
 		return &Report{Error: err.Error()}
@@ -69,7 +69,7 @@ func Look(ctx context.Context, dsn string, o Options) *Report {
 		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r
 	}
-	conflicts, err := db.ReadBeyond(ctx, conn, o.Scan)
+	conflicts, err := db.ReadConflicts(ctx, conn, o.Scan)
 	if err != nil {
 		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
 		return r

@@ -124,7 +124,7 @@ func (t *target) detach(ctx context.Context, s *pginspect.Sequence, n note, shar
 			_, err = tx.Exec(ctx, change+"; "+comment(s, words, nil))
 			return err
 		})
-		if err == nil || try == 20 || !pginspect.Locked(err) {
+		if err == nil || try == 20 || !pginspect.IsLockTimeout(err) {
 			return err
 		}
 		if ctx.Err() != nil {

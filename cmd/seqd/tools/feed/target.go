@@ -237,7 +237,7 @@ func (t *target) readExtents(ctx context.Context, unindexed int64) (map[string]e
 			s.Min, s.Max = n.Min, n.Max
 		}
 	}
-	beyond, err := db.ReadBeyond(ctx, t.conn, unindexed)
+	beyond, err := db.ReadConflicts(ctx, t.conn, unindexed)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (t *target) readExtents(ctx context.Context, unindexed int64) (map[string]e
 		r := extent{far: s.Last, limit: s.Limit(nil), unread: unread[s.SQL()]}
 		for _, c := range s.Columns {
 			r.unread = cmp.Or(r.unread, unread[c.SQL()])
-			if l := s.Limit(c); c.Draws() && s.Later(r.limit, l) {
+			if l := s.Limit(c); c.UsesSequence() && s.Later(r.limit, l) {
 				r.limit = l
 			}
 		}

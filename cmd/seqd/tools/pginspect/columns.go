@@ -115,7 +115,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			t := r.table(table)
 			t.Schema, t.Name, t.Bytes = schema, name, size
 			c := Column{Table: t, Number: number, Name: column, Type: r.typeOf(kind), Default: expression}
-			c.Room = typmodCapacity(modifier, category == "S")
+			c.Capacity = typmodCapacity(modifier, category == "S")
 			switch {
 			case how == "i":
 				c.Formula = &Formula{Factor: 1}
@@ -147,7 +147,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 // how.
 func (s *Sequence) addColumn(c Column, how string) {
 	known := s.column(c.Table, c.Number)
-	known.Name, known.Type, known.Room, known.Formula = c.Name, c.Type, c.Room, cmp.Or(known.Formula, c.Formula)
+	known.Name, known.Type, known.Capacity, known.Formula = c.Name, c.Type, c.Capacity, cmp.Or(known.Formula, c.Formula)
 	known.Identity, known.Owner = known.Identity || how == "i", known.Owner || how == "a" || how == "i"
 	if c.Default != "" {
 		known.Default, known.ByName = c.Default, how == "n"

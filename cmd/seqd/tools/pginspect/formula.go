@@ -16,11 +16,11 @@ import (
 type Formula struct {
 	Factor, Add int64
 
-	Text          bool
-	Before, After string // SQL expressions for the text before and after the number; "" if there is none
-	Length        int    // combined length of prefix and suffix in characters; -1 if it depends on the current time
-	Zeros         int    // number of digits to which the number is zero-padded
-	Most          int    // maximum number of digits; 0 means unlimited
+	Text           bool
+	Prefix, Suffix string // SQL expressions for the text before and after the number; "" if there is none
+	Length         int    // combined length of prefix and suffix in characters; -1 if it depends on the current time
+	PadWidth       int    // number of digits to which the number is zero-padded
+	MaxDigits      int    // maximum number of digits; 0 means unlimited
 }
 
 // plain is the formula of a column that stores sequence values unchanged.
@@ -147,11 +147,11 @@ func joined(left, right *part) *part {
 	case left.hasNextval && right.hasNextval:
 		return nil
 	case left.hasNextval:
-		left.Text, left.After = true, concatSQL(left.After, right.asText())
+		left.Text, left.Suffix = true, concatSQL(left.Suffix, right.asText())
 		left.Length = bothLengths(left.Length, right.Length)
 		return left
 	case right.hasNextval:
-		right.Text, right.Before = true, concatSQL(left.asText(), right.Before)
+		right.Text, right.Prefix = true, concatSQL(left.asText(), right.Prefix)
 		right.Length = bothLengths(left.Length, right.Length)
 		return right
 	}
@@ -239,9 +239,9 @@ func called(f *parser.FuncCall) *part {
 		}
 		all.Text = true
 		return all
-	case name == "lpad" && len(args) == 3 && args[0].hasNextval && args[0].Before == "" && args[0].After == "" &&
+	case name == "lpad" && len(args) == 3 && args[0].hasNextval && args[0].Prefix == "" && args[0].Suffix == "" &&
 		args[1].number != nil && args[2].text == "0":
-		args[0].Text, args[0].Zeros, args[0].Most = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
+		args[0].Text, args[0].PadWidth, args[0].MaxDigits = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
 		return args[0]
 	case name == "to_char" && len(args) == 2 && args[0].hasNextval && !args[0].Text:
 		return formatted(args[0], args[1].text)
@@ -266,9 +266,9 @@ func formatted(p *part, format string) *part {
 	if m == nil || m[3]+m[4] == "" {
 		return nil
 	}
-	p.Most = len(m[3] + m[4])
+	p.MaxDigits = len(m[3] + m[4])
 	if m[3] != "" { // A leading 0 in the format pads to the full width.
-		p.Zeros = p.Most
+		p.PadWidth = p.MaxDigits
 	}
 	return joined(joined(text(m[1]+m[2]), p), text(m[5]))
 }
@@ -338,17 +338,17 @@ func (f *Formula) numberSQL(column string) string {
 	}
 	column = "(" + column + ")::text"
 	digits, conditions := column, []string{}
-	if f.Before != "" {
-		conditions = append(conditions, fmt.Sprintf("left(%s, length(%[2]s)) = %[2]s", column, f.Before))
-		digits = "substr(" + column + ", length(" + f.Before + ") + 1)"
+	if f.Prefix != "" {
+		conditions = append(conditions, fmt.Sprintf("left(%s, length(%[2]s)) = %[2]s", column, f.Prefix))
+		digits = "substr(" + column + ", length(" + f.Prefix + ") + 1)"
 	}
-	if f.After != "" {
-		conditions = append(conditions, fmt.Sprintf("right(%s, length(%[2]s)) = %[2]s", column, f.After))
-		digits = "left(" + digits + ", -length(" + f.After + "))"
+	if f.Suffix != "" {
+		conditions = append(conditions, fmt.Sprintf("right(%s, length(%[2]s)) = %[2]s", column, f.Suffix))
+		digits = "left(" + digits + ", -length(" + f.Suffix + "))"
 	}
 	pattern := "^(0|-?[1-9][0-9]{0,18})$"
-	if f.Zeros > 0 {
-		pattern = "^[0-9]{" + strconv.Itoa(f.Zeros) + "}$"
+	if f.PadWidth > 0 {
+		pattern = "^[0-9]{" + strconv.Itoa(f.PadWidth) + "}$"
 	}
 	conditions = append(conditions, digits+" ~ '"+pattern+"'")
 	return "CASE WHEN " + strings.Join(conditions, " AND ") + " THEN (" + digits + ")::numeric END"

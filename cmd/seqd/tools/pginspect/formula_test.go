@@ -14,12 +14,12 @@ func TestFormula(t *testing.T) {
 		"(" + next + " * 10)":                {Factor: 10},
 		"((" + next + " * 10) + 3)":          {Factor: 10, Add: 3},
 		"(7 + (2 * (" + next + " - 1)))":     {Factor: 2, Add: 5},
-		"('INV-'::text || " + next + ")":     {Factor: 1, Text: true, Before: "'INV-'", Length: 4},
-		"concat('it''s ', " + next + ")":     {Factor: 1, Text: true, Before: "'it''s '", Length: 5},
-		"format('A%sB'::text, " + next + ")": {Factor: 1, Text: true, Before: "'A'", After: "'B'", Length: 2},
-		"('I'::text || lpad((" + next + ")::text, 6, '0'::text))":       {Factor: 1, Text: true, Before: "'I'", Length: 1, Zeros: 6, Most: 6},
-		`to_char(` + next + `, '"C"FM0999'::text)`:                      {Factor: 1, Text: true, Before: "'C'", Length: 1, Zeros: 4, Most: 4},
-		"((to_char(now(), 'YYYY'::text) || '-'::text) || " + next + ")": {Factor: 1, Text: true, Before: "((pg_catalog.to_char(pg_catalog.now(), 'YYYY'))::text || '-')::text", Length: -1},
+		"('INV-'::text || " + next + ")":     {Factor: 1, Text: true, Prefix: "'INV-'", Length: 4},
+		"concat('it''s ', " + next + ")":     {Factor: 1, Text: true, Prefix: "'it''s '", Length: 5},
+		"format('A%sB'::text, " + next + ")": {Factor: 1, Text: true, Prefix: "'A'", Suffix: "'B'", Length: 2},
+		"('I'::text || lpad((" + next + ")::text, 6, '0'::text))":       {Factor: 1, Text: true, Prefix: "'I'", Length: 1, PadWidth: 6, MaxDigits: 6},
+		`to_char(` + next + `, '"C"FM0999'::text)`:                      {Factor: 1, Text: true, Prefix: "'C'", Length: 1, PadWidth: 4, MaxDigits: 4},
+		"((to_char(now(), 'YYYY'::text) || '-'::text) || " + next + ")": {Factor: 1, Text: true, Prefix: "((pg_catalog.to_char(pg_catalog.now(), 'YYYY'))::text || '-')::text", Length: -1},
 		// These are unsupported. In particular, user-defined functions, operators and types must never be executed.
 		"(0 - " + next + ")":                   nil,
 		"(" + next + " + " + next + ")":        nil,
@@ -43,7 +43,7 @@ func TestFormula(t *testing.T) {
 	if first, last := f.valueRange(0, 100); first != 0 || last != 9 || f.apply(9) != 93 || f.invert(93) != 9 || f.apply(1<<62) != 1<<63-1 {
 		t.Errorf("of %d to %d, %d, %d, %d", first, last, f.apply(9), f.invert(93), f.apply(1<<62))
 	}
-	if sql := (&Formula{Text: true, Before: "'a'", After: "'b'"}).numberSQL(`"c"`); strings.Count(sql, "'a'") != 4 {
+	if sql := (&Formula{Text: true, Prefix: "'a'", Suffix: "'b'"}).numberSQL(`"c"`); strings.Count(sql, "'a'") != 4 {
 		t.Error(sql)
 	}
 }

@@ -46,12 +46,12 @@ type Sequence struct {
 	Called bool
 	Read   bool // whether Last and Called were read successfully
 
-	Owner   string    // owning role, quoted for SQL
-	Foreign bool      // whether the sequence belongs to an extension, which manages its definition
-	Users   []string  // roles other than the owner that were granted USAGE or UPDATE
-	Columns []*Column // columns that use or own the sequence
-	Comment string
-	Fed     bool // whether seqd feed manages the sequence; Min and Max are then the bounds of its block
+	Owner       string    // owning role, quoted for SQL
+	InExtension bool      // whether the sequence belongs to an extension, which manages its definition
+	Users       []string  // roles other than the owner that were granted USAGE or UPDATE
+	Columns     []*Column // columns that use or own the sequence
+	Comment     string
+	Fed         bool // whether seqd feed manages the sequence; Min and Max are then the bounds of its block
 }
 
 // FedMark is the start of the note that seqd feed appends to a sequence's comment.
@@ -67,7 +67,7 @@ type Column struct {
 	Default  string   // default expression, if it uses the sequence
 	ByName   bool     // whether the default names the sequence as text, which is looked up on every call
 	Owner    bool     // whether the column owns the sequence (OWNED BY)
-	Room     int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
+	Capacity int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
 	Formula  *Formula // how the value is derived from the sequence value; nil if unknown
 }
 
@@ -141,11 +141,11 @@ func (c *Column) bounds() (lowest, highest int64) {
 		return math.MinInt64, math.MaxInt64
 	}
 	lowest, highest = math.MinInt64, math.MaxInt64
-	digits := c.Room
+	digits := c.Capacity
 	if f.Text {
-		digits = f.Most
-		if c.Room > 0 && f.Length >= 0 && (digits == 0 || c.Room-f.Length < digits) {
-			digits = max(c.Room-f.Length, 1)
+		digits = f.MaxDigits
+		if c.Capacity > 0 && f.Length >= 0 && (digits == 0 || c.Capacity-f.Length < digits) {
+			digits = max(c.Capacity-f.Length, 1)
 		}
 	} else {
 		lowest, highest = c.Type.Bounds()
@@ -159,7 +159,7 @@ func (c *Column) bounds() (lowest, highest int64) {
 
 // UsesSequence reports whether inserts fill the column from the sequence, as an identity column or through its
 // default.
-func (c *Column) Draws() bool { return c.Identity || c.Default != "" }
+func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" }
 
 // Ascending reports whether the sequence counts up.
 func (s *Sequence) Ascending() bool { return s.Increment > 0 }
@@ -208,7 +208,7 @@ func (s *Sequence) Left(limit int64) uint64 {
 }
 
 // HasOrderedIndex reports whether an index can find the maximum of column without a full table scan.
-func (t *Table) Find(column int16) bool {
+func (t *Table) HasOrderedIndex(column int16) bool {
 	for _, i := range t.Indexes {
 		if i.Ordered && !i.Partial && i.Columns[0] == column {
 			return true

@@ -77,7 +77,7 @@ func (db *Database) queryAll(ctx context.Context, conn *pgx.Conn, n int, query f
 }
 
 // Conflict describes values that a column already contains although its sequence has yet to return them.
-type Beyond struct {
+type Conflict struct {
 	Sequence *Sequence
 	Column   *Column
 	First    int64 // the conflicting value that the sequence will reach first
@@ -87,11 +87,11 @@ type Beyond struct {
 
 // ReadConflicts finds the columns that contain values that their sequence has yet to return. If no index can be
 // used, a table is scanned only if its size is at most unindexed bytes. Larger tables are recorded in db.Unread.
-func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed int64) ([]Beyond, error) {
-	var asked []Beyond
+func (db *Database) ReadConflicts(ctx context.Context, conn *pgx.Conn, unindexed int64) ([]Conflict, error) {
+	var asked []Conflict
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
-			if _, more := s.Next(); !s.Read || !more || s.Cycle || !c.Draws() || c.Formula == nil || c.Table.Bytes == 0 {
+			if _, more := s.Next(); !s.Read || !more || s.Cycle || !c.UsesSequence() || c.Formula == nil || c.Table.Bytes == 0 {
 				continue
 			}
 			if !c.Formula.Plain() && !c.Table.Unique(c.Number) {
@@ -102,13 +102,13 @@ func (db *Database) ReadBeyond(ctx context.Context, conn *pgx.Conn, unindexed in
 				db.Unread = append(db.Unread, Unread{c.SQL(), why})
 				continue
 			}
-			asked = append(asked, Beyond{Sequence: s, Column: c})
+			asked = append(asked, Conflict{Sequence: s, Column: c})
 		}
 	}
-	if err := db.queryValues(ctx, conn, asked, func(b *Beyond) (string, *int64) { return b.query(true), &b.Last }); err != nil {
+	if err := db.queryValues(ctx, conn, asked, func(b *Conflict) (string, *int64) { return b.query(true), &b.Last }); err != nil {
 		return nil, err
 	}
-	return db.confirmConflicts(ctx, conn, slices.DeleteFunc(asked, func(b Beyond) bool { return !b.found }))
+	return db.confirmConflicts(ctx, conn, slices.DeleteFunc(asked, func(b Conflict) bool { return !b.found }))
 }
 
 // scanReason explains why finding the column's largest number requires a full table scan. It returns "" if an index
@@ -117,7 +117,7 @@ func (c *Column) scanReason() string {
 	switch {
 	case c.Formula.Text:
 		return "the column embeds its numbers in text, so no index can find the largest one"
-	case !c.Table.Find(c.Number):
+	case !c.Table.HasOrderedIndex(c.Number):
 		return "no index starts with this column"
 	}
 	return ""
@@ -125,7 +125,7 @@ func (c *Column) scanReason() string {
 
 // queryValues runs one query for each element of asked. The function query returns the SQL and the field that
 // receives the result, converted to a sequence value. A NULL result is ignored.
-func (db *Database) queryValues(ctx context.Context, conn *pgx.Conn, asked []Beyond, query func(*Beyond) (string, *int64)) error {
+func (db *Database) queryValues(ctx context.Context, conn *pgx.Conn, asked []Conflict, query func(*Conflict) (string, *int64)) error {
 	return db.queryAll(ctx, conn, len(asked), func(i int) (name, sql string) {
 		sql, _ = query(&asked[i])
 		return asked[i].Column.SQL(), fmt.Sprintf("SELECT %d::int8, (%s)::int8", i, sql)
@@ -144,7 +144,7 @@ func (db *Database) queryValues(ctx context.Context, conn *pgx.Conn, asked []Bey
 // query returns SQL for the last (if farthest is set) or first value in the column that the sequence has yet to
 // return. Only values that the sequence can reach with its INCREMENT count, so interleaved sequences do not
 // conflict.
-func (b *Beyond) query(farthest bool) string {
+func (b *Conflict) query(farthest bool) string {
 	s, f, from := b.Sequence, b.Column.Formula, b.Column.Table.SQL()
 	column := Identifier(b.Column.Name)
 	if f.Text {
@@ -167,7 +167,7 @@ func (b *Beyond) query(farthest bool) string {
 // confirmConflicts removes false positives from suspects and sets First in the rest. Rows inserted after the
 // positions were first read may have taken their values from the sequence, so it reads the positions again. A value
 // that was already in the table and is still ahead of the sequence is a real conflict.
-func (db *Database) confirmConflicts(ctx context.Context, conn *pgx.Conn, suspects []Beyond) ([]Beyond, error) {
+func (db *Database) confirmConflicts(ctx context.Context, conn *pgx.Conn, suspects []Conflict) ([]Conflict, error) {
 	var sequences []*Sequence
 	for _, b := range suspects {
 		if !slices.Contains(sequences, b.Sequence) {
@@ -177,10 +177,10 @@ func (db *Database) confirmConflicts(ctx context.Context, conn *pgx.Conn, suspec
 	if err := db.ReadPositions(ctx, conn, sequences); err != nil {
 		return nil, err
 	}
-	suspects = slices.DeleteFunc(suspects, func(b Beyond) bool {
+	suspects = slices.DeleteFunc(suspects, func(b Conflict) bool {
 		next, more := b.Sequence.Next()
 		return !b.Sequence.Read || !more || b.Sequence.Ascending() && b.Last < next || !b.Sequence.Ascending() && b.Last > next
 	})
-	err := db.queryValues(ctx, conn, suspects, func(b *Beyond) (string, *int64) { return b.query(false), &b.First })
+	err := db.queryValues(ctx, conn, suspects, func(b *Conflict) (string, *int64) { return b.query(false), &b.First })
 	return suspects, err
 }

@@ -88,7 +88,7 @@ func Reason(err error) string {
 }
 
 // IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
-func Locked(err error) bool {
+func IsLockTimeout(err error) bool {
 	pg := (*pgconn.PgError)(nil)
 	return errors.As(err, &pg) && pg.Code == "55P03"
 }
@@ -178,7 +178,7 @@ FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owne
 			t.Owner = Identifier(owner)
 		}
 		if s := r.sequences[relation]; s != nil {
-			s.Owner, s.Foreign = Identifier(owner), foreign
+			s.Owner, s.InExtension = Identifier(owner), foreign
 			for _, u := range users {
 				if u = Identifier(u); u == Identifier("") {
 					u = "PUBLIC"

@@ -38,7 +38,7 @@ func StartListening(cmd *exec.Cmd, port int) (*Process, error) {
 		case <-p.Done():
 			return nil, fmt.Errorf("%s exited during startup\n%s", cmd.Path, p.Tail())
 		case <-timeout:
-			_ = p.End(syscall.SIGKILL, listenTimeout)
+			_ = p.Stop(syscall.SIGKILL, listenTimeout)
 			return nil, fmt.Errorf("%s is not accepting connections: %w\n%s", cmd.Path, err, p.Tail())
 		case <-time.After(10 * time.Millisecond):
 		}

@@ -115,7 +115,7 @@ func (p *Process) Wait(d time.Duration) error {
 }
 
 // Stop sends sig and waits up to d for the child to exit. After that it kills the child and returns an error.
-func (p *Process) End(sig syscall.Signal, d time.Duration) error {
+func (p *Process) Stop(sig syscall.Signal, d time.Duration) error {
 	select {
 	case <-p.done:
 		return nil

@@ -117,13 +117,13 @@ func first(errs []error) error {
 
 // Run runs the load for d, or until ctx is canceled, and returns the tally.
 func (f *Fleet) Run(ctx context.Context, d time.Duration) *Tally {
-	_ = f.Draw(ctx, d) // the error is also in Tally.Failure
+	_ = f.Drive(ctx, d) // the error is also in Tally.Failure
 	return f.Take()
 }
 
 // Drive runs the load for d, or until ctx is canceled, and adds the results to the tally that Take returns. A
 // client that has failed stays idle until the next Take. Drive returns the error of a failed client, if any.
-func (f *Fleet) Draw(ctx context.Context, d time.Duration) error {
+func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	began := time.Now()
 	var wg sync.WaitGroup
 	for _, c := range f.clients {

@@ -25,7 +25,7 @@ import (
 // Options configures the servers to start.
 type Options struct {
 	Program string  // path of the seqd executable
-	Folder  string  // parent of the temporary data directory; "" means the system default
+	Dir     string  // parent of the temporary data directory; "" means the system default
 	Nodes   int     // number of nodes in the cluster
 	Prelog  *uint64 // value of --prelog-max; nil means the default
 }
@@ -50,7 +50,7 @@ const (
 
 // Start starts the servers and waits until they are ready.
 func Start(ctx context.Context, o Options) (*Servers, error) {
-	dir, err := os.MkdirTemp(o.Folder, "seqd-bench-")
+	dir, err := os.MkdirTemp(o.Dir, "seqd-bench-")
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (s *Servers) PIDs() []int {
 }
 
 // Exited describes the first node whose process has exited. It returns "" if all are running.
-func (s *Servers) Ended() string {
+func (s *Servers) Exited() string {
 	for _, n := range s.nodes {
 		select {
 		case <-n.process.Done():
@@ -189,7 +189,7 @@ func (s *Servers) Kill() error {
 		if n.process == nil {
 			return nil
 		}
-		return n.process.End(syscall.SIGKILL, stopTimeout)
+		return n.process.Stop(syscall.SIGKILL, stopTimeout)
 	})
 }
 

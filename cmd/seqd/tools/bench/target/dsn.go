@@ -87,7 +87,7 @@ func Redacted(c *pgconn.Config) string {
 }
 
 // DefaultName returns host:port or the socket directory, which is the name of a target that was given none.
-func (d DSN) Place() string {
+func (d DSN) DefaultName() string {
 	if socket(d.Config.Host) {
 		return d.Config.Host
 	}

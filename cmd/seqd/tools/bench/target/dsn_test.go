@@ -21,8 +21,8 @@ func TestParseDSN(t *testing.T) {
 			t.Errorf("%s: %v", tt.text, err)
 			continue
 		}
-		if d.Name != tt.name || d.Redacted() != tt.redacted || d.Place() != tt.place || d.Remote() != tt.remote {
-			t.Errorf("%s: %q %q %q %q", tt.text, d.Name, d.Redacted(), d.Place(), d.Remote())
+		if d.Name != tt.name || d.Redacted() != tt.redacted || d.DefaultName() != tt.place || d.Remote() != tt.remote {
+			t.Errorf("%s: %q %q %q %q", tt.text, d.Name, d.Redacted(), d.DefaultName(), d.Remote())
 		}
 	}
 }

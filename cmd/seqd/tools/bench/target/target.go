@@ -37,7 +37,7 @@ func New(name string, d DSN) *Target {
 }
 
 // Spawned returns a target for servers that were started for the benchmark.
-func Own(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Target, error) {
+func Spawned(name string, nodes int, prelog *uint64, servers *spawn.Servers) (*Target, error) {
 	t := &Target{Info: result.Target{Name: name, Local: true, Own: true, Nodes: nodes, PrelogMax: prelog}, spawned: servers, sequences: map[string]bool{}}
 	for _, dsn := range servers.DSNs() {
 		c, err := pgconn.ParseConfig(dsn)
@@ -78,7 +78,7 @@ func (t *Target) Open(ctx context.Context, schema string) error {
 	if t.cpu, err = t.findProcesses(); err != nil {
 		t.Info.CPUUnknown = err.Error()
 	}
-	if _, _, err := t.Log(ctx); err != nil {
+	if _, _, err := t.LogStats(ctx); err != nil {
 		t.Info.LogUnknown = "pg_stat_wal: " + err.Error()
 	}
 	return nil
@@ -158,7 +158,7 @@ func (t *Target) Next(ctx context.Context, name string) (int64, error) {
 }
 
 // LogStats returns the server's cumulative counts of log records and log flushes, from pg_stat_wal.
-func (t *Target) Log(ctx context.Context) (records, syncs int64, err error) {
+func (t *Target) LogStats(ctx context.Context) (records, syncs int64, err error) {
 	for column, to := range map[string]*int64{"wal_records": &records, "wal_sync": &syncs} {
 		text, err := t.query(ctx, "SELECT "+column+" FROM pg_stat_wal")
 		if err != nil {
@@ -192,9 +192,9 @@ func (t *Target) Related(ctx context.Context, earlier *Target) bool {
 }
 
 // Ping returns nil if the server responds, and otherwise the reason why it does not.
-func (t *Target) Answers(ctx context.Context) error {
+func (t *Target) Ping(ctx context.Context) error {
 	if t.spawned != nil {
-		if ended := t.spawned.Ended(); ended != "" {
+		if ended := t.spawned.Exited(); ended != "" {
 			return errors.New(ended)
 		}
 	}
