@@ -91,7 +91,7 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 // computing, whether or not it calls HandOff.
 func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 	for name, wait := range map[string]func(c *Conn, until chan struct{}){
-		"PassOn":    func(c *Conn, until chan struct{}) { c.HandOff(); <-until },
+		"HandOff":   func(c *Conn, until chan struct{}) { c.HandOff(); <-until },
 		"forgetful": func(_ *Conn, until chan struct{}) { <-until },
 		"busy": func(_ *Conn, until chan struct{}) {
 			for len(until) == 0 {
@@ -220,11 +220,11 @@ func TestWriteWaits(t *testing.T) {
 	_ = c.SetWriteDeadline(time.Time{})
 	go func() { time.Sleep(time.Millisecond); c.InterruptWrites() }()
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("Hurry has not ended a write that waits: %v", err)
+		t.Errorf("InterruptWrites has not ended a write that waits: %v", err)
 	}
 	read(unread)
 	if _, err := c.Write(b[:1]); err != nil {
-		t.Errorf("a write that need not wait, after Hurry: %v", err)
+		t.Errorf("a write that need not wait, after InterruptWrites: %v", err)
 	}
 }
 

@@ -7,4 +7,4 @@ package wire
 func (c *Conn) PeerGone() bool { return false }
 
 // PeerHasInput always returns false, because this platform cannot detect input without reading it.
-func (c *Conn) PeerWaits() bool { return false }
+func (c *Conn) PeerHasInput() bool { return false }

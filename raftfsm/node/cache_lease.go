@@ -12,7 +12,7 @@ import (
 
 // IssueCacheLease issues a cache lease, which lets a gateway use its catalog and cached values without contacting the leader.
 // A gateway is one run of a node's process, and applied is the last index that it has applied. The cache lease
-// takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.Serve)
+// takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.UsableFor)
 // after the gateway sent its request, by the gateway's clock. Only a leader that holds the leader lease can issue a
 // cache lease.
 func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {

@@ -100,14 +100,14 @@ func (w *adminServer) state() (s admin.State) {
 	if x == nil {
 		s.Silence = math.MaxInt64
 		if what := w.waits.Load(); what != nil {
-			s.Trouble = "the server is starting: " + *what
+			s.UnavailableReason = "the server is starting: " + *what
 		}
 		return s
 	}
 	status, connections, written := x.node.Status(), x.server.Stats(), x.node.Written()
 	s = admin.State{
 		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
-		Leader: status.Leader, Leads: status.Serving, Lease: x.node.Holds(), Stalled: status.DiskFull, Silence: x.node.Silence(), Trouble: x.node.UnavailableReason(),
+		Leader: status.Leader, Leads: status.Serving, Lease: x.node.Holds(), Stalled: status.DiskFull, Silence: x.node.Silence(), UnavailableReason: x.node.UnavailableReason(),
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}

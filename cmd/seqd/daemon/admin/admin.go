@@ -32,7 +32,7 @@ type State struct {
 	Lease                                      bool   // This node holds the leader lease, so it may allocate values from memory.
 	Stalled                                    bool   // The Raft log is waiting for disk space.
 	Silence                                    time.Duration
-	Trouble                                    string // Why the cluster is making no progress; "" if it is healthy.
+	UnavailableReason                          string // Why the cluster is making no progress; "" if it is healthy.
 
 	Sessions, Pending    int
 	Accepted             uint64 // Connections accepted since startup.
@@ -229,8 +229,8 @@ func ready(w http.ResponseWriter, s State) {
 	switch {
 	case s.Stalled:
 		http.Error(w, "disk full: the Raft log is waiting for free space", http.StatusServiceUnavailable)
-	case s.Trouble != "":
-		http.Error(w, s.Trouble, http.StatusServiceUnavailable)
+	case s.UnavailableReason != "":
+		http.Error(w, s.UnavailableReason, http.StatusServiceUnavailable)
 	case s.Leads:
 		fmt.Fprintln(w, "ok: leads")
 	case s.Silence > silenceMax:

@@ -6,12 +6,12 @@ import "time"
 type Data struct {
 	Node, Version string
 	Now           time.Time
-	// Starting is true while the node is opening. Trouble then says what it is waiting for, if that is known.
-	Starting bool
-	Leader   string        // The leader's node ID; "" if there is none.
-	Silence  time.Duration // Time since this node last heard from a leader.
-	Stalled  bool          // The Raft log is waiting for disk space.
-	Trouble  string        // Why the cluster is making no progress; "" if it is healthy.
+	// Starting is true while the node is opening. UnavailableReason then says what it is waiting for, if that is known.
+	Starting          bool
+	Leader            string        // The leader's node ID; "" if there is none.
+	Silence           time.Duration // Time since this node last heard from a leader.
+	Stalled           bool          // The Raft log is waiting for disk space.
+	UnavailableReason string        // Why the cluster is making no progress; "" if it is healthy.
 
 	Nodes []Node
 	// Values, Statements and Errors are totals since startup.

@@ -64,8 +64,8 @@ func problems(d *Data, v *page) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
 		more := "It is loading its data or waiting for other nodes."
-		if d.Trouble != "" {
-			more = sentence(d.Trouble)
+		if d.UnavailableReason != "" {
+			more = sentence(d.UnavailableReason)
 		}
 		add(warn, "The server is starting", more)
 		return all
@@ -74,8 +74,8 @@ func problems(d *Data, v *page) (all []problem) {
 		add(bad, "The disk is full", "The Raft log cannot be written. Sequences cannot reserve more values until space is freed.")
 	}
 	switch {
-	case d.Trouble != "":
-		add(bad, "The cluster is unavailable", sentence(d.Trouble))
+	case d.UnavailableReason != "":
+		add(bad, "The cluster is unavailable", sentence(d.UnavailableReason))
 		return all
 	case d.Leader == "":
 		more := "Sequences return no values until a majority of the voters can reach each other."
