@@ -16,10 +16,10 @@ import (
 // auditNotes collects a transaction's data for the audit log. The log is written at commit, so that changes that
 // are rolled back do not appear in it.
 type auditNotes struct {
-	// roles lists each role that was the current role when the transaction made a change.
+	// roles lists the roles under which the transaction made changes. SET ROLE can make this more than one.
 	roles []string
-	// positions holds the exact position of each sequence at the time the transaction locked it. The Raft log has
-	// only the replicated position, which may be further ahead.
+	// positions holds the last allocated value of each sequence at the time the transaction locked it. The audit
+	// log cannot take this value from the Raft log, which records only the end of the range reserved in advance.
 	positions map[engine.OID]sequence.State
 }
 
@@ -33,7 +33,7 @@ func (n *auditNotes) noteRole(role string) {
 // sequence are ignored.
 func (n *auditNotes) notePosition(oid engine.OID, s sequence.State) {
 	if _, ok := n.positions[oid]; ok {
-		return // Any later change was made by this transaction.
+		return // Keep the first position: the sequence is locked, so only this transaction can have moved it since.
 	}
 	if n.positions == nil {
 		n.positions = map[engine.OID]sequence.State{}
@@ -76,7 +76,8 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
-// auditSetVal writes a setval to the audit log if it moved the sequence backward, or may have.
+// auditSetVal writes a setval call to the audit log, unless the call is known not to have moved the sequence
+// backward.
 func (s *state) auditSetVal(m *sequenceEntry, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
 	if !s.auditable(err) {
 		return

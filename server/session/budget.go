@@ -15,7 +15,8 @@ func (e evaluator) Budget() *budget.Node { return e.s.budget }
 // TimeSlice implements query.Session.
 func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
 
-// timeSlice returns the session's CPU time slice, which it creates on first use.
+// timeSlice returns the session's handle on the CPU scheduler, which limits how many long statements run at once.
+// The handle is created on first use.
 func (s *state) timeSlice() *budget.TimeSlice {
 	if s.slice == nil {
 		s.slice = s.budget.NewTimeSlice(s.interrupt.Done)
@@ -23,8 +24,9 @@ func (s *state) timeSlice() *budget.TimeSlice {
 	return s.slice
 }
 
-// yieldCPU gives up the session's time slice, so that another long-running statement can run. It must be called
-// before any operation that may wait for other sessions, because they may need the time slice to finish.
+// yieldCPU gives up the session's CPU time slice, so that another long-running statement can run. Call it before
+// any operation that may wait for another session. Otherwise the two could deadlock, because the other session may
+// need that time slice to finish.
 func (s *state) yieldCPU() { s.slice.Leave() }
 
 // syntaxTreeSize estimates the size in bytes of the syntax tree for a SQL text of the given length. If the tokens
@@ -51,9 +53,9 @@ func (s *state) admitText(bytes int) error {
 // must have run before its connection is checked.
 const disconnectCheckInterval = 400 * time.Millisecond
 
-// terminateDisconnected terminates each session whose client has disconnected while a statement that started before
-// the given time is still running. The result cannot be delivered, and the statement may hold locks that other
-// sessions need.
+// terminateDisconnected terminates sessions that are still running a statement although their client has
+// disconnected. Nobody can receive the result, and the statement may hold locks that other sessions need. Only
+// statements that started before the given time are checked.
 func (d *Directory) terminateDisconnected(before time.Time) {
 	var long []*Session
 	d.mu.Lock()

@@ -21,13 +21,14 @@ type Conn interface {
 	// represented in the client encoding, it sends nothing and returns an error.
 	SendError(*sqlstate.Error) error
 	Flush() error
-	// FlushSoon is like Flush, for the end of a response. If no input is ready, it may delay the write until
-	// Session.Run has returned.
+	// FlushSoon is like Flush, but is meant for the end of a response. If the client has sent no further input, the
+	// write may be delayed until Session.Run has returned.
 	FlushSoon() error
 	// SetEncoding sets the client encoding; nil means UTF-8.
 	SetEncoding(*charset.Encoding)
-	// SetKeepAlive configures how quickly a dead client is detected. probes applies while the connection is idle,
-	// and userTimeout while sent data is unacknowledged. Zero values select the defaults.
+	// SetKeepAlive configures how quickly a dead client is detected. The keepalive probes apply while the
+	// connection is idle, and userTimeout applies while sent data is unacknowledged. Zero values select the
+	// defaults.
 	SetKeepAlive(probes net.KeepAliveConfig, userTimeout time.Duration)
 	// Err returns the error from a failed write, or nil if no write has failed.
 	Err() error
@@ -39,8 +40,9 @@ type Conn interface {
 	Skip(n int)
 	// Message returns the raw bytes of the last message received.
 	Message() []byte
-	// Output returns the output buffer, with spare capacity for room more bytes if the buffer size limit allows.
-	// The caller appends messages to it and passes the result to SetOutput.
+	// Output returns the output buffer. It first grows the buffer's spare capacity to the requested number of
+	// bytes, as far as the size limit allows. The caller appends messages to the buffer and passes the result to
+	// SetOutput.
 	Output(room int) []byte
 	SetOutput([]byte)
 	// InputWaiting reports whether another complete message has already arrived.
@@ -48,10 +50,11 @@ type Conn interface {
 	// Wake causes Session.Run to be called again even if the client has sent nothing. It can be called from any
 	// goroutine.
 	Wake()
-	// Borrow calls f if the connection is idle, and reports whether it did. Session.Run is not called while f runs.
+	// Borrow calls f if the connection is idle, and reports whether it did. Session.Run is not called while f runs,
+	// so f can safely access the session from another goroutine.
 	Borrow(f func()) bool
-	// HandOff lets another goroutine take over as the event loop's poller. It must be called before Session.Run
-	// blocks on anything other than the client, or starts long-running work.
+	// HandOff makes another goroutine take over polling the event loop, so that other connections are not stalled.
+	// Call it before Session.Run starts long-running work or blocks on anything other than the client.
 	HandOff()
 	// SetReadDeadline sets a deadline for reading the rest of a message. The zero time means no deadline.
 	SetReadDeadline(time.Time) error
@@ -62,8 +65,10 @@ type Conn interface {
 }
 
 // malformed is the error that Receive returns for a message whose body cannot be decoded. The connection remains
-// usable. Extended reports whether the message belongs to the extended query protocol, in which an error skips all
-// messages up to Sync.
+// usable.
+//
+// The Extended method reports whether the message belongs to the extended query protocol. After an error in that
+// protocol, all messages up to Sync are skipped.
 type malformed interface {
 	error
 	Extended() bool

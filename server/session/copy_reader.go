@@ -67,7 +67,7 @@ func (r *copyReader) next() ([]copyField, error) {
 	if r.format.csv {
 		return r.csvFields(line)
 	}
-	if bytes.HasPrefix(line, []byte(`\.`)) { // For example, an editor added a space after the end marker.
+	if bytes.HasPrefix(line, []byte(`\.`)) { // The end marker has extra characters, such as a space added by an editor.
 		return nil, sqlstate.New(sqlstate.BadCopyFileFormat, "end-of-copy marker corrupt")
 	}
 	return r.textFields(line), nil
@@ -94,12 +94,13 @@ func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 		c := r.data[at]
 		switch {
 		case r.format.csv && c == r.format.quote[0]:
-			quoted = !quoted // A doubled quote toggles this twice.
+			quoted = !quoted // An escaped quote ("") toggles the flag twice, which leaves it unchanged.
 		case r.format.csv && c == r.format.escape[0] && quoted:
 			at++
 		case !r.format.csv && c == '\\' && (r.encoding == nil || !r.encoding.ClientOnly()):
-			// Skip the escaped byte, which may be a newline. In client-only encodings, a backslash byte may instead
-			// be part of a multibyte character.
+			// Skip the byte after the backslash, because an escaped newline does not end the line. This is not done
+			// for client-only encodings such as SJIS, where the backslash byte can be part of a multibyte
+			// character.
 			at++
 		case c == '\n' && !quoted:
 			line, r.data = r.data[:at], r.data[at+1:]

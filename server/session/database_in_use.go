@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// databaseInUseTimeout is how long a statement that needs exclusive use of a database waits for other sessions to
-// leave it, as in PostgreSQL's CountOtherDBBackends. The wait is needed because a session can briefly outlive its
-// client's connection.
+// databaseInUseTimeout is how long a statement such as DROP DATABASE waits for other sessions to disconnect from
+// the database. A session can outlive its client's connection for a moment, so failing immediately would report
+// users that are already gone. PostgreSQL's CountOtherDBBackends also waits.
 const databaseInUseTimeout = 5 * time.Second
 
 // checkDatabaseNotInUse returns an error if other sessions on this node are still connected to the database after
@@ -27,7 +27,8 @@ func (s *state) checkDatabaseNotInUse(database engine.OID, format, name string) 
 	return sqlstate.Errorf(sqlstate.ObjectInUse, format, name).WithDetail("%s", detail)
 }
 
-// awaitAlone implements sessionHooks.
+// awaitAlone implements sessionHooks. It waits for the other sessions to leave a database, and returns how many
+// remain after databaseInUseTimeout.
 func (s *Session) awaitAlone(database engine.OID) (int, error) {
 	var over <-chan time.Time
 	for {
@@ -50,11 +51,11 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 	}
 }
 
-// terminateOthers implements sessionHooks.
+// terminateOthers implements sessionHooks. It terminates this node's other sessions in a database.
 func (s *Session) terminateOthers(database engine.OID) { s.directory.terminate(database, s) }
 
-// others returns the number of sessions connected to a database, not counting except. If n > 0, departed is closed
-// as soon as any session closes, in any database.
+// others counts the sessions connected to a database, excluding the given session. If the count is positive, the
+// returned channel is closed as soon as any session closes, in any database, so that the caller can count again.
 func (d *Directory) others(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,7 +69,8 @@ func (d *Directory) others(database engine.OID, except *Session) (n int, departe
 	return n, d.departed
 }
 
-// terminate terminates all sessions connected to a database, other than except. It does not wait for them to close.
+// terminate terminates all sessions connected to a database, excluding the given session. It does not wait for them
+// to close.
 func (d *Directory) terminate(database engine.OID, except *Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,12 +11,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// deferred holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. Savepoints
-// keep shallow copies, so existing slice elements and maps must never be modified in place.
+// deferred holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. A savepoint
+// keeps a shallow copy of this struct, so existing slice elements and maps must never be modified in place.
 type deferred struct {
 	checks []deferredCheck
-	// each holds the mode of the constraints that SET CONSTRAINTS named, where true means DEFERRED. all is the mode
-	// of all other constraints, or nil if they keep their declared mode.
+	// The modes chosen with SET CONSTRAINTS, where true means DEFERRED. The map holds the constraints that were
+	// listed by name. The pointer holds the mode from SET CONSTRAINTS ALL, which applies to the rest; if it is nil,
+	// they keep their declared mode.
 	each map[engine.OID]bool
 	all  *bool
 }
@@ -42,10 +43,10 @@ func (p *deferred) isDeferred(c *engine.Constraint) bool {
 	return c.Deferred
 }
 
-// Deferred implements query.Session.
+// Deferred implements query.Session. It reports whether the constraint is checked at the end of the transaction.
 func (e evaluator) Deferred(c *engine.Constraint) bool { return e.s.tx.deferred.isDeferred(c) }
 
-// Defer implements query.Session.
+// Defer implements query.Session. It queues a constraint check to run later in the transaction.
 func (e evaluator) Defer(c *engine.Constraint, table engine.OID, check func(query.Session) error) {
 	p := &e.s.tx.deferred
 	p.checks = append(p.checks, deferredCheck{c, table, check})

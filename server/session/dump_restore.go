@@ -16,14 +16,14 @@ import (
 // stopped at the first function would never reach the setval statements.
 //
 // A session is in restore mode while check_function_bodies is off. pg_dump and pg_restore turn that setting off at
-// the start of each connection, and interactive users have no reason to. A user who types CREATE FUNCTION therefore
-// gets an error instead of assuming that the function exists.
+// the start of each connection, whereas interactive users normally leave it on. A user who types CREATE FUNCTION
+// therefore still gets an error, and is not misled into thinking that the function exists.
 //
 // Each kind of omission is reported once per session. The report is a WARNING, because dumps suppress notices. In
 // addition, every statement that is omitted entirely returns the command tag SKIPPED.
 
-// omissions holds the warning for the first omission of each kind. %s is replaced by the error that the statement
-// would return outside restore mode.
+// omissions maps each kind of object that a restore can skip to the warning that is sent the first time this
+// happens. In a message, %s is replaced by the error that the statement would return outside restore mode.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitRows: {"%s: such rows are skipped in this restore",
 		"seqd is designed for small tables; keep application data in your main database. Sequences and their positions are still restored."},
@@ -46,15 +46,16 @@ var omittable = []sqlstate.Code{
 	sqlstate.UndefinedFunction, sqlstate.InvalidSchemaName, sqlstate.InvalidParameterValue, sqlstate.InvalidTextRepresentation,
 	sqlstate.WrongObjectType, sqlstate.DatatypeMismatch, sqlstate.CannotCoerce, sqlstate.IndeterminateDatatype,
 	sqlstate.InvalidForeignKey, sqlstate.OutOfMemory,
-	// Constraints can be violated because other rows or generated values were omitted.
+	// A valid dump can violate a constraint in seqd if the restore has skipped other rows or generated values.
 	sqlstate.ForeignKeyViolation, sqlstate.CheckViolation, sqlstate.NotNullViolation, sqlstate.UniqueViolation,
 }
 
 // restoringDump reports whether the session is in restore mode.
 func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
 
-// omit suppresses err if the session is restoring a dump and the error is omittable. The first omission of each
-// kind sends a warning to the client. In all other cases omit returns err.
+// omit returns nil in place of err if the session is restoring a dump and the error's code is in the omittable
+// list. The first time it suppresses each kind of error, it sends a warning to the client. In all other cases it
+// returns err.
 func (s *state) omit(what ddl.Omission, err error) error {
 	if err == nil || !s.restoringDump() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
 		return err
@@ -71,7 +72,8 @@ func (s *state) omit(what ddl.Omission, err error) error {
 	return nil
 }
 
-// omissionOf classifies an omitted statement by its error.
+// omissionOf returns the reason that a restore skips a statement, based on the statement's error: an unsupported
+// feature, a missing role, or another missing object.
 func omissionOf(err error) ddl.Omission {
 	switch e := sqlstate.From(err); {
 	case e.Code == sqlstate.FeatureNotSupported:
@@ -82,8 +84,8 @@ func omissionOf(err error) ddl.Omission {
 	return ddl.OmitMissing
 }
 
-// runDDL executes a DDL statement. In restore mode, a statement that fails with an omittable error is skipped,
-// unless that would lose a sequence.
+// runDDL executes a DDL statement. While a dump is being restored, a statement that fails because of an unsupported
+// feature or a missing object is skipped, unless skipping it could lose a sequence.
 func (s *state) runDDL(stmt parser.Statement) (string, error) {
 	if !s.restoringDump() || makesSequences(stmt) {
 		return ddl.Run(ddlSession{s}, stmt)
@@ -106,7 +108,7 @@ func makesSequences(stmt parser.Statement) bool {
 	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt:
 		return true
 	case *parser.CreateTableStmt:
-		return stmt.Unsupported != "OF" // A typed table gets its columns from a composite type, which does not exist here.
+		return stmt.Unsupported != "OF" // CREATE TABLE … OF can be skipped: it needs a composite type, which seqd does not have.
 	case *parser.AlterSequenceStmt:
 		return !stmt.OnlyOwnedBy()
 	case *parser.AlterTableStmt:
@@ -115,8 +117,8 @@ func makesSequences(stmt parser.Statement) bool {
 	return false
 }
 
-// internalSavepoint returns a function that rolls back the changes that the transaction makes after this call, and
-// releases the table and row locks that it acquires.
+// internalSavepoint sets a savepoint that is invisible to the client, and returns a function that rolls back to it.
+// The rollback also releases the table and row locks acquired since the savepoint.
 func (s *state) internalSavepoint() (undo func()) {
 	locks, overlay := s.locks.rows.count(), s.tx.overlay
 	var at *engine.Savepoint

@@ -15,44 +15,45 @@ import (
 // fastEntry is the fast path's cached response to one Query or Bind message.
 //
 // Clients send the same SELECT nextval('s'), possibly with FROM generate_series, millions of times, either as Query
-// or as Bind, Describe and Execute. The slow path handles the first occurrence and creates an entry. While later
-// messages are byte-for-byte identical and nothing that the response depends on has changed, the fast path answers
-// them without decoding, and fills in only the values. All other messages take the slow path. The replay fast path
-// (fastpath_replay.go) builds on this one and matches whole requests.
+// or as Bind, Describe and Execute. The slow path, which decodes and executes any message, handles the first
+// occurrence and creates an entry. The fast path answers later identical messages without decoding them: it copies
+// the cached response and fills in only the new values. The replay fast path (fastpath_replay.go) goes one step
+// further and caches the responses to whole pipelines.
 //
 // The fast path gives the same responses as the slow path for these reasons:
 //   - Entire messages are compared, so parameters, formats and names are the same.
-//   - An entry belongs to the statement that currently has the message's name or text.
-//   - The plan is still valid, because the catalog and resolution fields are compared.
-//   - Values come from nextvals, which performs the usual checks.
-//   - fastPathAllowed guarantees that the slow path would do nothing more.
+//   - An entry is stored with its prepared statement, so it is discarded when that statement is replaced.
+//   - An entry is used only while the catalog and the settings that affect name resolution are unchanged.
+//   - Values come from the nextvals method, which performs the usual checks.
+//   - fastPathAllowed disables the fast path whenever the slow path would have additional work to do.
 type fastEntry struct {
 	message []byte // The raw Bind or Query message.
 	// message[nameFrom:nameTo] is the sequence name. Both are 0 if the entry cannot be reused for other sequence
 	// names. See fastpath_named.go.
 	nameFrom, nameTo int
 	text             string       // SQL text, for pg_stat_activity.
-	oids             []engine.OID // Sequence of each result column.
-	single           engine.OID   // The sequence if the result is a single value, otherwise 0.
+	oids             []engine.OID // For each result column, the sequence that supplies its value.
+	single           engine.OID   // OID of the sequence if the result is one row with one column, otherwise 0.
 	series           *seriesRows  // Rows of a statement with FROM generate_series, otherwise nil.
-	answer           []byte       // Encoded response to Query, or to Bind and Describe, up to the first row.
+	answer           []byte       // The encoded messages that precede the first row of the response.
 	portal           portal       // State of the unnamed portal after the statement has run.
-	// catalog and resolution are the values that the plan was built with. They are copied here because the
-	// statement's own fields change when it is replanned.
+	// The catalog and the name resolution settings that the plan was built with. They are copied from the prepared
+	// statement, because replanning overwrites them there.
 	catalog    *engine.Catalog
 	resolution string
-	complete   []byte // Encoded CommandComplete for a series or a transaction control statement.
+	complete   []byte // Encoded CommandComplete; set only for generate_series and for transaction control statements.
 	control    txControl
 }
 
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type fastPath struct {
 	order           fastOrder
-	outside, inside replayEntries // Replay entries for use outside and inside a transaction block.
-	portal          *portal       // See leavePortal.
+	outside, inside replayEntries // Cached responses to whole requests, for use outside and inside a transaction block.
+	portal          *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
 	named           namedSequences
-	byName          *fastEntry // The latest Query entry that can be reused for other sequence names, or nil.
-	// taken holds values that were allocated together for several units, and left is the number not yet sent.
+	byName          *fastEntry // Latest entry for a Query message that can also answer queries that name other sequences, or nil.
+	// Values that were allocated at once for several pipelined statements, and how many of them have not been sent
+	// yet.
 	taken  sequence.Block
 	left   uint64
 	values []int64 // Current row of a statement with several columns.
@@ -101,7 +102,7 @@ func (s *Session) learnFast(p *portal, text string) {
 	}
 	h := &fastEntry{
 		message: bytes.Clone(message), text: text, answer: answer,
-		oids:    slices.Clone(p.single.oids), // Copy the slice, so that the entry does not keep the portal alive.
+		oids:    slices.Clone(p.single.oids), // The original slice points into the portal and would prevent its garbage collection.
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
 		catalog: p.stmt.catalog, resolution: p.stmt.resolution,
 	}
@@ -122,8 +123,9 @@ func (s *Session) learnFast(p *portal, text string) {
 	s.findName(h, p)
 }
 
-// match reports whether in starts with the entry's message, or with a message that differs only in the sequence
-// name. n is the length of the matched message. name is its sequence name, or nil if the message is identical.
+// match reports whether the input starts with the entry's message, or with a message that differs from it only in
+// the sequence name. It also returns the length of the matched message and the sequence name found there. The name
+// is nil if the messages are identical.
 func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 	switch {
 	case bytes.HasPrefix(in, h.message):
@@ -139,8 +141,8 @@ func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 // may be followed by Sync.
 type fastUnit struct {
 	*fastEntry
-	single    engine.OID // Like fastEntry.single, but for the sequence that this unit names.
-	text      string     // Like fastEntry.text, but with this unit's sequence name.
+	single    engine.OID // Overrides fastEntry.single, because this message may name a different sequence.
+	text      string     // Overrides fastEntry.text, because this message may name a different sequence.
 	end       int        // Offset in the input where the unit ends.
 	parsed    bool       // The unit starts with Parse.
 	query     bool       // The unit is a Query message.
@@ -159,7 +161,7 @@ func (u *fastUnit) appendHead(out []byte) []byte {
 	return append(out, bindComplete...)
 }
 
-// maxFastUnits is the maximum number of units that are answered in one batch.
+// maxFastUnits is the maximum number of pipelined statements that the fast path answers in one batch.
 const maxFastUnits = 256
 
 type fastUnits [maxFastUnits]fastUnit
@@ -171,11 +173,13 @@ func (s *Session) fastReady() bool {
 	return !s.skipToSync && s.fastPathAllowed() && s.isCurrent()
 }
 
-// scanFast splits the start of in into units. It stops at the first message that the fast path cannot handle.
+// scanFast splits the input into fastUnits, one per statement. It stops at the first message that the fast path
+// cannot handle.
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
-	open := s.tx.state == txStarted // Messages without Sync have started a transaction, which a Query would commit.
+	// An implicit transaction is waiting for Sync. A Query would commit it, so Query must take the slow path.
+	open := s.tx.state == txStarted
 	queries := false
 	n, done := 0, 0
 	for ; n < len(units); n++ {
@@ -193,7 +197,8 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 			return units[:n]
 		}
 		if u.fastEntry == nil || u.catalog != catalog || u.resolution != resolution ||
-			queries && !u.query && (u.parsed || u.unnamed()) { // An earlier Query in this batch drops the unnamed statement.
+			// This Bind needs the unnamed statement, which an earlier Query in the batch drops.
+			queries && !u.query && (u.parsed || u.unnamed()) {
 			u.fastEntry = nil
 			return units[:n]
 		}
@@ -201,12 +206,13 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		done += u.end
 		u.end = done
 		if u.control != noControl {
-			// Leave it to the slow path, which sends a warning for a misplaced BEGIN or COMMIT.
+			// A misplaced BEGIN or COMMIT needs a warning, which only the slow path sends.
 			if open || block != u.control.endsBlock() {
 				u.fastEntry = nil
 				return units[:n]
 			}
-			// Stop at the end of a transaction block: undoing SET LOCAL can change the meaning of later messages.
+			// End the batch at COMMIT or ROLLBACK. They undo SET LOCAL, which can change how later messages must be
+			// interpreted.
 			if block = !block; !block {
 				return units[:n+1]
 			}
@@ -223,8 +229,8 @@ const bindNames = 5
 // unnamed reports whether the entry's message, which must be a Bind, refers to the unnamed statement.
 func (h *fastEntry) unnamed() bool { return h.message[bindNames+1] == 0 }
 
-// scanParse fills in u from a Parse message and the Bind that follows it. The Parse must be identical to the one
-// that created the current unnamed statement, so that it has no effect.
+// scanParse fills in u from a Parse message and the Bind that follows it. It accepts the Parse only if an identical
+// message created the current unnamed statement. Parsing again would then change nothing and can be skipped.
 func (s *Session) scanParse(u *fastUnit, in []byte) {
 	p := s.prepared[""]
 	if p == nil || len(p.message) == 0 || !bytes.HasPrefix(in, p.message) {
@@ -238,9 +244,9 @@ func (s *Session) scanParse(u *fastUnit, in []byte) {
 	u.parsed, u.end = true, n+u.end
 }
 
-// scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. The next message must
-// already have arrived and must be Sync or another Bind. Any other message could refer to the unnamed portal, which
-// the fast path does not keep.
+// scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. It accepts them only
+// if the next message has already arrived and is Sync or another Bind. Any other message could refer to the unnamed
+// portal, which the fast path does not create.
 func (s *Session) scanBind(u *fastUnit, in []byte) {
 	h, n, name := s.fast.order.expected(in)
 	if h == nil {
@@ -276,8 +282,9 @@ func (s *Session) scanBind(u *fastUnit, in []byte) {
 	s.resolveUnit(u, h, in, name)
 }
 
-// resolveUnit assigns an entry to u. If name is not nil, the unit uses that sequence instead of the entry's own. If
-// the name cannot be resolved, u is left without an entry.
+// resolveUnit sets the cached response of u to h. If a sequence name is given, u allocates from that sequence
+// instead of the one that h was created for. If the name cannot be resolved, u.fastEntry stays nil, so the message
+// takes the slow path.
 func (s *Session) resolveUnit(u *fastUnit, h *fastEntry, in, name []byte) {
 	if name == nil {
 		u.fastEntry = h
@@ -321,8 +328,8 @@ func (s *Session) scanQuery(u *fastUnit, in []byte) {
 	s.resolveUnit(u, h, in, name)
 }
 
-// matchStatement returns the fastEntry of p if it matches the start of in, and nil otherwise. See fastEntry.match
-// for n and name.
+// matchStatement returns the statement's cached response if it applies to the first message of the input, and nil
+// otherwise. The other results are those of fastEntry.match.
 func matchStatement(p *prepared, in []byte) (h *fastEntry, n int, name []byte) {
 	if p == nil || p.fast == nil {
 		return nil, 0, nil

@@ -8,8 +8,8 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// txControl identifies a plain BEGIN, COMMIT or ROLLBACK, without transaction modes or AND CHAIN. ORMs wrap every
-// statement in two of these, so the fast path handles them too.
+// txControl identifies a plain BEGIN, COMMIT or ROLLBACK, without transaction modes or AND CHAIN. The fast path
+// handles these statements because ORMs wrap every query in BEGIN and COMMIT.
 type txControl byte
 
 const (
@@ -37,8 +37,8 @@ func controlOf(stmt parser.Statement) txControl {
 	return noControl
 }
 
-// learnControl is the part of learnFast that handles transaction control statements. answer is the response so far,
-// which is BindComplete or empty.
+// learnControl caches the response to a BEGIN, COMMIT or ROLLBACK for the fast path. The last argument is the start
+// of that response: BindComplete for a Bind message, and empty for a Query message.
 func (s *Session) learnControl(p *portal, text string, control txControl, answer []byte) {
 	tag := map[txControl]string{begins: "BEGIN", commits: "COMMIT", rollsBack: "ROLLBACK"}[control]
 	if p.stmt.stmt.(*parser.TransactionStmt).Kind == parser.TxStart {
@@ -62,13 +62,14 @@ func (s *Session) learnControl(p *portal, text string, control txControl, answer
 	}
 }
 
-// beginsBare reports whether a transaction block started on a fast path needs no cleanup, which requires READ
-// COMMITTED and no temporary objects. See transaction.bare.
+// beginsBare reports whether a transaction block that the fast path starts now could end without any cleanup. That
+// is the case if the isolation level is READ COMMITTED and the session has no temporary objects. See
+// transaction.bare.
 func (s *Session) beginsBare() bool {
 	return s.temp == nil && s.cachedSettings().isolation == readCommitted
 }
 
-// runFastControl executes the BEGIN, COMMIT or ROLLBACK of a unit.
+// runFastControl executes a BEGIN, COMMIT or ROLLBACK on the fast path.
 func (s *Session) runFastControl(u *fastUnit) error {
 	s.unpublished = u.text
 	switch u.control {

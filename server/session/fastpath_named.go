@@ -16,8 +16,8 @@ import (
 // maxNamed is the maximum number of sequence names that a session caches.
 const maxNamed = 4096
 
-// namedSequences caches the resolution of sequence names. It is valid while catalog and resolution match the
-// session's current values.
+// namedSequences caches the resolution of sequence names to OIDs. The cache is valid until the catalog or a setting
+// that affects name resolution changes.
 type namedSequences struct {
 	catalog    *engine.Catalog
 	resolution string
@@ -27,8 +27,8 @@ type namedSequences struct {
 // namedSequence is the result of resolving a sequence name.
 type namedSequence struct {
 	oid engine.OID
-	// text caches the SQL text of the last Query that used this name, for pg_stat_activity. It is valid for
-	// messages that match entry.
+	// The SQL text of the last Query message that used this name, cached for pg_stat_activity. The text is valid
+	// only for messages that match the fastEntry stored with it.
 	text  string
 	entry *fastEntry
 }
@@ -75,8 +75,8 @@ func (s *Session) sequenceNamed(name []byte) *namedSequence {
 	return found
 }
 
-// lengthOf returns the total length of the first message in in, according to its header. It returns 0 if the header
-// is incomplete.
+// lengthOf returns the total length of the first message in the input, according to its header. It returns 0 if the
+// header is incomplete.
 func lengthOf(in []byte) int {
 	if len(in) < 5 {
 		return 0
@@ -84,7 +84,8 @@ func lengthOf(in []byte) int {
 	return 1 + int(binary.BigEndian.Uint32(in[1:]))
 }
 
-// matchNamed is the part of match that handles a message with a different sequence name.
+// matchNamed checks whether the input starts with a message that differs from the entry's message only in the
+// sequence name. Its results are those of fastEntry.match.
 func (h *fastEntry) matchNamed(in []byte) (n int, name []byte, ok bool) {
 	n = lengthOf(in)
 	from, tail := h.nameFrom, h.message[h.nameTo:]

@@ -1,17 +1,18 @@
 package session
 
-// fastOrder records the order in which statements arrived on the fast path. Clients send the same pipeline
-// repeatedly, so the next message is usually either the one that came at this position last time, or the first of
-// the pipeline. Trying these two is faster than looking up the statement by name.
+// fastOrder predicts which statement a client will send next. Clients send the same pipeline repeatedly, so the
+// next statement is usually the one that followed last time, or else the first one of the pipeline. Trying these
+// two candidates is faster than looking up the statement by name.
 //
-// Every message that takes the slow path clears the order, because it might drop a statement.
+// The recorded order is cleared whenever a message takes the slow path, because that message might drop a prepared
+// statement.
 type fastOrder struct {
 	list []*fastEntry
 	at   int // Index of the entry that is expected next.
 }
 
-// expected tries the next and the first recorded entries, and returns the one that matches the start of in, or nil.
-// See fastEntry.match for n and name.
+// expected returns the predicted entry that matches the first message of the input, or nil. It tries the next
+// recorded entry and then the first one. The other results are those of fastEntry.match.
 func (o *fastOrder) expected(in []byte) (h *fastEntry, n int, name []byte) {
 	for _, at := range [...]int{o.at, 0} {
 		if at >= len(o.list) {
@@ -34,8 +35,9 @@ func (o *fastOrder) learn(h *fastEntry) {
 	o.at++
 }
 
-// resetFastPath clears the recorded statement order and the replay entries. It is called before every slow-path
-// message, because such a message can drop a statement or change any other state that the fast paths depend on.
+// resetFastPath clears the predicted statement order and the cached responses to whole requests. It is called
+// before every slow-path message, because such a message can drop a statement or change other state that these
+// caches depend on.
 func (s *Session) resetFastPath() {
 	w := s.fast
 	if w == nil {

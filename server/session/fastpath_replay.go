@@ -11,19 +11,20 @@ import (
 
 // replayEntry is the replay fast path's cached response to one request. A request is everything that a client sends
 // before it waits for ReadyForQuery. It can be a single nextval, a pipeline of nextval calls on one sequence, or a
-// txControl statement.
+// plain BEGIN, COMMIT or ROLLBACK.
 //
-// When exactly the same bytes arrive again, the replay fast path answers them after a single comparison, without
-// splitting them into units as the ordinary fast path does (see fastpath.go). This helps because the system calls
-// of a round trip evict most code and data from the CPU caches, so the cost of a request depends on how much memory
-// it touches.
+// When exactly the same bytes arrive again, the replay fast path answers them after a single comparison. The
+// ordinary fast path (see fastpath.go) would first split them into statements, and so touch more memory. That
+// matters because the system calls of each round trip evict most code and data from the CPU caches.
 //
-// learnReplay checks the conditions that only a slow-path message can change. Every such message calls
-// resetFastPath, which invalidates all entries. serveReplay checks the remaining conditions for each request.
+// The conditions for replaying a response are checked in two places. Conditions that only a slow-path message can
+// change are checked once, by learnReplay; every such message invalidates all entries through resetFastPath. The
+// other conditions are checked for each request, by serveReplay.
 type replayEntry struct {
 	catalog *engine.Catalog // The catalog that the entry is valid for; nil if the entry is invalid.
 	request []byte
-	// The response is separator[head:], then the rows with separator between them, then end.
+	// The response has three parts: separator[head:], the rows joined by the separator bytes, and the closing bytes
+	// in the end field.
 	separator, end []byte
 	head           int
 	binary         bool
@@ -33,7 +34,8 @@ type replayEntry struct {
 	units          []fastUnit // The request, as split by scanFast.
 }
 
-// replayEntries holds the entries for the last nextval request and the last txControl request. Either may be nil.
+// replayEntries holds two cached responses: one for the last nextval request, and one for the last BEGIN, COMMIT or
+// ROLLBACK. Either may be nil.
 type replayEntries struct{ values, control *replayEntry }
 
 // maxReplayRequest is the size in bytes of the largest request that the replay fast path caches.
@@ -51,8 +53,9 @@ func (s *Session) replayEntries() *replayEntries {
 	return nil
 }
 
-// learnReplay caches the request that the ordinary fast path has just answered, if it is eligible for replay. in is
-// all input that had arrived. to is the result of replayEntries from before the request ran.
+// learnReplay caches the request that the ordinary fast path has just answered, if it is eligible for replay. The
+// first argument is where to store it, which is the cache for the transaction state before the request ran. The
+// last argument is all input that had arrived.
 func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > maxReplayRequest || !replayable(units) ||
@@ -82,8 +85,9 @@ func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	q.separator = u.appendHead(append(q.separator[:0], q.end[:q.head]...))
 }
 
-// replayable reports whether units is a single txControl statement, or a list of units whose responses differ only
-// in the values of one sequence. The last unit must end with ReadyForQuery.
+// replayable reports whether the response to a request can be cached as a whole. The request must be either a
+// single BEGIN, COMMIT or ROLLBACK, or a list of statements whose responses differ only in the values of one
+// sequence. The caller must check that the response ends with ReadyForQuery.
 func replayable(units []fastUnit) bool {
 	a := &units[0]
 	if a.single == 0 {
@@ -92,7 +96,9 @@ func replayable(units []fastUnit) bool {
 	for i := 1; i < len(units); i++ {
 		b := &units[i]
 		if b.single != a.single || b.parsed != a.parsed || b.described != a.described || units[i-1].synced != a.synced ||
-			!bytes.Equal(b.answer, a.answer) { // This also compares the result format, and distinguishes Query from Bind.
+			// The cached bytes also differ if the result formats differ, or if one message is a Query and the other
+			// a Bind.
+			!bytes.Equal(b.answer, a.answer) {
 			return false
 		}
 	}
@@ -112,7 +118,8 @@ func (s *Session) serveReplay() (served bool, err error) {
 			return false, nil
 		}
 	}
-	// A change of leadership or a pending notification needs extra messages. See readyForQuery.
+	// Do not replay if the catalog may have changed. Also do not replay if the client must be sent a change of
+	// leadership or a notification, because the cached response lacks those messages. See readyForQuery.
 	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.hasNotifications() {
 		return false, nil
 	}
@@ -132,7 +139,8 @@ func (s *Session) serveReplay() (served bool, err error) {
 	return true, s.conn.FlushSoon()
 }
 
-// replayControl starts a transaction block, or ends one that needs no cleanup (see transaction.bare).
+// replayControl applies a BEGIN, COMMIT or ROLLBACK whose response is replayed. It only updates flags and counters,
+// because the transaction needs no cleanup (see transaction.bare).
 func (s *Session) replayControl(c txControl) {
 	switch c {
 	case begins:
@@ -147,7 +155,7 @@ func (s *Session) replayControl(c txControl) {
 }
 
 // replayValues allocates the values for a request and appends the response to the output. If the allocation fails
-// or returns too few values, the ordinary fast path finishes the request, and done is false.
+// or returns too few values, it lets the ordinary fast path finish the request, and returns done=false.
 func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	first, n := &q.units[0], len(q.units)
 	s.interrupt.begin()
@@ -180,7 +188,8 @@ func (s *Session) replayValues(q *replayEntry) (done bool, err error) {
 	return true, nil
 }
 
-// failReplay handles an error in the first unit in the same way as the ordinary fast path.
+// failReplay reports an error in the first statement of a replayed request, with the same messages that the
+// ordinary fast path would send.
 func (s *Session) failReplay(u *fastUnit, cause error) error {
 	s.interrupt.end()
 	s.counters.statements++

@@ -23,13 +23,13 @@ func (s *Session) serveFast() (bool, error) {
 		s.interrupt.begin()
 		err = s.answerFast(units, in)
 	}
-	clear(units) // Otherwise the pool would keep the entries alive.
+	clear(units) // Otherwise the pooled buffer would prevent garbage collection of the entries.
 	fastUnitsPool.Put(buffer)
 	return len(units) > 0, err
 }
 
-// answerFast answers the units that scanFast found in in. After an error, the remaining messages stay in the input
-// buffer and are processed later. The caller must have called s.interrupt.begin.
+// answerFast answers the statements that scanFast found in the input. After an error, the remaining messages stay
+// in the input buffer and are processed later. The caller must have called s.interrupt.begin.
 func (s *Session) answerFast(units []fastUnit, in []byte) error {
 	known := s.replayEntries()
 	s.statement, s.caughtUp = time.Time{}, false
@@ -54,9 +54,9 @@ func (s *Session) answerFast(units []fastUnit, in []byte) error {
 	return nil
 }
 
-// leavePortal records the state of the unnamed portal after u. In a transaction block, the portal of a Bind
-// outlives the unit, and later messages can refer to it. Those messages take the slow path, so the portal is added
-// to s.portals only when resetFastPath is called.
+// leavePortal remembers the unnamed portal that the statement u leaves open. Inside a transaction block, the portal
+// created by Bind stays open after Execute, and a later message can refer to it. Such a message always takes the
+// slow path, so adding the portal to s.portals is deferred until resetFastPath.
 func (s *Session) leavePortal(u *fastUnit) {
 	s.fast.portal = nil
 	if s.tx.state == txBlock && !u.query {
@@ -84,11 +84,12 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 	return s.step(fail)
 }
 
-// fastAnswerSize is the approximate size in bytes of the response to one unit.
+// fastAnswerSize is the approximate size in bytes of the fast path's response to one statement.
 const fastAnswerSize = 80
 
-// writeFastAnswers appends the responses to the output, and returns the number of units answered. An error belongs
-// to units[answered], whose response has then been written up to its first row.
+// writeFastAnswers appends the responses to the output, and returns the number of statements that it answered
+// completely. If it returns an error, the next statement has failed, and the messages that precede that statement's
+// first row have already been appended.
 func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	reported := false
 	var pattern int8Pattern
@@ -103,7 +104,7 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 			err = s.runFastControl(u)
 			out = s.conn.Output(0)
 		case u.series == nil && (u.single == 0 || s.fast.left == 0):
-			s.conn.SetOutput(out) // The allocation may block, in which case aboutToWait flushes the responses so far.
+			s.conn.SetOutput(out) // Store the responses so far in the connection, so that they can be flushed if the allocation blocks.
 			err = s.allocateForUnits(units[i:])
 			out = s.conn.Output(0)
 		}
@@ -128,7 +129,7 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 		}
 		s.conn.SetOutput(out)
 		if s.tx.state == txNone && u.control == noControl {
-			s.counters.commits++ // Count the implicit transaction that startUnit skipped.
+			s.counters.commits++ // The statement counts as one commit, although startUnit did not open a transaction for it.
 		}
 		if err := s.finish(); err != nil {
 			return i, err
@@ -157,9 +158,9 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 // appendReady appends a ReadyForQuery message.
 func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0, 0, 5, s.tx.status()) }
 
-// startUnit applies the effects that a unit's messages have on the session before the statement runs. A unit that
-// ends with ReadyForQuery does not start an implicit transaction. It would commit that transaction immediately, and
-// a transaction that only calls nextval has no observable effect.
+// startUnit updates the session's state before a fast-path statement runs, as the slow path would. As an
+// optimization, it opens no implicit transaction if ReadyForQuery follows the statement. Such a transaction would
+// commit immediately and would have no observable effect, because it only calls nextval.
 func (s *Session) startUnit(u *fastUnit) {
 	if u.query && s.prepared[""] != nil {
 		delete(s.prepared, "")
@@ -176,9 +177,10 @@ func (s *Session) startUnit(u *fastUnit) {
 	}
 }
 
-// allocateForUnits allocates the values for units[0]. If that unit returns a single value, the same call also
-// allocates for the immediately following units that use the same sequence. This is safe because all of them have
-// already arrived and none has been answered.
+// allocateForUnits allocates the values for the first statement in the list. If that statement returns a single
+// value, it also allocates for the directly following statements that use the same sequence. Allocating early
+// cannot violate the order of values, because all of these statements have already arrived and none has been
+// answered.
 func (s *Session) allocateForUnits(units []fastUnit) error {
 	u, n := &units[0], 1
 	s.unpublished = u.text

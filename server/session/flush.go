@@ -6,10 +6,11 @@ type unflushed byte
 
 const (
 	noAnswers unflushed = iota
-	// someAnswers means that the buffer must be flushed before a statement blocks. See aboutToWait.
+	// someAnswers means that the buffer holds responses but no ReadyForQuery. It must be flushed before a statement
+	// blocks. See aboutToWait.
 	someAnswers
-	// awaitedAnswers means that the buffer includes a ReadyForQuery. The client may send nothing more until it
-	// receives that, so the buffer must also be flushed before the session waits for input.
+	// awaitedAnswers means that the buffer includes a ReadyForQuery, which the client may be waiting for. The
+	// buffer must then also be flushed before the session waits for input, or both sides would wait forever.
 	awaitedAnswers
 )
 

@@ -79,7 +79,9 @@ func (s *Session) step(f func() error) error {
 	if failed {
 		s.skipToSync = true
 		if err == nil {
-			return s.flush() // Flush the error now, as PostgreSQL does, because Flush messages are ignored until Sync.
+			// Send the error now, as PostgreSQL does. The client cannot request it, because its Flush messages are
+			// ignored until Sync.
+			return s.flush()
 		}
 	}
 	return err

@@ -6,8 +6,8 @@ import (
 	"seqd/engine"
 )
 
-// closedRetention is how long the identity of a closed session is kept. It must cover the few seconds until the
-// leader asks which client last allocated values.
+// closedRetention is how long the identity of a closed session is kept. The leader asks which client last allocated
+// values from a sequence up to a few seconds after the allocation, when the session may already be closed.
 const closedRetention = 10 * time.Second
 
 // closedSessions keeps the identities of recently closed sessions that allocated sequence values.

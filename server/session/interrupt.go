@@ -9,26 +9,26 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// interrupt is the context.Context for a session's statements. All statements share one instance, which begin
-// rearms, so that starting a statement needs no allocation and no lock.
+// interrupt is the context.Context for a session's statements. One instance is reused for all statements and is
+// reset by its begin method, so starting a statement needs no allocation and no lock.
 type interrupt struct {
-	// onWait is called by Done, on the assumption that the caller is about to block. It flushes completed responses
-	// to the client, so only the session's own goroutine may call Done.
+	// onWait flushes completed responses to the client. Done calls it, because a caller of Done is about to block.
+	// Flushing is not safe for concurrent use, so only the session's own goroutine may call Done.
 	onWait func()
 
-	// generation is odd while a statement is running, and is different for each statement. Only the session's own
-	// goroutine changes it.
+	// generation is a counter that identifies the current statement. It is incremented when a statement starts and
+	// again when it ends, so it is odd while a statement is running. Only the session's own goroutine changes it.
 	generation atomic.Uint64
-	raised     atomic.Bool // Whether cause is set; can be read without holding mu.
+	raised     atomic.Bool // Whether the cause field is set; can be read without holding mu.
 
 	mu              sync.Mutex
 	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
-	causeGeneration uint64          // Generation of the statement that cause applies to.
-	fatal           bool            // cause terminates the session and is never cleared.
-	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when cause is set.
+	causeGeneration uint64          // Identifies the statement that must stop; see the generation field.
+	fatal           bool            // The whole session must close, so the cause field is never cleared.
+	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when the statement must stop.
 }
 
-// begin arms the interrupt for a new statement. As in PostgreSQL, a cancel request that arrived too late for the
+// begin resets the context for a new statement. As in PostgreSQL, a cancel request that arrived too late for the
 // previous statement is ignored.
 func (i *interrupt) begin() {
 	t := i.generation.Load()
@@ -46,8 +46,8 @@ func (i *interrupt) end() {
 	i.generation.Store(t + t&1)
 }
 
-// forgetOld clears a cause that belongs to an earlier statement. It keeps the cause of the statement that has just
-// ended, because guarded has yet to report it. The caller must hold mu.
+// forgetOld clears a cancellation that was meant for an earlier statement. It keeps the cancellation of the
+// statement that has just ended, because Session.guarded still has to report that error. The caller must hold mu.
 func (i *interrupt) forgetOld() {
 	if t := i.generation.Load(); i.cause != nil && !i.fatal && i.causeGeneration != t && i.causeGeneration+1 != t {
 		i.forget()
@@ -88,8 +88,9 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 	}
 }
 
-// after cancels the running statement after d, unless stop is called first. If the timer has fired but the
-// statement succeeded anyway, stop also clears the cancellation.
+// after starts a timer that cancels the running statement when d has elapsed, and returns a function that stops the
+// timer. That function also clears the cancellation if the timer has already fired, because the statement may have
+// succeeded anyway.
 func (i *interrupt) after(d time.Duration, cause *sqlstate.Error) (stop func()) {
 	timer := time.AfterFunc(d, func() { i.cancel(cause) })
 	return func() {

@@ -29,5 +29,5 @@ func (s *state) readKeepAlive() keepAliveSettings {
 	}
 }
 
-// setKeepAlive implements sessionHooks.
+// setKeepAlive implements sessionHooks. It applies the TCP keepalive settings to the client's connection.
 func (s *Session) setKeepAlive(v keepAliveSettings) { s.conn.SetKeepAlive(v.probes, v.userTimeout) }

@@ -23,8 +23,8 @@ type listening struct {
 // pendingAsync holds a transaction's uncommitted NOTIFY, LISTEN and UNLISTEN commands.
 type pendingAsync struct {
 	sent  []engine.Notification
-	known map[engine.Notification]struct{} // The elements of sent, for deduplication; nil if it must be rebuilt.
-	size  int                              // Size of sent in bytes, limited to maxNotified.
+	known map[engine.Notification]struct{} // Set of the notifications above, for deduplication; nil if it must be rebuilt.
+	size  int                              // Total size of the notifications in bytes, limited to maxNotified.
 	// actions lists the LISTEN and UNLISTEN commands in order.
 	actions []listenAction
 	begun   []string // Channels that beginListening subscribed to before the commit.
@@ -39,9 +39,9 @@ const (
 	maxChannel = 63   // Maximum length of a channel name in bytes, as for any identifier.
 	maxPayload = 7999 // Maximum length of a payload in bytes.
 	// maxNotified limits the total size of a transaction's notifications, in bytes. They all go into one Raft log
-	// entry, which delays the entries of other sessions.
+	// entry, and a large entry delays the commits of other sessions.
 	maxNotified = 4 << 20
-	// notifiedExtra is the overhead in bytes that each notification counts toward maxNotified.
+	// notifiedExtra is the number of bytes added to each notification's size when checking the maxNotified limit.
 	notifiedExtra = 32
 )
 
@@ -84,7 +84,7 @@ func (s *state) notify(channel, payload string) error {
 // maxChannels limits the number of channels per session, because each one uses memory.
 const maxChannels = 100_000
 
-// listen executes LISTEN, or UNLISTEN if end is true.
+// listen executes LISTEN, or UNLISTEN if the second argument is true.
 func (s *Session) listen(channel string, end bool) error {
 	known := len(s.listening.channels) + len(s.tx.async.actions)
 	if known == 0 && end {
@@ -191,8 +191,8 @@ func (s *Session) sendNotifications() {
 		}
 		pid := uint32(sender)
 		if pid == s.pid && sender != s.directory.Notifications.Sender(s.pid) {
-			// The sender has the same PID on another node. Hide it, because clients may ignore notifications with
-			// their own PID.
+			// The sender is on another node but happens to have this session's PID. Report PID 0 instead, because
+			// clients may ignore notifications that appear to come from themselves.
 			pid = 0
 		}
 		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.encodable(n.Channel), Payload: s.encodable(n.Payload)})

@@ -18,8 +18,8 @@ type lockInfo struct {
 	wanted    *lockRequest // The lock being waited for, or nil.
 }
 
-// relationHold is a held lock on a relation. It is used instead of the larger query.Lock because a transaction may
-// hold very many.
+// relationHold is a held lock on a relation. It is a compact alternative to query.Lock, because a transaction may
+// hold a very large number of these locks.
 type relationHold struct {
 	oid  engine.OID
 	mode string
@@ -59,8 +59,8 @@ func keyLock(key engine.LockKey, modes engine.LockModes) query.Lock {
 	return l
 }
 
-// beginWait records that the session is requesting a lock. When the request finishes, the caller must call got,
-// passing true to record the lock as held.
+// beginWait records that the session is requesting a lock. When the request finishes, the caller must call the
+// returned function, passing true if the lock was acquired.
 func (n *lockInfo) beginWait(l query.Lock, key engine.LockKey, modes engine.LockModes) (got func(bool)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -16,18 +16,21 @@ import (
 // A table that has rejected imported rows is therefore marked as partial until it is truncated or dropped. A
 // statement that reads a partial table cannot call setval (see setval_guard.go).
 
-// markPartialTimeout limits the time that a session spends marking tables as partial.
+// markPartialTimeout limits the time that a session spends recording in the catalog that tables are missing
+// imported rows.
 const markPartialTimeout = 10 * time.Second
 
-// notePartial records that a table has rejected a row. markPartial stores the mark when the transaction ends.
+// notePartial remembers that a table has rejected an imported row. When the transaction ends, markPartial records
+// this in the catalog.
 func (s *state) notePartial(table engine.OID) {
 	if !engine.IsTemporary(table) && !slices.Contains(s.partial, table) {
 		s.partial = append(s.partial, table)
 	}
 }
 
-// Refused implements query.Session. It ignores a row whose key this session has just allocated from a sequence that
-// the table owns, because such a row is new and not imported.
+// Refused implements query.Session. It notes that a table is incomplete because it has rejected a row. The
+// exception is a row whose key this session has just allocated from the table's own sequence. Such a row is new,
+// not imported, so losing it cannot lead to duplicate keys.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {
 	allocated := false
 	e.s.db().OwnedSequences(table, func(seq *engine.Sequence) bool {
@@ -40,8 +43,8 @@ func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Va
 	}
 }
 
-// markPartial marks the tables recorded by notePartial in the catalog. It is called after both commit and rollback,
-// because the rejected rows are missing in either case.
+// markPartial records in the catalog which tables are missing imported rows (see notePartial). It is called after
+// both commit and rollback, because the rejected rows are missing in either case.
 func (s *state) markPartial() {
 	tables := s.partial
 	s.partial = nil
@@ -68,7 +71,7 @@ func (s *state) markPartial() {
 	}
 }
 
-// readsPartialTable reports whether a plan reads a table that is marked as partial.
+// readsPartialTable reports whether a plan reads a table that is missing some of its imported rows.
 func (s *state) readsPartialTable(plan *query.Plan) bool {
 	db := s.db()
 	return slices.ContainsFunc(plan.Tables(), db.LacksRows)

@@ -16,7 +16,7 @@ type quotas struct {
 	of map[engine.OID]*quota
 }
 
-// role returns a role's quota, which it creates on first use.
+// role returns the quota of the role with the given OID, and creates the quota on first use.
 func (q *quotas) role(oid engine.OID) *quota {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -33,11 +33,11 @@ func (q *quotas) role(oid engine.OID) *quota {
 // Waiting sessions get equal shares, so a large request does not starve small ones.
 type quota struct {
 	mu           sync.Mutex
-	rate         float64 // Values per second, from the setting of the session that called last.
+	rate         float64 // Limit in values per second. Each request sets it from the requesting session's settings.
 	free         float64 // Values available now; negative if a session allocated more than it requested.
 	at           time.Time
 	queue        []*quotaWaiter // Waiting sessions, served round-robin.
-	distributing bool           // The distribute goroutine is running.
+	distributing bool           // Whether a goroutine is running the distribute method.
 }
 
 type quotaWaiter struct {
@@ -45,13 +45,14 @@ type quotaWaiter struct {
 	done  chan struct{} // Closed when the request is satisfied.
 }
 
-// Minimum and maximum intervals between two rounds of distribute.
+// Bounds on how long the distribute method sleeps before it divides newly available values among the waiters.
 const (
 	minDistributeInterval = time.Millisecond
 	maxDistributeInterval = 100 * time.Millisecond
 )
 
-// take waits until the quota allows n values, and charges them. If ctx is canceled first, nothing is charged.
+// take waits until the quota allows n more values, and deducts them from it. If ctx is canceled first, nothing is
+// deducted.
 func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 	q.mu.Lock()
 	q.refill(rate)
@@ -84,14 +85,15 @@ func (q *quota) take(ctx context.Context, n uint64, rate int64) error {
 	return ctx.Err()
 }
 
-// adjust corrects the quota when the number of values allocated differs from the number that take charged.
+// adjust corrects the quota if a session was charged for more or fewer values than it actually allocated.
 func (q *quota) adjust(charged, allocated uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free += float64(charged) - float64(allocated)
 }
 
-// refill adds the values accrued since the last call, and sets the rate. The caller must hold mu.
+// refill adds the tokens that the bucket has earned since the last call, and then sets the new rate. The caller
+// must hold mu.
 func (q *quota) refill(rate int64) {
 	now := time.Now()
 	if q.at.IsZero() {
@@ -103,7 +105,8 @@ func (q *quota) refill(rate int64) {
 	q.free = min(q.free, q.rate)
 }
 
-// distribute divides newly accrued values among the waiters, until the queue is empty.
+// distribute divides the bucket's tokens equally among the waiting sessions as they become available. It returns
+// when no session is waiting.
 func (q *quota) distribute() {
 	for {
 		q.mu.Lock()
@@ -131,31 +134,35 @@ func (q *quota) distribute() {
 	}
 }
 
-// awaitQuota implements sessionHooks.
+// awaitQuota implements sessionHooks. It waits until the role's rate limit allows n more values.
 func (s *Session) awaitQuota(n uint64, rate int64) error {
 	s.activity.setWaitEvent("Extension", "MaxValuesPerSecond")
 	defer s.activity.setWaitEvent("", "")
 	return s.directory.quotas.role(s.user.OID).take(s.interrupt, n, rate)
 }
 
-// adjustQuota implements sessionHooks.
+// adjustQuota implements sessionHooks. It corrects the role's quota once the actual number of allocated values is
+// known.
 func (s *Session) adjustQuota(charged, allocated uint64) {
 	s.directory.quotas.role(s.user.OID).adjust(charged, allocated)
 }
 
-// chargeFetch waits until the role's quota allows a fetch from a sequence. It returns the number of values charged,
-// and the number that the caller should request.
+// chargeFetch waits until the role's quota allows the session to allocate more values from a sequence. It returns
+// two numbers.
 //
-// fetch is at most n, and is limited to about a tenth of a second's worth so that the wait stays short. charged is
-// rounded up to a multiple of CACHE, because values are allocated in such multiples. It is 0 if the role has no
-// quota. Otherwise the caller must call adjustQuota after the fetch.
+// The first is the number of values deducted from the quota. It is rounded up to a multiple of CACHE, because
+// values are allocated in such multiples, and it is 0 if the role has no quota. If it is not 0, the caller must
+// call adjustQuota after the allocation.
+//
+// The second is the number of values that the caller should request. It is at most n. To keep the wait short, it is
+// also limited to about a tenth of the role's values per second.
 func (s *state) chargeFetch(oid engine.OID, n uint64) (charged, fetch uint64, err error) {
 	rate := s.cachedSettings().valuesPerSecond
 	if rate == 0 {
 		return 0, n, nil
 	}
 	cache := uint64(1)
-	if seq, err := s.sequenceByOID(oid); err == nil { // If the lookup fails, the fetch reports the error.
+	if seq, err := s.sequenceByOID(oid); err == nil { // Ignore a lookup error here; the allocation that follows reports it.
 		cache = uint64(seq.Params.Cache)
 	}
 	fetch = min(n, uint64(rate)/10+1)
@@ -166,7 +173,7 @@ func (s *state) chargeFetch(oid engine.OID, n uint64) (charged, fetch uint64, er
 	return charged, fetch, s.chargeQuota(charged, rate)
 }
 
-// allocatedCount returns the number of values that a fetch allocated, which is 0 if it failed.
+// allocatedCount returns the number of values in an allocated block, or 0 if the allocation failed.
 func allocatedCount(b sequence.Block, err error) uint64 {
 	if err != nil {
 		return 0
@@ -174,7 +181,7 @@ func allocatedCount(b sequence.Block, err error) uint64 {
 	return b.Count()
 }
 
-// chargeQuota waits until the role's quota allows n values, and charges them.
+// chargeQuota waits until the role's quota allows n more values, and deducts them from it.
 func (s *state) chargeQuota(n uint64, rate int64) error {
 	s.yieldCPU()
 	err := s.session.awaitQuota(n, rate)
@@ -189,9 +196,9 @@ func (s *state) chargeQuota(n uint64, rate int64) error {
 	return &why
 }
 
-// chargePrivate is like chargeQuota, for a sequence whose position is private to the transaction. Temporary
-// sequences are exempt, because using them does not affect other sessions. The caller must call adjust with the
-// result of the allocation.
+// chargePrivate is like chargeQuota, for a sequence that the current transaction has created or rewritten.
+// Temporary sequences are exempt, because using them does not affect other sessions. The caller must pass the
+// result of the allocation to the returned function.
 func (s *state) chargePrivate(oid engine.OID, n uint64) (adjust func(sequence.Block, error), err error) {
 	rate := s.cachedSettings().valuesPerSecond
 	if rate == 0 || engine.IsTemporary(oid) {

@@ -7,8 +7,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// nextvalRange atomically allocates n consecutive values, and returns the first and the last. It allocates fewer if
-// the sequence reaches its limit. The session cache is neither used nor discarded.
+// nextvalRange atomically allocates n consecutive values, and returns the first and the last. It allocates fewer
+// than n if the sequence reaches its limit. Values that the session has cached because of CACHE are neither used
+// nor discarded.
 func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err error) {
 	if n < 1 {
 		return 0, 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "range size must be at least 1, not %d", n)

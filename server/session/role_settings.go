@@ -39,7 +39,7 @@ func (s *state) storedSetting(p engine.Parameter, source string) error {
 			return err
 		}
 	case "session_authorization":
-		return nil // PostgreSQL also ignores it.
+		return nil // PostgreSQL also ignores a stored value of this setting.
 	}
 	return s.settings.SetStored(p.Name, p.Value, source)
 }

@@ -44,8 +44,8 @@ func appendBinaryRows(b []byte, values sequence.Block) []byte {
 }
 
 // appendTextRows appends one text-format DataRow for each value. Consecutive values usually differ only in their
-// last three digits, so each row is copied from a template and patched. It always copies int8RowMax bytes, which is
-// faster than a variable-length copy, and the next row overwrites the excess.
+// last three digits, so each row is copied from a template and those digits are replaced. The copy always has the
+// maximum row length, because a fixed-length copy is faster; the next row overwrites the excess bytes.
 func appendTextRows(b []byte, values sequence.Block) []byte {
 	n := int(values.Count())
 	at := len(b)
@@ -64,9 +64,9 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 	return b[:at]
 }
 
-// int8Pattern is a DataRow template built from a recent value. Values with the same quotient v/1000 have identical
-// rows except for the last three digits. If the quotient is 0, the length and sign can vary, so the template is
-// rebuilt for each value.
+// int8Pattern is a template for the DataRow of an int8 value, built from a recent value v. It can be reused for all
+// values with the same quotient v/1000, because their rows differ only in the last three digits. The exception is
+// values between -999 and 999, whose length and sign vary, so the template is rebuilt for each of them.
 type int8Pattern struct {
 	row       [int8RowMax]byte
 	size      int
@@ -88,8 +88,8 @@ func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	return at
 }
 
-// repeat is like put, but writes one row for each element of ends. Each row is the template with its last three
-// digits replaced by that element.
+// repeat writes consecutive rows to b[at:], and returns the offset of their end. It writes one row for each element
+// of the last argument, by copying the template and replacing its last three digits with that element.
 func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	size := p.size
 	for i := range ends {
@@ -101,8 +101,8 @@ func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	return at
 }
 
-// copyTo copies the template in two overlapping 16-byte moves, because the compiler emits a function call for a
-// larger copy.
+// copyTo copies the template as two overlapping 16-byte blocks. The compiler inlines copies of that size, but emits
+// a function call for larger ones.
 func (p *int8Pattern) copyTo(row *[int8RowMax]byte) {
 	const second = int8RowMax - 16
 	*(*[16]byte)(row[:]) = [16]byte(p.row[:])
@@ -116,8 +116,8 @@ func (p *int8Pattern) append(b []byte, v int64) []byte {
 	return b[:p.put(b[:cap(b)], at, v)]
 }
 
-// appendJoined appends one DataRow for each value, with separator between the rows. This forms the response to a
-// pipeline.
+// appendJoined appends one DataRow for each value, and inserts the separator bytes between the rows. It builds the
+// response to a pipeline of nextval statements.
 func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, separator []byte) []byte {
 	for v := values.First; ; v += values.Increment {
 		from := len(b)
@@ -132,7 +132,8 @@ func (p *int8Pattern) appendJoined(b []byte, values sequence.Block, separator []
 		ends := threeDigits[v%1000+1:]
 		ends = ends[:min(values.Last-v-1, int64(len(ends)))]
 		size := len(b) - from
-		for all := size * (1 + len(ends)); len(b)-from < all; { // Each iteration doubles the number of copies.
+		// Replicate the row and its separator, doubling the number of copies each time.
+		for all := size * (1 + len(ends)); len(b)-from < all; {
 			b = append(b, b[from:from+min(len(b)-from, from+all-len(b))]...)
 		}
 		for i, digits := range ends {

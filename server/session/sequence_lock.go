@@ -6,9 +6,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// lockSequence locks a sequence until the transaction ends. It returns the sequence's current definition, which may
-// have changed during the wait, and its exact position. mode is the lock mode that PostgreSQL would use, and only
-// affects pg_locks.
+// lockSequence locks a sequence until the transaction ends. It returns the sequence's current position and
+// definition; the definition may have changed while waiting for the lock. The mode argument is the lock mode that
+// PostgreSQL would use, and only affects what pg_locks shows.
 func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error) {
 	if p, ok := s.private(seq.OID); ok {
 		return seq, engine.Position{State: p.State}, nil

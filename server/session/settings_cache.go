@@ -20,14 +20,14 @@ type settingsCache struct {
 	valuesPerSecond   int64         // Zero means no limit.
 	readOnly          bool
 	isolation         isolation
-	bounded           bool // lockTimeout or valuesPerSecond is nonzero.
-	restoringDump     bool // Restore mode. See dump_restore.go.
+	bounded           bool // A lock timeout or a rate limit applies to allocations.
+	restoringDump     bool // The session is restoring a dump. See dump_restore.go.
 	logged            statementLog
 	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
 	fastPathOK bool
 	searchPath string
-	// resolution combines search_path and the current role. For a given catalog, names resolve the same way while
-	// it is unchanged. Cached plans and the fast path compare it to check that they are still valid.
+	// resolution is a key built from the two settings that affect name resolution: search_path and the current
+	// role. Cached plans and fast-path responses store this key, and become invalid when it changes.
 	resolution string
 	style      *pgtypes.Style
 	strings    parser.Strings    // Parser options for string literals.

@@ -13,19 +13,19 @@ import (
 //
 //	SELECT setval('s', COALESCE((SELECT max(id) FROM t), 1))
 //
-// would then reset the sequence to 1 and cause duplicates. For this reason, a statement that reads a table that has
-// never had any rows cannot move a sequence backward. A statement that reads a partial table (see partial_table.go)
-// cannot call setval at all, because the largest key may be in a missing row.
+// would then reset the sequence to 1 and cause duplicates. For this reason, a statement cannot move a sequence
+// backward if it reads a table that has never had any rows. If the table is missing some of its imported rows (see
+// partial_table.go), the statement cannot call setval at all, because the largest key may be in a missing row.
 
-// setvalGuard is the evaluator for a statement that reads a partial table or one that has never had rows. It
-// restricts setval.
+// setvalGuard is a query.Session that restricts setval to prevent duplicates. It is used for statements that read a
+// table that has never had rows, or that is missing some of its imported rows.
 type setvalGuard struct {
 	evaluator
-	partial bool // The statement reads a partial table.
+	partial bool // The statement reads a table that is missing imported rows, so any setval is rejected.
 }
 
-// evaluatorFor returns the query.Session with which to run a plan. That is a setvalGuard if the plan reads a
-// partial table or one that has never had rows.
+// evaluatorFor returns the query.Session with which to run a plan. The result restricts setval (see setvalGuard) if
+// the plan reads a table that has never had rows, or that is missing some of its imported rows.
 func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	e := evaluator{s}
 	if len(plan.Tables()) > 0 && s.readsPartialTable(plan) {
@@ -39,7 +39,7 @@ func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	return e
 }
 
-// SetVal implements query.Session.
+// SetVal implements query.Session. It rejects the call if the value may have been computed from incomplete data.
 func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
 	m, err := e.s.entryFor(oid)
 	if err == nil {

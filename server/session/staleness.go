@@ -10,20 +10,20 @@ import (
 )
 
 // Once DDL has been acknowledged, every later statement on any node must see it. A statement therefore checks that
-// its node is current (see Backend.Current) before it first reads the catalog. This usually costs only a clock
-// read. If the node cannot reach the leader, a read-only query may use the old catalog, but a statement that
-// allocates values or changes anything waits and eventually fails.
+// its node is up to date (see Backend.Current) before it first reads the catalog. This usually costs only a clock
+// read. If the node cannot reach the leader, a read-only query may use the old catalog. A statement that allocates
+// values or changes anything waits for the leader instead, and eventually fails.
 
-// freshness records whether the running statement has verified that its node's catalog is current.
+// freshness records whether the running statement has verified that this node's catalog is up to date.
 type freshness byte
 
 const (
 	unchecked freshness = iota
-	confirmed           // The node was current at some moment after the statement arrived.
-	outdated            // The node cannot reach the leader.
+	confirmed           // The catalog was up to date at some moment after the statement arrived.
+	outdated            // The catalog may be out of date, because the node cannot reach the leader.
 )
 
-// isCurrent reports whether the node is known to be current, without waiting.
+// isCurrent reports whether this node's catalog is known to be up to date. It does not wait.
 func (s *state) isCurrent() bool {
 	if s.freshness != confirmed && s.backend.Current() {
 		s.freshness = confirmed
@@ -31,8 +31,8 @@ func (s *state) isCurrent() bool {
 	return s.freshness == confirmed
 }
 
-// tryCurrent waits until the node is current. If the node cannot reach the leader, it records that the catalog is
-// outdated instead.
+// tryCurrent waits until this node's catalog is up to date. If the node cannot reach the leader, it does not fail,
+// but records that the catalog may be outdated.
 func (s *state) tryCurrent() {
 	if s.freshness != unchecked {
 		return
@@ -43,7 +43,7 @@ func (s *state) tryCurrent() {
 	}
 }
 
-// awaitCurrent waits until the node is current.
+// awaitCurrent waits until this node's catalog is up to date. It fails if no leader can be reached in time.
 func (s *state) awaitCurrent() error {
 	if s.isCurrent() {
 		return nil
@@ -56,8 +56,9 @@ func (s *state) awaitCurrent() error {
 	return nil
 }
 
-// requireCurrent is like awaitCurrent, for a statement that has already resolved its names. It also fails if the
-// transaction may have resolved them in a catalog that turned out to be outdated.
+// requireCurrent waits until this node's catalog is up to date, for a statement that has already resolved its
+// names. Unlike awaitCurrent, it fails if the transaction has read an outdated catalog, because those names may
+// then refer to the wrong objects.
 func (s *state) requireCurrent() error {
 	if err := s.awaitCurrent(); err != nil || s.tx.outdated == nil || s.tx.outdated == s.backend.Catalog() {
 		return err
@@ -67,8 +68,9 @@ func (s *state) requireCurrent() error {
 		WithHint("The transaction might succeed if retried.")
 }
 
-// refreshFor brings the catalog up to date as far as a statement requires. It is called before the statement's
-// parameters are decoded and its plan is revalidated.
+// refreshFor brings the catalog up to date before a statement's parameters are decoded and its plan is revalidated.
+// If the leader is unreachable, it fails for a statement that allocates values or changes rows, but lets a
+// read-only query use the old catalog.
 func (s *state) refreshFor(p *prepared) error {
 	switch {
 	case p.plan == nil:
@@ -96,9 +98,11 @@ func readsCatalog(stmt parser.Statement) bool {
 const staleWarningAfter = 4 * time.Second
 
 // checkStaleness rejects a query that reads the catalog if this node's catalog may be older than
-// seqd.max_staleness. It also warns the client once when the node loses contact with the leader. The catalog's age
-// is taken to be the time since the last message from the leader. nextval, setval and sequence positions need no
-// such check, because they always depend on the leader.
+// seqd.max_staleness. The catalog's age is measured from the last message received from the leader. The client is
+// also warned, once, when the node loses contact with the leader.
+//
+// Calls of nextval and setval, and reads of a sequence's position, need no such check, because they cannot succeed
+// without the leader.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.cachedSettings().maxStaleness
 	if p.plan == nil || !p.readsCatalog || p.plan.Nextvals() != nil {
@@ -123,8 +127,8 @@ func (s *Session) checkStaleness(p *prepared) error {
 	return nil
 }
 
-// tooStale returns the error for a query whose catalog is too old and could not be refreshed. err is the error from
-// CatchUp.
+// tooStale returns the error for a query whose catalog is too old and could not be refreshed. The first argument is
+// the error from Backend.CatchUp.
 func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	e := s.clientError(err)
 	if e.Code != sqlstate.CannotConnectNow {

@@ -16,31 +16,31 @@ import (
 // state is the part of a session that is independent of the wire protocol: its catalog, roles and settings, its
 // transaction and locks, and its sequence state. Session embeds it and adds the connection to the client.
 //
-// A method that needs the connection, a portal, a plan or a cursor belongs to Session. All other methods belong to
-// state. DDL runs on a state, so it cannot access the connection. TestStateIsIsolated fails if a field of state
-// makes the connection reachable.
+// A method that needs the connection, a portal, a plan or a cursor is defined on Session. All other methods are
+// defined on this type. DDL code receives only this type, so it cannot access the connection. TestStateIsIsolated
+// fails if a field added here makes the connection reachable.
 type state struct {
 	backend   Backend
 	session   sessionHooks
 	pid       uint32
 	database  engine.OID
-	within    engine.OID // The schema whose elements CREATE SCHEMA is creating, or 0.
-	caughtUp  bool       // The current statement has caught up with the leader.
+	within    engine.OID // While CREATE SCHEMA runs its nested statements, the new schema; otherwise 0.
+	caughtUp  bool       // The current statement has already waited for this node to catch up with the leader.
 	freshness freshness
 
 	interrupt     *interrupt
 	settings      *settings.Set
-	settingsCache *settingsCache // Access it through cachedSettings.
+	settingsCache *settingsCache // May be stale or nil; use the cachedSettings method instead.
 
 	user           *engine.Role // The login role.
 	roles          roles
-	acting         *engine.Role // The role as which CREATE SCHEMA is creating its elements, or nil.
+	acting         *engine.Role // While CREATE SCHEMA runs its nested statements, the role that they run as; otherwise nil.
 	dbName         string
 	databaseSeenIn *engine.Catalog // The last catalog in which the session's database was found.
 	path           *searchPath     // Cached result of resolvedPath, or nil.
 	temp           *engine.Temp    // Temporary objects; nil until the first is created.
 
-	tx        *transaction // Nil only between trim and the next Run.
+	tx        *transaction // Nil only while the session is idle and has released its memory. See Session.trim.
 	statement time.Time    // Start time of the current statement; zero until statementTime reads the clock.
 
 	sequences map[engine.OID]*sequenceEntry
@@ -53,15 +53,16 @@ type state struct {
 	audit   audit.Sink
 	address string // Client address, as written to the audit log.
 
-	partial []engine.OID         // Partial tables that markPartial has not marked yet.
-	omitted map[ddl.Omission]int // Number of omissions of each kind in restore mode; nil if there are none.
+	partial []engine.OID         // Tables that rejected imported rows in this transaction. See markPartial.
+	omitted map[ddl.Omission]int // Number of objects of each kind that were skipped while restoring a dump; nil if there are none.
 
 	budget      *budget.Node
 	tableMemory *TableMemory
 	slice       *budget.TimeSlice // CPU time slice; nil until a statement needs one.
 }
 
-// sessionHooks lists the only Session methods that a state can call.
+// sessionHooks lists the only Session methods that the state type can call. The interface keeps the rest of
+// Session, including the connection, out of its reach.
 type sessionHooks interface {
 	// sendNotice sends a NOTICE or WARNING to the client.
 	sendNotice(*sqlstate.Error)
@@ -81,11 +82,10 @@ type sessionHooks interface {
 	// awaitAlone waits up to databaseInUseTimeout for the other sessions in a database to close, and returns the
 	// number that remain.
 	awaitAlone(database engine.OID) (int, error)
-	// awaitQuota waits until the login role's quota allows n more values, and charges them. rate is the limit in
-	// values per second.
+	// awaitQuota waits until the login role's quota allows n more values, and deducts them from it. The rate is the
+	// limit in values per second.
 	awaitQuota(n uint64, rate int64) error
-	// adjustQuota corrects the quota when the number of values allocated differs from the number that awaitQuota
-	// charged.
+	// adjustQuota corrects the quota if awaitQuota deducted more or fewer values than were actually allocated.
 	adjustQuota(charged, allocated uint64)
 	// terminateOthers terminates the other sessions in a database.
 	terminateOthers(database engine.OID)

@@ -8,8 +8,8 @@ import (
 )
 
 // counters counts a session's statements, transactions and returned sequence values. The session's goroutine
-// increments plain integers, which is cheaper than atomic operations, and publish copies them to atomics for other
-// goroutines.
+// increments plain integers, which is cheaper than atomic operations. The publish method copies them to atomic
+// variables that other goroutines can read.
 type counters struct {
 	published struct{ statements, values, commits, rollbacks atomic.Uint64 }
 

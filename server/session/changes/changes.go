@@ -19,12 +19,14 @@ type Change struct {
 	audit.Change
 }
 
-// Transaction describes a committed transaction. It is the input of Of.
+// Transaction holds a commit and the catalogs before and after it. The function Of derives the audit log's entries
+// from it.
 type Transaction struct {
 	Before, After *engine.Catalog
 	Database      engine.OID
 	Commit        *engine.Commit
-	// Positions holds the exact position that each sequence had before the transaction changed it.
+	// Positions holds the position (last_value and is_called) that each sequence had before the transaction changed
+	// it.
 	Positions map[engine.OID]sequence.State
 }
 
@@ -65,9 +67,9 @@ func dropped(n names, was engine.Object) Change {
 	return Change{kindOf(was), audit.Change{Action: "DROP", Object: n.describe(was), Old: text(n.fields(was))}}
 }
 
-// altered returns up to three changes for a modified object: one for its privileges, one for its other properties,
-// and one if it is a sequence that moved backward. If none of the logged fields differs, it returns a change
-// without fields.
+// altered returns the audit log entries for a modified object. There are up to three: one for changed privileges,
+// one for other changed properties, and one if the object is a sequence that moved backward. If no logged property
+// has changed, it returns a single entry without old and new values.
 func (t *Transaction) altered(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
 	oldFields, newFields := before.fields(was), after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
@@ -120,8 +122,8 @@ func kindOf(o engine.Object) audit.Kind {
 	return audit.Definition
 }
 
-// MovedBack returns the change for a sequence that moved backward and may therefore repeat values. It returns false
-// if the sequence did not move backward.
+// MovedBack returns the audit log entry for a sequence that moved backward and may therefore repeat values. It
+// returns false if the sequence did not move backward.
 func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	back := is.LastValue < was.LastValue
 	if p.Increment < 0 {
@@ -133,7 +135,7 @@ func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: text(position(was)), New: text(position(is))}}, true
 }
 
-// SetTo returns the change for a sequence that was set to a new position when its old position is unknown.
+// SetTo returns the audit log entry for a sequence that was set to a new position when its old position is unknown.
 func SetTo(is sequence.State) Change {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: "unknown", New: text(position(is))}}
 }
@@ -143,7 +145,8 @@ func Describe(c *engine.Catalog, database engine.OID, o engine.Object) string {
 	return namesIn(c, database).describe(o)
 }
 
-// OfDatabase returns the change for creating or dropping a database. action is "CREATE" or "DROP".
+// OfDatabase returns the audit log entry for creating or dropping a database. The action must be "CREATE" or
+// "DROP".
 func OfDatabase(action string, c *engine.Catalog, info *engine.DatabaseInfo) Change {
 	change := created(names{catalog: c}, info)
 	change.Action = action

@@ -13,19 +13,19 @@ type Listener struct {
 	database engine.OID
 	wake     func()
 	end      func(reason *sqlstate.Error)
-	waiting  atomic.Bool // Whether at is set; can be read without a lock.
+	waiting  atomic.Bool // Whether the listener has an entry to read; can be checked without a lock.
 
 	// The fields below are guarded by Queue.mu.
 	channels map[string]uint64 // Queue offset at which the subscription to each channel started.
 	at       *entry            // Next entry to read; nil if nothing is pending.
-	from     uint64            // Queue offset of the start of at.
-	read     int               // Number of notifications in at that have been read.
+	from     uint64            // Queue offset at which that entry starts.
+	read     int               // Number of notifications already read from that entry.
 	removed  bool              // The listener was closed or evicted, and cannot subscribe again.
 }
 
-// Listener returns a new listener for a database. wake is called when notifications are available. If the listener
-// would miss a notification, it is evicted: end is called with the reason, and Next returns nothing more. Both
-// callbacks are called from other goroutines and must not block.
+// Listener returns a new listener for a database. The wake callback is called when notifications are available. If
+// the listener would miss a notification, it is evicted: the end callback receives the reason, and Next returns
+// nothing more. Both callbacks are called from other goroutines and must not block.
 func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqlstate.Error)) *Listener {
 	return &Listener{queue: q, database: database, wake: wake, end: end}
 }
@@ -33,7 +33,7 @@ func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqls
 // Listen subscribes to channels. The listener does not receive notifications that were added before the call.
 func (l *Listener) Listen(names []string) {
 	q := l.queue
-	q.distribute(l) // Distribute existing entries first, so that they precede the subscription.
+	q.distribute(l) // Deliver the queued notifications first, so that the new subscriptions do not receive them.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if l.removed || len(names) == 0 {
@@ -78,9 +78,10 @@ func (l *Listener) Close() {
 	l.queue.remove(l)
 }
 
-// Waiting reports whether there may be notifications to read. It must load undistributed before waiting: distribute
-// sets waiting and then clears undistributed, so loading them in the other order could see both as false and miss a
-// notification.
+// Waiting reports whether there may be notifications to read.
+//
+// The order of the two loads matters. Queue.distribute first sets the listener's flag and then clears the queue's
+// flag. Loading the listener's flag first could therefore see both as false and miss a notification.
 func (l *Listener) Waiting() bool { return l.queue.undistributed.Load() || l.waiting.Load() }
 
 // Next returns the next notification and the ID of its sender (see Queue.Sender). It returns false if there is
@@ -139,8 +140,8 @@ func (l *Listener) leave() {
 	l.queue.openOrClose()
 }
 
-// openOrClose opens the queue if it has listeners, and closes it otherwise. While the queue is closed, Add discards
-// notifications and the run goroutine is stopped. The caller must hold mu.
+// openOrClose starts the queue's background goroutine when the first listener subscribes, and stops it when the
+// last one leaves. While there are no listeners, Add discards notifications. The caller must hold mu.
 func (q *Queue) openOrClose() {
 	open := len(q.all) > 0
 	if open == (q.stop != nil) {

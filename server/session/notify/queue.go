@@ -19,21 +19,21 @@ import (
 type Queue struct {
 	node uint64 // Random node ID in the upper 32 bits. See Sender.
 
-	// adding guards open, lost and newest, which is the tail of the queue. Add runs while the Raft log is being
-	// applied and must not block, so it takes only this lock, which is always held briefly. Lock order: mu before
-	// adding.
+	// This mutex guards the next three fields, which include the tail of the queue. Add runs while the Raft log is
+	// being applied and must not be delayed, so it takes only this mutex, which is always held briefly. Lock order:
+	// Queue.mu before Queue.adding.
 	adding sync.Mutex
 	open   bool // There is at least one listener.
 	newest *entry
-	lost   bool // Notifications have been lost since the last call of distribute.
-	// undistributed is true if distribute has work to do.
+	lost   bool // Notifications have been lost, and the listeners have not been evicted yet.
+	// undistributed is true if listeners have not yet been told about new or lost notifications.
 	undistributed atomic.Bool
 	wake          chan struct{}
 
 	mu       sync.Mutex
-	reached  *entry                             // Last entry that distribute has processed.
-	position atomic.Uint64                      // Queue offset of the end of reached.
-	oldest   uint64                             // Lower bound on the offsets that listeners have yet to read.
+	reached  *entry                             // Last entry that has been announced to the listeners.
+	position atomic.Uint64                      // Queue offset of the end of that entry.
+	oldest   uint64                             // No listener has unread notifications before this queue offset.
 	all      map[*Listener]struct{}             // Listeners with at least one channel.
 	channels map[channel]map[*Listener]struct{} // The same listeners, by channel.
 	stop     chan struct{}                      // Closed to stop the run goroutine; nil if it is not running.
@@ -88,7 +88,7 @@ func (q *Queue) Add(c *engine.Commit) {
 		size += uint64(len(c.Notifications[i].Channel) + len(c.Notifications[i].Payload) + overhead)
 	}
 	if q.newest.end-q.position.Load() > Capacity {
-		q.lost = true // distribute has fallen too far behind.
+		q.lost = true // Drop the notifications, because the backlog not yet announced to listeners exceeds the capacity.
 	} else {
 		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
@@ -123,7 +123,7 @@ func (q *Queue) Usage() float64 {
 	return min(1, float64(q.reached.end-q.oldest)/Capacity)
 }
 
-// run distributes new entries to listeners until stop is closed.
+// run announces new entries to the listeners until the stop channel is closed.
 func (q *Queue) run(stop chan struct{}) {
 	for {
 		select {
@@ -135,8 +135,8 @@ func (q *Queue) run(stop chan struct{}) {
 	}
 }
 
-// distribute wakes the listeners that have new notifications, except for caller. It also evicts listeners that are
-// too slow or have missed notifications.
+// distribute wakes the listeners that have new notifications, except for the listener passed as the argument. It
+// also evicts listeners that are too slow or have missed notifications.
 func (q *Queue) distribute(caller *Listener) {
 	q.mu.Lock()
 	q.adding.Lock()
@@ -177,8 +177,9 @@ func (q *Queue) distribute(caller *Listener) {
 	}
 }
 
-// finishDistribute updates the undistributed flag. The flag must stay set until distribute has finished, so that a
-// concurrent reader calls distribute too, and thereby waits for it.
+// finishDistribute updates Queue.undistributed at the end of the distribute method. Clearing that flag earlier
+// would be wrong: a concurrent reader could find no notification before its listener has been updated. While the
+// flag is set, such a reader also calls distribute, and so waits for the mutex.
 func (q *Queue) finishDistribute() {
 	q.adding.Lock()
 	defer q.adding.Unlock()

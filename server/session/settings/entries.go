@@ -24,7 +24,7 @@ func (e entries) get(key string) (entry, bool) {
 	return e[i], true
 }
 
-// with returns a copy of the list in which n is added, or replaces the entry with the same key.
+// with returns a copy of the list that contains the entry n. An existing entry with the same key is replaced.
 func (e entries) with(n entry) entries {
 	i, ok := e.find(n.key)
 	rest := e[i:]

@@ -19,8 +19,8 @@ var (
 	timeUnits = []scale{{"d", 86400}, {"h", 3600}, {"min", 60}, {"s", 1}, {"ms", 1e-3}, {"us", 1e-6}}
 )
 
-// scales returns the units allowed for a parameter, as multiples of its base unit. hint is the HINT for an invalid
-// unit.
+// scales returns the units allowed for a parameter, as multiples of its base unit. It also returns the HINT to use
+// in the error for an invalid unit.
 func scales(base string) (list []scale, hint string) {
 	factor := 0.0
 	switch base {
@@ -99,7 +99,8 @@ func scanReal(s string) (f float64, rest string, ok bool) {
 	return 0, s, false
 }
 
-// number parses a value and converts it to the base unit. If that fails, hint is the HINT for the error.
+// number parses a value and converts it to the parameter's base unit. On failure, it returns false and the HINT for
+// the error.
 func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 	scan := scanInteger
 	if p.kind == real {

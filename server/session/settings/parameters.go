@@ -141,7 +141,7 @@ var unlisted = []parameter{
 	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "0", context: user, Description: "Sets the maximum allowed duration of any transaction; seqd sets no limit."},
 }
 
-// own holds the parameters that are specific to seqd. Their names have a prefix, like the parameters of an
+// The parameters in this list are specific to seqd. Their names start with "seqd.", like the parameters of an
 // extension.
 var own = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
@@ -159,8 +159,8 @@ var reported = []string{
 	"session_authorization", "standard_conforming_strings", "timezone",
 }
 
-// nameLists and wordLists are the parameters that accept a list (GUC_LIST_INPUT). Only those in nameLists have
-// GUC_LIST_QUOTE.
+// These are the parameters that accept a list (GUC_LIST_INPUT in PostgreSQL). The parameters in nameLists hold
+// identifiers, which may need quoting (GUC_LIST_QUOTE); those in wordLists do not.
 var (
 	nameLists = []string{"local_preload_libraries", "search_path", "session_preload_libraries", "shared_preload_libraries", "temp_tablespaces"}
 	wordLists = []string{"datestyle", "debug_io_direct", "listen_addresses", "log_destination", "restrict_nonsystem_relation_kind",
@@ -188,8 +188,8 @@ var onlySupported = map[string]string{
 	"transform_null_equals": "off",
 }
 
-// enumAliases returns the spellings that PostgreSQL accepts for an enum parameter but does not list, mapped to
-// their canonical values.
+// enumAliases returns the undocumented spellings that PostgreSQL also accepts for an enum parameter, such as "true"
+// for "on". Each is mapped to its canonical value.
 func enumAliases(p *parameter) map[string]string {
 	aliases := map[string]string{}
 	if slices.Contains(p.values, "off") {

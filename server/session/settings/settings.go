@@ -13,15 +13,15 @@ import (
 // uses very little memory. It is not safe for concurrent use.
 type Set struct {
 	base   entries           // The session's defaults, which RESET restores.
-	values entries           // Values assigned by SET, which override base.
-	facts  map[string]string // Values from SetFact; nil if there are none.
+	values entries           // Values assigned by SET, which override the session's defaults.
+	facts  map[string]string // Values that describe the server's state (see SetFact); nil if there are none.
 
 	// ReadsAll reports whether the session may read restricted settings. If it is nil, only superusers can.
 	ReadsAll func() bool
 
-	// inTransaction is true if the current transaction has changed a setting. In that case, onAbort and onCommit
-	// are the lists that replace values on abort and on commit. SET also updates onCommit, whereas SET LOCAL
-	// updates neither.
+	// These fields are in use once the current transaction has changed a setting, which inTransaction indicates.
+	// When the transaction ends, the values field is replaced by onAbort or onCommit. SET changes both the values
+	// field and onCommit, whereas SET LOCAL changes only the values field.
 	onAbort, onCommit entries
 	inTransaction     bool
 
@@ -30,7 +30,7 @@ type Set struct {
 	placeholders map[string]string
 
 	reported        []string // Values last sent to the client, in the order of reportedNames; nil if none were sent.
-	reportedShared  bool     // reported is shared with other sets, so setReported must copy it.
+	reportedShared  bool     // The slice above is shared with other sessions, so it must be copied before it is changed.
 	reportedVersion uint64
 
 	version uint64
@@ -81,8 +81,8 @@ func (s *Set) setAtStart(name, value, source string) error {
 	return nil
 }
 
-// validate looks up a parameter, checks that the session may change it, and returns it with the canonical form of
-// value.
+// validate looks up a parameter, checks that the session may change it, and checks the new value. It returns the
+// parameter and the value as SHOW prints it.
 func (s *Set) validate(name, value string, from origin) (*parameter, string, error) {
 	p, err := find(name)
 	if err != nil {
@@ -133,8 +133,9 @@ func (s *Set) SetStored(name, value, source string) error {
 	return nil
 }
 
-// Storable checks that ALTER ROLE or ALTER DATABASE may store a parameter, and returns its canonical name. The
-// caller stores the value as it was written. check is false for RESET, which has no value to validate.
+// Storable checks that ALTER ROLE or ALTER DATABASE may store a parameter, and returns the parameter's canonical
+// name. The caller stores the value as it was written. Pass false as the last argument for RESET, which has no
+// value to validate.
 func (s *Set) Storable(name, value string, check bool) (string, error) {
 	p, err := find(name)
 	if err != nil {
@@ -302,8 +303,8 @@ func (s *Set) RollbackTo(p Savepoint) {
 	}
 }
 
-// Report calls send for each reported parameter whose current value has not been sent to the client yet. It uses
-// the same order as PostgreSQL.
+// Report calls the send function for each parameter that needs a ParameterStatus message because the client has not
+// yet seen its current value. The order is the same as in PostgreSQL.
 func (s *Set) Report(send func(name, value string)) {
 	if s.reportedVersion == s.version {
 		return

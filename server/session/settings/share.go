@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// sharedMax is the number of distinct lists above which a Shared is cleared.
+// sharedMax limits the number of distinct settings lists in a Shared. When it is exceeded, the Shared is cleared.
 const sharedMax = 256
 
-// Shared interns the lists in a Set, so that sessions with identical settings share their memory. Most connections
-// of an application start with the same settings. The zero value is ready to use, and it is safe for concurrent
-// use.
+// Shared deduplicates settings, so that sessions with identical settings use the same memory. This saves memory
+// because most connections of an application start with the same settings. The zero value is ready to use, and it
+// is safe for concurrent use.
 type Shared struct {
 	mu       sync.Mutex
 	entries  map[string]entries
@@ -19,7 +19,8 @@ type Shared struct {
 	key      bytes.Buffer // Scratch buffer for building map keys.
 }
 
-// Share replaces the set's lists with identical interned ones to save memory. It does not change any value.
+// Share replaces the set's internal lists by identical lists that other sessions already use, to save memory. It
+// does not change any value.
 func (s *Set) Share(with *Shared) {
 	with.mu.Lock()
 	defer with.mu.Unlock()
@@ -39,8 +40,8 @@ func (s *Set) Share(with *Shared) {
 	s.reportedShared = true
 }
 
-// shared returns the interned list that equals list, and interns list if there is none. add appends one element to
-// the map key that identifies the list.
+// shared returns a previously stored list that equals the given list. If there is none, it stores the given list
+// and returns it. Lists are compared by a map key, which the callback builds one element at a time.
 func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
