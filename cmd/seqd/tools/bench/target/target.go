@@ -66,8 +66,12 @@ func (t *Target) Open(ctx context.Context, schema string) error {
 	if err != nil {
 		return err
 	}
-	if v, err := t.query(ctx, "SELECT nextval('"+name+"')"); err != nil || v != "1" {
-		return fmt.Errorf("nextval on a new sequence returned %q instead of 1: %w", v, err)
+	first, err := t.query(ctx, "SELECT nextval('"+name+"')")
+	if err != nil {
+		return fmt.Errorf("nextval on a new sequence failed: %w", err)
+	}
+	if first != "1" {
+		return fmt.Errorf("nextval on a new sequence returned %q instead of 1", first)
 	}
 	if _, err := t.LastValue(ctx, name); err != nil {
 		return err
