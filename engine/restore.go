@@ -106,7 +106,7 @@ func (r *Restore) Shared(o Object) error {
 		}
 	}
 	if !o.Key().Class.Shared() {
-		return fmt.Errorf("record of class %d must belong to a database", o.Key().Class)
+		return fmt.Errorf("catalog object of class %d must belong to a database", o.Key().Class)
 	}
 	return r.add(&draft{c, &Database{}}, o, false)
 }
@@ -118,7 +118,7 @@ func (r *Restore) In(database OID, o Object) error {
 		return fmt.Errorf("database with OID %d does not exist", database)
 	}
 	if o.Key().Class.Shared() {
-		return fmt.Errorf("shared record of class %d must not belong to a database", o.Key().Class)
+		return fmt.Errorf("catalog object of class %d is shared by all databases, so it must not belong to one", o.Key().Class)
 	}
 	if _, schema := o.(*Schema); r.bare && schema && ownOID(o) < FirstNormalObjectID {
 		return nil
@@ -132,7 +132,7 @@ func (r *Restore) add(v *draft, o Object, fresh bool) error {
 		return fmt.Errorf("duplicate object %+v", k)
 	}
 	if oid >= r.store.catalog.nextOID {
-		return fmt.Errorf("OID %d is not below the next unassigned OID %d", oid, r.store.catalog.nextOID)
+		return fmt.Errorf("object has OID %d, but only OIDs below %d have been assigned", oid, r.store.catalog.nextOID)
 	}
 	if err := v.checkInsert(o); err != nil {
 		return fmt.Errorf("object %+v: %w", k, restoreError(err))
@@ -143,7 +143,7 @@ func (r *Restore) add(v *draft, o Object, fresh bool) error {
 
 func restoreError(err *sqlstate.Error) error {
 	if err.Code == sqlstate.SerializationFailure {
-		return fmt.Errorf("its schema or database does not exist")
+		return fmt.Errorf("the object's schema or database does not exist")
 	}
 	return err
 }
@@ -152,10 +152,10 @@ func restoreError(err *sqlstate.Error) error {
 func (r *Restore) Position(id SequenceID, p Position) error {
 	seq, ok := r.store.sequence(id)
 	if !ok {
-		return fmt.Errorf("position refers to nonexistent sequence %d", id.Sequence)
+		return fmt.Errorf("a position is stored for sequence %d, which does not exist", id.Sequence)
 	}
 	if _, set := r.store.Position(id); set {
-		return fmt.Errorf("duplicate position for sequence %d", id.Sequence)
+		return fmt.Errorf("more than one position is stored for sequence %d", id.Sequence)
 	}
 	if !seq.Params.InBounds(p.State.LastValue) {
 		return fmt.Errorf("position %d of sequence %q is out of bounds", p.State.LastValue, seq.Name)
@@ -180,7 +180,7 @@ func (r *Restore) Store() (*Store, error) {
 		}
 		t, _ := r.store.positions.get(d.OID)
 		if t.len() != d.SequenceCount() {
-			return nil, fmt.Errorf("database %q has %d sequences and %d positions", d.Name, d.SequenceCount(), t.len())
+			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence positions", d.Name, d.SequenceCount(), t.len())
 		}
 		for o := range d.Objects {
 			if err := v.checkObject(o); err != nil {

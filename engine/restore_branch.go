@@ -71,7 +71,7 @@ func (r *Restore) attachRows(d *Database, number int) error {
 		return ok
 	})
 	if lost {
-		return errors.New("rows belong to a table that does not exist")
+		return errors.New("the snapshot contains rows of a table that does not exist")
 	}
 	r.store.rows.put(d.OID, tables)
 	return nil
@@ -191,7 +191,7 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	return dangles
 }
 
-var errPositions = errors.New("the stored positions do not match the sequences")
+var errPositions = errors.New("the sequence positions in the snapshot do not match the database's list of sequences")
 
 // matches checks that every sequence has a position within its bounds and that every position has a sequence.
 // Branches share most nodes, so each pair of nodes is checked only once.

@@ -35,8 +35,8 @@ type NewRows struct {
 }
 
 var (
-	errPartRange = errors.New("snapshot part has contents that do not match its OID range")
-	errPartBase  = errors.New("snapshot part refers to a part that is missing or of the wrong kind")
+	errPartRange = errors.New("a tree node in the snapshot has contents that do not match the node's OID range")
+	errPartBase  = errors.New("a tree node in the snapshot refers to another tree node that is missing or of the wrong kind")
 )
 
 // Part adds a tree node. Later nodes and Fill refer to it by its 1-based number. A node's OID range fixes its place
@@ -66,7 +66,7 @@ func (r *Restore) Part(p *NewPart) error {
 	case HeapParts:
 		n, err = partOfTables(r, p)
 	default:
-		err = fmt.Errorf("snapshot part has unknown kind %d", p.Kind)
+		err = fmt.Errorf("a tree node in the snapshot has unknown kind %d", p.Kind)
 	}
 	r.parts = append(r.parts, n)
 	return err
@@ -77,10 +77,10 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 	for i, o := range p.Objects {
 		v, ok := o.(V)
 		if !ok {
-			return nil, fmt.Errorf("object %+v does not belong in a snapshot part of kind %d", o.Key(), p.Kind)
+			return nil, fmt.Errorf("object %+v is stored in the wrong kind of snapshot tree node (kind %d)", o.Key(), p.Kind)
 		}
 		if oid := ownOID(o); oid >= r.store.catalog.nextOID {
-			return nil, fmt.Errorf("OID %d is not below the next unassigned OID %d", oid, r.store.catalog.nextOID)
+			return nil, fmt.Errorf("object has OID %d, but only OIDs below %d have been assigned", oid, r.store.catalog.nextOID)
 		}
 		list[i] = v
 	}
@@ -110,7 +110,7 @@ func partOfPositions(r *Restore, p *NewPart) (Part, error) {
 	list := make([]packed, len(p.Positions))
 	for i, pos := range p.Positions {
 		if pos.Epoch > maxIndex {
-			return nil, fmt.Errorf("epoch %d is out of range", pos.Epoch)
+			return nil, fmt.Errorf("sequence epoch %d is out of range", pos.Epoch)
 		}
 		list[i] = pack(pos)
 	}

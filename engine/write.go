@@ -51,7 +51,7 @@ func write(w Write) (k Key, o Object, expect uint64) {
 	case *Drop:
 		return w.Key, nil, w.Expect
 	}
-	panic("engine: unknown write")
+	panic("engine: unknown type of catalog write")
 }
 
 // SizeOf returns the approximate size in bytes of the object that w stores, or 0 if w drops one.

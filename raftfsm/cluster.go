@@ -49,7 +49,7 @@ func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
 	}
 	if id.Counter < g.Below {
 		return engine.Result{Err: sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
-			WithDetail("The request was retried after its stored result had been discarded.")}, true
+			WithDetail("The request was sent to the leader again, but the result of the first attempt is no longer stored.")}, true
 	}
 	return engine.Result{}, false
 }

@@ -210,10 +210,10 @@ func printFounded(out io.Writer, f node.Founded) error {
 	if path, err := f.WriteChecklist(); err != nil { // the data directory is complete without it
 		text += fmt.Sprintf("WARNING: could not write the checklist: %v\n", err)
 	} else {
-		text += fmt.Sprintf("The complete lists are in %s.\n", path)
+		text += fmt.Sprintf("The full checklist of sequences and tables is in %s.\n", path)
 	}
 	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster is running. Do not let clients connect until you have checked the items above.
-Start it with: seqd --data-dir %s (and its usual options). To add nodes, start them with --join and empty data directories.
+Start the new node with: seqd --data-dir %s (and its usual options). To add nodes, start them with --join and empty data directories.
 `, text, shellWord(f.DataDir))
 	return err
 }

@@ -41,9 +41,9 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 	if !c.Recover.Yes {
 		fmt.Fprintf(out, `
 With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
-their data, and changes that did not reach this node are lost. If several nodes are left, recover
-the one with the highest term, and then the highest entry. The old data is kept in before-… in the
-data directory. The result would be:
+their data, and changes that did not reach this node are lost. If several nodes survived, recover
+the one with the highest Raft term; if the terms are equal, choose the one with the highest log entry.
+The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
 
 %s
 `, s.Node, s.Preview(c.Recover.Skip).Skipped)
@@ -99,28 +99,28 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 		fmt.Fprintf(out, "node %s at %s ", x.ID, x.Addr)
 		switch {
 		case !p.accepts:
-			fmt.Fprintf(out, "does not answer and counts as down (%v)\n", p.err)
+			fmt.Fprintf(out, "does not accept connections, so it is considered down (%v)\n", p.err)
 			continue
 		case p.err == nil && p.status.ClusterID == cluster:
-			fmt.Fprintf(out, "is RUNNING, and has applied entry %d in term %d\n", p.status.Applied, p.status.Term)
+			fmt.Fprintf(out, "is RUNNING, and has applied Raft log entry %d in term %d\n", p.status.Applied, p.status.Term)
 			leader = or(leader, p.status.Leader)
 		case slices.Contains(assumeDown, x.ID):
-			fmt.Fprintln(out, "accepts connections, but counts as down because of --assume-down")
+			fmt.Fprintln(out, "accepts connections, but is considered down because of --assume-down")
 			continue
 		case p.err != nil:
 			fmt.Fprintf(out, "ACCEPTS CONNECTIONS, but the handshake failed: %v\n", p.err)
 			hint = "\nA running node fails the handshake if it is paused, runs as another user, or has other TLS settings. To see its state, " +
-				"pass the node's --config file, or its --cluster-cert, --cluster-key and --cluster-ca (none if the cluster has none)."
+				"pass the node's --config file, or its --cluster-cert, --cluster-key and --cluster-ca (omit these flags if the cluster does not use TLS)."
 		case p.status.ClusterID == "":
 			fmt.Fprintln(out, "is RUNNING, and is waiting to join a cluster")
 		default:
-			fmt.Fprintf(out, "is RUNNING in another cluster, %s. If that cluster was recovered or restored from this one, join it instead\n", p.status.ClusterID)
+			fmt.Fprintf(out, "is RUNNING in another cluster, %s. If that cluster was recovered or restored from this node's cluster, join it instead of recovering\n", p.status.ClusterID)
 		}
 		up = append(up, x.ID)
 	}
 	switch {
 	case leader != "":
-		return fmt.Errorf("the cluster has a leader, node %s: it is working and needs no recovery. "+
+		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
 			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup.md", leader)
 	case len(up) > 0:
 		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+

@@ -46,7 +46,7 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		allowed    bool
 		prints     string
 	}{
-		{down.LocalAddr(), nil, true, "counts as down"},
+		{down.LocalAddr(), nil, true, "is considered down"},
 		{paused.Addr(), nil, false, "ACCEPTS CONNECTIONS"},
 		{rejecting.Addr(), nil, false, "ACCEPTS CONNECTIONS"},
 		{rejecting.Addr(), []string{"n2"}, true, "--assume-down"},

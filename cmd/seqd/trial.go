@@ -53,7 +53,7 @@ func trial(c *config.Trial, out io.Writer) error {
 		select {
 		case <-n.ready:
 		case <-n.exited:
-			return fmt.Errorf("node %d exited during startup; if a port is in use, change --port (currently %d). The trial uses that port, the next %d, and the ports %d above each of them",
+			return fmt.Errorf("node %d exited during startup; if a port is in use, change --port (currently %d). The nodes use that port and the next %d ports for clients. Each node's cluster port is its client port plus %d",
 				i+1, c.Port, trialNodes-1, trialPeerPort(0, 0))
 		case <-ctx.Done():
 			return nil

@@ -42,7 +42,7 @@ type UntrustedError struct{ User User }
 func (s *UntrustedError) Error() string {
 	who := "root and the server's user (" + Self().String() + ")"
 	if Self() == Root {
-		who = "root, which runs the server"
+		who = "root (the server's user)"
 	}
 	return fmt.Sprintf("access is allowed only for %s, not for user %s", who, s.User)
 }

@@ -46,7 +46,7 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 		case kind == recordSocket && size >= socketMin && found:
 			owner := User(binary.NativeEndian.Uint32(record[socketUID:]))
 			if known && owner != u {
-				return 0, false, errors.New("the connection is listed for two different users")
+				return 0, false, errors.New("the kernel lists two different users as the owner of the connection")
 			}
 			u, known, found = owner, true, false
 		}

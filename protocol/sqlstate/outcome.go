@@ -30,9 +30,9 @@ func UnknownOutcome(cause error) *Error {
 		return From(cause)
 	}
 	e := New(StatementCompletionUnknown, "the outcome of the statement is unknown").
-		WithHint("The change may have been committed, or may still be. Check before you retry.")
+		WithHint("The change may have been committed, or may still be committed later. Check whether it took effect before you retry.")
 	if cause != nil {
-		e = e.WithDetail("The wait for the commit ended: %s.", From(cause).Message)
+		e = e.WithDetail("The server stopped waiting for the commit: %s.", From(cause).Message)
 	}
 	return e
 }

@@ -74,7 +74,7 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	s.inflight = false
 	if e.Kind == engine.EffectRejected && e.Epoch == s.epoch.Load() {
 		// This indicates a bug: plan only requests reservations that the state machine accepts.
-		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "reservation for sequence \"%s\" was rejected", s.def.Name))
+		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "the Raft state machine rejected a reservation of values for sequence \"%s\"", s.def.Name))
 	}
 	s.serveQueue()
 }

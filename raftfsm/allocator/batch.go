@@ -174,7 +174,7 @@ func (s *Sequence) proposeSetVal(ctx context.Context, state sequence.State,
 	case r.Err != nil:
 		return 0, r.Err
 	case len(r.Effects) == 0:
-		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed without an effect")
+		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed, but the Raft state machine returned no result for it")
 	}
 	return r.Effects[0].Epoch, nil
 }

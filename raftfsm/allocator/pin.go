@@ -45,7 +45,7 @@ func (h HeldSequence) Unmoved(p engine.Position) bool {
 
 // ErrLocksLost reports that a session no longer holds all of its locks. Nothing was committed.
 var ErrLocksLost = sqlstate.New(sqlstate.SerializationFailure, "could not serialize access because the locks of the transaction were lost").
-	WithDetail("The leader changed, or this node could not reach it. Another session may have held the locks in the meantime.").
+	WithDetail("The cluster leader, which holds the locks, changed or could not be reached. Another session may have held the locks in the meantime.").
 	WithHint("The transaction might succeed if retried.")
 
 // Pin checks that a session holds all the locks in h, and keeps them held until unpin is called, even if the

@@ -65,7 +65,7 @@ func (l *loader) chunk(b []byte) error {
 		return err
 	}
 	if list := l.cluster.Chunks; len(list) > 0 && list[0].ID != p.ID {
-		return errors.New("chunks belong to more than one transaction")
+		return errors.New("the snapshot contains chunks of more than one uncommitted transaction")
 	}
 	l.cluster.Chunks = append(l.cluster.Chunks, p)
 	return nil
@@ -86,7 +86,7 @@ func Encodable(e Entry) error {
 		switch w.(type) {
 		case *engine.PutSequence, *engine.DropSequence, *engine.Put, *engine.Drop:
 		default:
-			return fmt.Errorf("no encoding for %T", w)
+			return fmt.Errorf("cannot encode a catalog write of type %T", w)
 		}
 	}
 	return nil

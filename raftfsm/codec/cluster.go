@@ -36,7 +36,7 @@ func appendFormat(b []byte, c *Cluster) []byte {
 
 func (l *loader) format(b []byte) error {
 	if l.cluster.Format != 0 {
-		return errors.New("duplicate format record")
+		return errors.New("the snapshot has more than one record for the cluster's format version")
 	}
 	l.cluster.rates = encodedRates(b)
 	err := eachField(b, func(x field) error {
@@ -84,7 +84,7 @@ func appendRecord(b []byte, r lease.Record) []byte {
 func (l *loader) lease(b []byte) error {
 	r := &l.cluster.Lease
 	if *r != (lease.Record{}) {
-		return fmt.Errorf("duplicate lease record")
+		return fmt.Errorf("the snapshot has more than one record for the leader lease")
 	}
 	err := eachField(b, func(x field) error {
 		switch x.number {
@@ -112,7 +112,7 @@ func (l *loader) member(b []byte) error {
 	}
 	list := l.cluster.Members
 	if n := len(list); n > 0 && list[n-1].ID >= m.ID {
-		return fmt.Errorf("member %q is out of order", m.ID)
+		return fmt.Errorf("cluster member %q is out of order in the snapshot", m.ID)
 	}
 	l.cluster.Members = append(list, m)
 	return nil
@@ -142,7 +142,7 @@ func (l *loader) gateway(b []byte) error {
 	}
 	list := l.cluster.Gateways
 	if n := len(list); n > 0 && list[n-1].ID >= g.ID {
-		return fmt.Errorf("gateway %d is out of order", g.ID)
+		return fmt.Errorf("forwarding node %d is out of order in the snapshot", g.ID)
 	}
 	l.cluster.Gateways = append(list, g)
 	return nil
@@ -191,11 +191,11 @@ func (l *loader) outcome(b []byte) error {
 		l.filling++
 	}
 	if l.filling == len(list) || list[l.filling].ID != gateway {
-		return fmt.Errorf("result refers to unknown gateway %d", gateway)
+		return fmt.Errorf("a stored request result refers to unknown forwarding node %d", gateway)
 	}
 	g := &list[l.filling]
 	if n := len(g.Results); o.Counter < g.Below || (n > 0 && g.Results[n-1].Counter >= o.Counter) {
-		return fmt.Errorf("result %d of gateway %d is out of order", o.Counter, gateway)
+		return fmt.Errorf("the stored result of request %d from forwarding node %d is out of order", o.Counter, gateway)
 	}
 	g.Results = append(g.Results, o)
 	return nil

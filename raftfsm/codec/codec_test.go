@@ -169,9 +169,9 @@ func TestUnknownEntries(t *testing.T) {
 		b    []byte
 		want string // expected error; empty if decoding must succeed
 	}{
-		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid lease"},
+		{"lease of nobody", seal(1, typeLease, 0x08, 0x03, 0x22, 0), "invalid leader lease"},
 		{"lease that lacks one", seal(1, typeLease, 0x08, 0x03), "malformed"},
-		{"member without an ID", seal(1, typeMember, 0x08, 0x03), "has no ID"},
+		{"member without an ID", seal(1, typeMember, 0x08, 0x03), "has no node ID"},
 		{"newer format", seal(EntryVersion+1, typeReserve), fmt.Sprintf("format version %d, but this release supports only up to version %d", EntryVersion+1, EntryVersion)},
 		{"newer type in an older format", seal(1, typeSkipAll, 0x08, 0x03), "malformed"},
 		{"newer format of the cluster", seal(2, typeFormat, 0x08, 0x03, 0x1a, 2, 0x08, EntryVersion+1),

@@ -52,7 +52,7 @@ func typeOf(e Entry) (byte, error) {
 	}
 	switch {
 	case e.Command != nil:
-		return 0, fmt.Errorf("no log entry type for %T", e.Command)
+		return 0, fmt.Errorf("cannot encode a command of type %T as a Raft log entry", e.Command)
 	case e.Member != nil:
 		return typeMember, nil
 	case e.Format != 0:
@@ -394,7 +394,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 		return err // the sequence field may be missing, in which case nothing has validated it yet
 	}
 	if put.Position != nil && !put.Sequence.Params.InBounds(put.Position.LastValue) {
-		return fmt.Errorf("position %d is out of bounds", put.Position.LastValue)
+		return fmt.Errorf("sequence position %d is outside the sequence's bounds", put.Position.LastValue)
 	}
 	return nil
 }
@@ -404,7 +404,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():
-		return fmt.Errorf("unknown type %d of position change", put.Move)
+		return fmt.Errorf("the command changes a sequence's position in an unknown way (code %d)", put.Move)
 	case put.Move != engine.MoveSeen && (put.Position == nil) != (put.Move == engine.MoveNone):
 		return errMalformed
 	}

@@ -165,7 +165,7 @@ func (e *VersionError) Error() string {
 // ErrOldFormat returns the error for an operation that requires a newer cluster format than f.
 func ErrOldFormat(f uint64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-		"this operation requires a newer cluster format: the cluster stays at format %d until all nodes support a newer one", f).
+		"this operation requires a newer data format: the cluster keeps using format %d until all nodes support a newer one", f).
 		WithHint("Upgrade all nodes, and remove any that are permanently down. Run `seqd cluster status` to list the nodes.")
 }
 
@@ -380,7 +380,7 @@ const maxLease = 24 * 60 * 60 * 1000
 
 func checkLease(r lease.Record) error {
 	if r.Holder == "" || r.Millis > maxLease {
-		return fmt.Errorf("invalid lease: holder %q, duration %d ms", r.Holder, r.Millis)
+		return fmt.Errorf("invalid leader lease: holder %q, duration %d ms", r.Holder, r.Millis)
 	}
 	return nil
 }
@@ -409,7 +409,7 @@ func decodeMember(b []byte, m *Member, gone *bool) error {
 		return errUnknownField
 	})
 	if err == nil && m.ID == "" {
-		err = errors.New("member has no ID")
+		err = errors.New("cluster member has no node ID")
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func decodeState(b []byte, s *sequence.State) error {
 		return errUnknownField
 	})
 	if err == nil && s.LogCount < 0 {
-		err = fmt.Errorf("log count %d is negative", s.LogCount)
+		err = fmt.Errorf("sequence has a negative log_cnt (%d)", s.LogCount)
 	}
 	return err
 }
@@ -77,9 +77,9 @@ func checkParams(p *sequence.Params) error {
 	case p.Type < sequence.SmallInt || p.Type > sequence.BigInt:
 		return fmt.Errorf("sequence type %d is unknown", p.Type)
 	case p.Increment == 0 || p.Cache < 1:
-		return fmt.Errorf("invalid increment %d or cache size %d", p.Increment, p.Cache)
+		return fmt.Errorf("sequence has an invalid increment (%d) or cache size (%d)", p.Increment, p.Cache)
 	case p.Min >= p.Max || p.Start < p.Min || p.Start > p.Max || p.Min < p.Type.Min() || p.Max > p.Type.Max():
-		return fmt.Errorf("invalid bounds %d to %d or start value %d for type %s", p.Min, p.Max, p.Start, p.Type)
+		return fmt.Errorf("sequence has invalid bounds or an invalid start value: MINVALUE %d, MAXVALUE %d, START %d, type %s", p.Min, p.Max, p.Start, p.Type)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func decodeSequence(b []byte, s *engine.Sequence) error {
 		return err
 	}
 	if !s.Order.Valid() {
-		return fmt.Errorf("order %d is unknown", s.Order)
+		return fmt.Errorf("sequence has an unknown value (%d) for the \"order\" option", s.Order)
 	}
 	return checkParams(&s.Params) // the params field may be missing, in which case decodeParams has not checked it
 }
@@ -163,7 +163,7 @@ func checkPersistence(p engine.Persistence) error {
 	case engine.Permanent, engine.Unlogged, engine.Temporary:
 		return nil
 	}
-	return fmt.Errorf("persistence %d is unknown", p)
+	return fmt.Errorf("unknown relation persistence code %d", p)
 }
 
 // appendACL encodes an access control list. An empty list is encoded too, because it differs from a nil list.

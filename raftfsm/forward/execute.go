@@ -123,7 +123,7 @@ func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 	return err
 }
 
-var errOldLeader = errors.New("the leader does not check locks")
+var errOldLeader = errors.New("the leader runs an older release that cannot verify a transaction's locks")
 
 // proposal is the state of one command across all attempts to commit it.
 type proposal struct {
@@ -264,7 +264,7 @@ func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 	case err != nil:
 		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid command from another node: %w", err)
 	case kindFor(e.Command) == 0 || e.Request.Gateway != q.gateway || e.Request.Counter == 0:
-		return nil, sqlstate.New(sqlstate.ProtocolViolation, "invalid command from another node: wrong type or request ID")
+		return nil, sqlstate.New(sqlstate.ProtocolViolation, "invalid command from another node: the command type or the request ID is wrong")
 	}
 	if c, ok := e.Command.(*engine.Commit); ok && c.Ticket != 0 {
 		h.Top = c.Ticket

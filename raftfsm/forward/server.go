@@ -318,7 +318,7 @@ func (s *Server) attach(ctx context.Context, q *request) ([]byte, error) {
 	return nil, errDetached
 }
 
-var errDetached = sqlstate.From(errors.New("the forwarding node has disconnected"))
+var errDetached = sqlstate.From(errors.New("the node that forwarded the request has disconnected"))
 
 func (s *Server) checkpoint(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Checkpoint(ctx)

@@ -34,7 +34,7 @@ func (n *Node) announce() {
 			continue // The leader records its own address in registerSelf.
 		}
 		if err := n.notifyLeader(); err != nil {
-			n.config.Logger.Debug("could not announce this node to the leader", "error", err)
+			n.config.Logger.Debug("could not announce this node's address to the leader", "error", err)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
-				WithHint("If that node has moved too, start it first, so that it announces its new address.")
+				WithHint("If that node's address has also changed, start that node first, so that it announces its new address.")
 		}
 	}
 	if err := n.checkNodeAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {

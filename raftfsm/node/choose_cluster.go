@@ -55,14 +55,13 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	if hadOthers || n.restored() {
 		advice = " (its data comes from another cluster: start the other nodes with empty data directories)"
 	}
-	search := n.beginWait("this node last ran standalone and is looking for the nodes to join at " + strings.Join(n.config.Join, ", ") + advice)
+	search := n.beginWait("this node was standalone when it last ran, and is looking for the nodes to join at " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
 	for pause := joinRetryMin; ; {
 		seen := n.probeJoinAddrs(ctx, anonymous)
 		switch {
 		case seen.copy != "":
-			return "", fmt.Errorf("the node at %s is running on a copy of this data directory, so both would return the same values; "+
-				"start this node with an empty data directory", seen.copy)
+			return "", fmt.Errorf("the node at %s is running on a copy of this data directory, so both nodes would return the same values; start this node with an empty data directory", seen.copy)
 		case seen.cluster != "" && n.Blank():
 			return seen.at, nil
 		case seen.cluster != "":
@@ -84,13 +83,10 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 // node's data came from a cluster, the error must not advise running without --join.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
-		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over "+
-			"from a cluster, so both could return the same values: do not remove --join. To keep the running cluster, start this node "+
+		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over from a cluster. Do not remove --join: this node and the running cluster could then return the same values. To keep the running cluster, start this node "+
 			"with an empty data directory. To keep this node's data, stop all nodes of that cluster and empty their data directories first", addr)
 	}
-	return fmt.Errorf("the node at %s belongs to another cluster, and this node has objects of its own, which joining would delete. "+
-		"To join, start it with an empty data directory. Remove --join only if its sequences are unrelated to that cluster's: "+
-		"if its data is a backup or a copy of that cluster, both would return the same values", addr)
+	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. Remove --join only if this node's sequences are unrelated to that cluster's. If this node's data is a backup or a copy of that cluster, both would return the same values", addr)
 }
 
 // restored reports whether the data directory is known to come from a restore or a recovery.
@@ -164,12 +160,12 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 }
 
 // errChoosingCluster rejects join requests until chooseCluster has finished.
-var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node last ran standalone and is still looking for the nodes in its --join list")
+var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was standalone when it last ran, and is still looking for the nodes in its --join list")
 
 // ErrForgot is returned by Open when the node has discarded its own empty cluster in order to join another. The
 // caller must call Open again with the same configuration and a new Peer, because the old Peer's connections carry
 // the old identity.
-var ErrForgot = errors.New("the node discarded its own empty cluster and must be reopened to join another")
+var ErrForgot = errors.New("the node has reset its unused data directory in order to join an existing cluster, and must be opened again")
 
 // Open starts a node. A standalone node returns once it is serving, and a joining node returns once it has received
 // the cluster's state. A member of a multi-node cluster returns immediately, because the other members may not be
@@ -189,7 +185,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err = errors.Join(err, n.Close(end)); err != nil {
 		return nil, err
 	}
-	n.config.Logger.Info("discarding empty standalone cluster to join an existing cluster", "address", to)
+	n.config.Logger.Info("resetting the unused data directory to join an existing cluster", "address", to)
 	if err := Forget(c.DataDir); err != nil {
 		return nil, err
 	}

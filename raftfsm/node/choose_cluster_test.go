@@ -151,7 +151,7 @@ func TestLastMemberGoesOnAlone(t *testing.T) {
 	gone.config.DataDir += "-new"
 	gone.start()
 	left.stop(true)
-	if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "do not remove --join") {
+	if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "Do not remove --join") {
 		t.Errorf("two clusters: %v", err)
 	}
 }

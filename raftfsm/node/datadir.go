@@ -148,7 +148,7 @@ func (d *dataDir) identify(node string) error {
 		return fmt.Errorf("data directory %s has format %d, but this release supports only formats up to %d; run the newer release that wrote it",
 			d.path, id.Format, DataDirVersion)
 	case node != "" && node != id.Node:
-		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass it to seqd restore as well", d.path, id.Node, node)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass the same --node-id to seqd restore when you restore a backup", d.path, id.Node, node)
 	}
 	_ = os.Remove(d.file(initFile)) // Left over if the process exited right after writing the identity file.
 	_, err = os.Stat(d.file(joiningFile))

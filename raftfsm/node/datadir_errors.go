@@ -36,14 +36,13 @@ func isAccessError(err error) bool {
 }
 
 // errNewer means that the data is intact but in a format that this release cannot read.
-var errNewer = errors.New("a newer version of seqd wrote it")
+var errNewer = errors.New("the file was written by a newer version of seqd")
 
 // errOtherCluster means that the data is intact but comes from another cluster's data directory.
-var errOtherCluster = errors.New("it belongs to another cluster")
+var errOtherCluster = errors.New("the file belongs to another cluster")
 
 // replaceAdvice is the advice for a data directory that cannot be repaired.
-const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove) " +
-	"and rejoin it with an empty data directory. Otherwise, restore the data directory from a backup"
+const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. Otherwise, restore the data directory from a backup"
 
 // unusableFile returns the error, with advice, for a file in the data directory that cannot be used. It advises
 // replacing the directory only if the file is corrupt, because all other causes can be fixed.

@@ -59,7 +59,7 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		}
 		if version := uint64(status.Version); version < common {
 			common = version
-			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %q supports only formats up to %d", x.ID, version)
+			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %q supports only data formats up to %d", x.ID, version)
 		}
 	}
 	return common, err

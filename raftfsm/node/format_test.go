@@ -38,7 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported {
 			t.Fatalf("%d nodes are new: %v", i, err)
 		}
-		if e := sqlstate.From(err); x.leader().config.version == later && !strings.Contains(e.Detail, "supports only formats up to 1") {
+		if e := sqlstate.From(err); x.leader().config.version == later && !strings.Contains(e.Detail, "supports only data formats up to 1") {
 			t.Errorf("%d nodes are new: nobody is named in %+v", i, e)
 		}
 		m := x.nodes[i]
@@ -64,7 +64,7 @@ func TestRollingUpgrade(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := old.port.Admin(x.leader().addr).Join(ctx, peer.JoinRequest{ID: old.name, Addr: old.addr, Version: 1})
-	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || !strings.Contains(err.Error(), "supports only formats up to 1") {
+	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || !strings.Contains(err.Error(), "supports only data formats up to 1") {
 		t.Errorf("an old node joins: %v", err)
 	}
 	_ = old.port.Close()

@@ -81,7 +81,7 @@ func (w *healthMonitor) logDiskState() {
 	full := w.n.disk.check() != nil
 	switch logger := w.n.config.Logger; {
 	case full && !w.full:
-		logger.Error("disk is almost full: rejecting writes and serving only reserved values")
+		logger.Error("disk is almost full: rejecting writes and serving only sequence values that are already reserved")
 	case !full && w.full:
 		logger.Info("disk space is available again: accepting writes")
 	}

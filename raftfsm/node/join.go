@@ -76,7 +76,7 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 		failed = errors.Join(failed, err)
 	}
 	if failed == nil {
-		failed = errors.New("the join list contains no other node")
+		failed = errors.New("--join lists no node other than this one")
 	}
 	return false, failed
 }
@@ -113,7 +113,7 @@ func (n *Node) publishIdentity() {
 // awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks it
 // ready.
 func (n *Node) awaitInitialState(ctx context.Context) {
-	defer n.beginWait("joined the cluster and waiting to receive its data").end()
+	defer n.beginWait("waiting to receive the cluster's data after joining").end()
 	for ctx.Err() == nil {
 		changed := time.After(5 * time.Millisecond)
 		if id, _, _ := n.Leader(); id != "" && n.fsm.Applied() > 0 && n.fsm.Applied() >= n.raft.CommitIndex() {

@@ -273,14 +273,14 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 	go func() {
 		defer close(done)
 		if _, err := n.log(e, nil); err != nil {
-			n.config.Logger.Warn("could not commit the exact sequence positions: reserved values will be skipped", "error", err)
+			n.config.Logger.Warn("could not commit the last used value of each sequence: unused reserved values will be skipped", "error", err)
 		}
 	}()
 	stalled, _ := n.stall.state()
 	select {
 	case <-done:
 	case <-stalled:
-		n.config.Logger.Warn("cannot commit the exact sequence positions: disk is full")
+		n.config.Logger.Warn("cannot commit the last used value of each sequence: disk is full")
 	}
 	return done
 }

@@ -85,7 +85,7 @@ func (n *Node) manageMembership(l *leadership) {
 			n.promoteNext(l)
 			if i%formatEvery == 0 {
 				if err := n.raiseFormat(l.term, l.stop); err != nil {
-					n.config.Logger.Debug("could not raise the cluster format", "error", err)
+					n.config.Logger.Debug("could not upgrade the cluster's data format", "error", err)
 				}
 			}
 		case <-l.stop:
@@ -160,7 +160,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 	if f := n.fsm.Format(); uint64(r.Version) < f {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"node %q supports only formats up to %d, but the cluster uses format %d", r.ID, r.Version, f).
+			"node %q supports only data formats up to %d, but the cluster uses format %d", r.ID, r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
 	if err := n.prepareJoin(ctx, r); err != nil {
@@ -299,7 +299,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
-		return fmt.Errorf("transfer to %q: %w", to, err)
+		return fmt.Errorf("leadership transfer to %q: %w", to, err)
 	}
 	return nil
 }

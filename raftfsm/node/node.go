@@ -295,7 +295,7 @@ func (n *Node) stalled(err error) {
 		n.allocator.Stalled(nil)
 		return
 	}
-	n.config.Logger.Error("cannot write to the Raft log: waiting for disk space and serving only reserved values", "error", err)
+	n.config.Logger.Error("cannot write to the Raft log: waiting for disk space and serving only sequence values that are already reserved", "error", err)
 	n.stall.set(true)
 	n.allocator.Stalled(errDiskFull())
 }

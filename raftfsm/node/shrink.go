@@ -68,7 +68,7 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	if again.bytes != c.bytes || again.sum != c.sum {
-		return 0, fmt.Errorf("the copy differs from the original: its records total %d bytes, expected %d", again.bytes, c.bytes)
+		return 0, fmt.Errorf("the compacted copy of the Raft log differs from the original (%d bytes of records in the copy, %d in the original)", again.bytes, c.bytes)
 	}
 	info, err := os.Stat(to)
 	if err != nil {

@@ -86,7 +86,7 @@ func (n *Node) requestShutdown(ctx context.Context) {
 		case <-changed:
 		case <-time.After(leaveRetry):
 		case <-ctx.Done():
-			n.config.Logger.Warn("shutting down without the leader's confirmation: reserved values may be skipped", "leader", id)
+			n.config.Logger.Warn("the leader did not acknowledge this node's shutdown in time: sequences may skip unused reserved values", "leader", id)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("committing exact sequence positions before a shutdown that loses quorum", "node", id)
+	n.config.Logger.Info("committing the last used value of each sequence, because a node's shutdown will leave the cluster without a quorum", "node", id)
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)

@@ -86,7 +86,7 @@ const transferPoll = time.Millisecond
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.of(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
-			return fmt.Errorf("node %q has not caught up", id)
+			return fmt.Errorf("node %q has not caught up with the leader's Raft log", id)
 		}
 		time.Sleep(transferPoll)
 	}
@@ -112,7 +112,7 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 			return raft.ErrRaftShutdown
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("node %q was not elected", s.ID)
+			return fmt.Errorf("node %q was not elected leader in time", s.ID)
 		}
 	}
 	return nil

@@ -119,7 +119,7 @@ func (c *contents) verifyLog(path string, joining bool) (err error) {
 	}
 	current, err := s.GetUint64(keyCurrentTerm)
 	if err != nil {
-		return fmt.Errorf("current term: %w", err)
+		return fmt.Errorf("could not read the current Raft term: %w", err)
 	}
 	for _, key := range [][]byte{keyVoteTerm, keyVoteCandidate} {
 		if _, err := s.Get(key); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {

@@ -69,11 +69,11 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the snapshot is not corrupt.
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
-		return nil, fmt.Errorf("%w: its name does not match its metadata (entry %d, term %d)", errDamagedFile, meta.Index, meta.Term)
+		return nil, fmt.Errorf("%w: the snapshot's name does not match its metadata (entry %d, term %d)", errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
-		return nil, fmt.Errorf("%w: its cluster ID is %s, but %s has %s", errOtherCluster, h.Cluster, identityFile, d.identity.Cluster)
+		return nil, fmt.Errorf("%w: the snapshot has cluster ID %s, but %s has cluster ID %s", errOtherCluster, h.Cluster, identityFile, d.identity.Cluster)
 	case h.Index > meta.Index:
-		return nil, fmt.Errorf("its contents end at entry %d, but its metadata specifies entry %d", h.Index, meta.Index)
+		return nil, fmt.Errorf("the snapshot's contents end at Raft log entry %d, but its metadata specifies entry %d", h.Index, meta.Index)
 	}
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }

@@ -231,7 +231,7 @@ func (c *clientConn) read() error {
 		case framePong:
 			continue
 		default:
-			return fmt.Errorf("%w: unexpected type %d from the server", errFrame, byte(f.typ))
+			return fmt.Errorf("%w: unexpected frame type %d from the server", errFrame, byte(f.typ))
 		}
 		c.mu.Lock()
 		k := c.calls[f.id]

@@ -75,7 +75,7 @@ func (f *frameReader) next() (fr frame, err error) {
 		return fr, fmt.Errorf("%w: body of %d bytes is too large", errFrame, n)
 	}
 	if fr.typ < frameCall || fr.typ > frameRetracted {
-		return fr, fmt.Errorf("%w: unknown type %d", errFrame, byte(fr.typ))
+		return fr, fmt.Errorf("%w: unknown frame type %d", errFrame, byte(fr.typ))
 	}
 	_, _ = f.r.Discard(headerSize) // Cannot fail, because the header is buffered.
 	fr.body, err = f.body(int(n))

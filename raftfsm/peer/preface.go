@@ -49,7 +49,7 @@ var errNotSeqd = errors.New("not a seqd node")
 
 func appendIdentity(b []byte, id Identity) ([]byte, error) {
 	if len(id.ClusterID) > idMax || len(id.NodeID) > idMax {
-		return nil, fmt.Errorf("identity %+v is too long for the handshake", id)
+		return nil, fmt.Errorf("the cluster ID or node ID in %+v is too long for the handshake", id)
 	}
 	b = binary.BigEndian.AppendUint16(b, prefaceVersion)
 	b = append(append(b, byte(len(id.ClusterID))), id.ClusterID...)
@@ -101,7 +101,7 @@ func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 	}
 	s = StreamType(b[len(magic)+1])
 	if s < StreamRaft || s > StreamAdmin {
-		return 0, id, refusef("unknown stream %d", byte(s))
+		return 0, id, refusef("unknown stream type %d in the handshake", byte(s))
 	}
 	id, err = readIdentity(r)
 	return s, id, err
@@ -145,20 +145,20 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 func admit(s StreamType, own, other Identity) error {
 	if own.ClusterID != other.ClusterID && (s != StreamAdmin || (own.ClusterID != "" && other.ClusterID != "")) {
 		if other.ClusterID == "" || own.ClusterID == "" {
-			return tooEarly("%s connections require cluster membership, but one side has not joined yet or is still opening its data directory", s)
+			return tooEarly("%s connections are allowed only between cluster members, but one of the two nodes has not joined yet or is still opening its data directory", s)
 		}
 		return refusef("node %q belongs to cluster %q, but node %q belongs to cluster %q", other.NodeID, other.ClusterID, own.NodeID, own.ClusterID)
 	}
 	if s != StreamAdmin {
 		switch {
 		case own.ClusterID == "":
-			return refusef("%s connections require cluster membership", s)
+			return refusef("%s connections are allowed only between cluster members", s)
 		case other.NodeID == "" || own.NodeID == "":
 			return refusef("%s connections require a node ID", s)
 		}
 	}
 	if s == StreamRaft && own.NodeID == other.NodeID {
-		return refusef("both sides have the node ID %q; check whether a data directory was copied", own.NodeID)
+		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied", own.NodeID)
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ func TestPrefaceIsRefused(t *testing.T) {
 		{"HTTP", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), errNotSeqd.Error()},
 		{"PostgreSQL", []byte("\x00\x00\x00\x08\x04\xd2\x16\x2f\x00\x00\x00\x00"), errNotSeqd.Error()},
 		{"another protocol", with(len(magic), 2), "version 1 of the cluster protocol"},
-		{"stream 0", with(len(magic)+1, 0), "unknown stream 0"},
-		{"stream 4", with(len(magic)+1, 4), "unknown stream 4"},
+		{"stream 0", with(len(magic)+1, 0), "unknown stream type 0"},
+		{"stream 4", with(len(magic)+1, 4), "unknown stream type 4"},
 		{"nothing", nil, io.EOF.Error()},
 		{"cut short", good[:len(good)-1], io.ErrUnexpectedEOF.Error()},
 	} {

@@ -107,7 +107,7 @@ func (s *serverConn) read() error {
 			}
 		case frameRetracted:
 		default:
-			return fmt.Errorf("%w: unexpected type %d from the client", errFrame, byte(f.typ))
+			return fmt.Errorf("%w: unexpected frame type %d from the client", errFrame, byte(f.typ))
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (s *serverConn) start(f frame) error {
 	s.mu.Unlock()
 	switch {
 	case taken:
-		return fmt.Errorf("%w: call %d is already running", errFrame, f.id)
+		return fmt.Errorf("%w: a request with ID %d is already running", errFrame, f.id)
 	case n >= callsMax:
 		return s.send(frameError, f.kind, f.id, appendError(nil, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
 			"too many concurrent requests from node %q (the limit is %d)", s.from.NodeID, callsMax)))

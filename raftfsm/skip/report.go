@@ -34,12 +34,12 @@ type list struct {
 
 // concerns holds, for each concern, its keyword in the checklist and its heading in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "CHECK: exhausted, or past the limit of a column; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK: close to the limit, so the skip was capped and may be too small"},
-	belowEstimate: {"below_estimate", "CHECK: --skip is less than the estimate from the recorded rate"},
-	cycles:        {"cycle", "CHECK: CYCLE, so the skip may have wrapped around to values that are in use"},
-	noRate:        {"no_rate", "CHECK: no rate was recorded, so the skip does not depend on the age of the data"},
-	shortHistory:  {"short_history", "CHECK: the rate was recorded for less than a day and may be too low"},
+	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or past the limit of a column's type; use setval or ALTER SEQUENCE"},
+	capped:        {"capped", "CHECK: these sequences are close to their limits, so they were advanced by less than the estimate, which may not be enough"},
+	belowEstimate: {"below_estimate", "CHECK: at their recorded allocation rates, these sequences may have used more values than --skip advances them by"},
+	cycles:        {"cycle", "CHECK: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
+	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced without regard to the age of the data"},
+	shortHistory:  {"short_history", "CHECK: the allocation rate of these sequences was recorded for less than a day, so the estimate may be too low"},
 	noConcern:     {"", "Other sequences"},
 }
 
@@ -81,13 +81,12 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK: the rows of tables are not advanced, so a counter in a table repeats its numbers until you UPDATE it", tables, lines)
+	printList(b, "CHECK: only sequences are advanced; if one of these tables holds a counter, it will repeat numbers until you UPDATE it", tables, lines)
 	if r.hasWorkerIDs() {
-		b.WriteString("\nCHECK: worker IDs that were leased later are unknown here, and can be leased twice.\n" +
+		b.WriteString("\nCHECK: this node does not know which worker IDs were leased after its data was written, and could lease them again.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nLater changes are lost, including setval and new sequences. Compare each sequence marked CHECK\n" +
-		"with the last value that your applications have stored, and correct it with setval.\n")
+	b.WriteString("\nChanges made after this data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK with the last value that your applications have stored,\nand correct the sequence with setval.\n")
 	return b.String()
 }
 
@@ -97,7 +96,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 	case known:
 		fmt.Fprintf(b, "Age of the data: %s (written at %s)\n", age.Round(time.Second), written)
 	case r.plan.Written.IsZero():
-		b.WriteString("WARNING: the age of the data is unknown. The estimates assume one day.\n")
+		b.WriteString("WARNING: the age of the data is unknown. The estimates assume an age of one day.\n")
 	default:
 		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. The estimates assume an age of one day.\n",
 			written, r.plan.Now.Format(time.RFC3339))
@@ -108,7 +107,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 	case r.Least == r.Most:
 		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences, r.Most)
 	default:
-		fmt.Fprintf(b, "Advanced %d sequences by %d to %d values\n", r.Sequences, r.Least, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences by between %d and %d values\n", r.Sequences, r.Least, r.Most)
 	}
 }
 

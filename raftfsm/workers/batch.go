@@ -188,7 +188,7 @@ func (b *batch) add(c *change, date int64) error {
 		b.count++
 		if b.count > MaxLeases {
 			return sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "cannot lease more than %d worker IDs in one database", MaxLeases).
-				WithHint("Release worker IDs that are no longer needed with seqd.release.")
+				WithHint("Call seqd.release for worker IDs that are no longer needed.")
 		}
 	}
 	if old == nil {

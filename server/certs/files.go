@@ -37,8 +37,7 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	for i, c := range chain {
 		one := pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(one, key.text); err == nil {
-			return tls.Certificate{}, fmt.Errorf("%s is in the wrong order: %s is the key of its certificate %d (%s), "+
-				"which must come first; each certificate must be followed by its issuer", certFile, keyFile, i+1, c.Subject)
+			return tls.Certificate{}, fmt.Errorf("the certificates in %s are in the wrong order: the key in %s matches certificate number %d (%s). Put that certificate first, and follow each certificate with its issuer", certFile, keyFile, i+1, c.Subject)
 		}
 	}
 	if strings.Contains(err.Error(), "does not match") {

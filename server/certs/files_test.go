@@ -82,7 +82,7 @@ func TestRefusedFiles(t *testing.T) {
 		{cert, write(t, "old.key", old), "old.key", "encrypted"},
 		{key, key, "server.key", "no certificate in"},
 		{cert, cert, "server.pem", "no private key in"},
-		{write(t, "turned.pem", authorityText, certText), key, "turned.pem", "wrong order: " + key + " is the key of its certificate 2"},
+		{write(t, "turned.pem", authorityText, certText), key, "turned.pem", "wrong order: the key in " + key + " matches certificate number 2"},
 		{authority, key, "ca.pem", "does not match"},
 	} {
 		_, err := LoadPair(c.cert, c.key)

@@ -121,7 +121,7 @@ func (s *Session) checkStaleness(p *prepared) error {
 	was := s.stale
 	if s.stale = silence > staleWarningAfter || s.freshness == outdated; s.stale && !was {
 		s.notice(sqlstate.Warningf(sqlstate.Warning, "this node cannot reach the cluster leader").
-			WithDetail("%s Queries may not show catalog changes made since then.", lastContact(silence)).
+			WithDetail("%s Query results may be missing catalog changes made since then.", lastContact(silence)).
 			WithHint("To use sequences, connect to a node that can reach the leader. To get an error instead of stale results, set seqd.max_staleness."))
 	}
 	return nil

@@ -9,27 +9,27 @@ import (
 
 // Bench holds the arguments of seqd bench.
 type Bench struct {
-	Targets []string `arg:"" optional:"" name:"target" help:"Servers to benchmark, as psql connection strings. Prefix a string with NAME= to label it in the report. The target own is a temporary seqd server that the benchmark starts itself (default: own). Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
+	Targets []string `arg:"" optional:"" name:"target" help:"Servers to benchmark, as psql connection strings. Prefix a string with NAME= to label it in the report. The special target \"own\" is a temporary seqd server that the benchmark starts itself (default: own). Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
-	Preset   string   `default:"default" placeholder:"NAME" group:"Workload:" help:"Predefined workload (default: ${default}). The presets are default (three CACHE sizes, with one client and under load), cache (CACHE from 1 to 1000), clients (1 to 64 clients), pooler (short-lived sessions) and cluster (one node and three nodes). The other workload flags override parts of the preset. Each takes a list, and every combination is measured."`
+	Preset   string   `default:"default" placeholder:"NAME" group:"Workload:" help:"Predefined workload (default: ${default}). The presets are \"default\" (three CACHE sizes, with one client and under load), \"cache\" (CACHE from 1 to 1000), \"clients\" (1 to 64 clients), \"pooler\" (short-lived sessions) and \"cluster\" (one node and three nodes). The other workload flags override parts of the preset. Each of those flags takes a list, and every combination of their values is measured."`
 	Cache    []int64  `placeholder:"N" group:"Workload:" help:"CACHE settings of the sequence."`
 	Clients  []int    `placeholder:"N" group:"Workload:" help:"Numbers of concurrent clients."`
 	Protocol []string `placeholder:"NAME" group:"Workload:" help:"Query protocols: simple, extended, prepared or pipelined."`
 	Depth    []int    `placeholder:"N" group:"Workload:" help:"Numbers of statements in flight for each pipelined client (default: 50)."`
 	Batch    []int    `placeholder:"N" group:"Workload:" help:"Numbers of values per statement (default: 1)."`
-	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles: long, reconnect:N or discard:N. A long session lasts for the whole measurement. The others reconnect or run DISCARD ALL every N statements on average."`
-	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the target own."`
-	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Cluster sizes for the target own."`
+	Session  []string `placeholder:"STYLE" group:"Workload:" help:"Session styles: \"long\", \"reconnect:N\" or \"discard:N\". With \"long\", each client keeps one session for the whole measurement. With the other styles, it reconnects or runs DISCARD ALL every N statements on average."`
+	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the server that the benchmark starts (the \"own\" target)."`
+	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Numbers of nodes in the cluster that the benchmark starts (the \"own\" target)."`
 
 	Rounds   int           `default:"15" placeholder:"N" group:"Measurement:" help:"Number of rounds (default: ${default}). Each round measures every workload once on every target."`
 	Duration time.Duration `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement. By default it is at most 1s, and chosen so that the whole run takes about 100s."`
-	Kill     bool          `group:"Measurement:" help:"Also kill the target own with SIGKILL under load, and count the values that the crash skips."`
-	OwnDir   string        `placeholder:"DIR" group:"Measurement:" help:"Directory in which the target own keeps its data (default: the system's temporary directory). Choose one on the disk that you want to measure."`
+	Kill     bool          `group:"Measurement:" help:"Also measure how many values a crash skips, by killing the server with SIGKILL under load. Only the server that the benchmark starts (the \"own\" target) is killed."`
+	OwnDir   string        `placeholder:"DIR" group:"Measurement:" help:"Directory for the data of the server that the benchmark starts (default: the system's temporary directory). Choose a directory on the disk that you want to measure."`
 	Yes      bool          `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
 
 	JSON      string `name:"json" placeholder:"FILE" group:"Output:" help:"Save the run as JSON, for --show and --compare."`
-	CSV       string `name:"csv" placeholder:"FILE" group:"Output:" help:"Write all samples as CSV."`
-	Benchstat string `placeholder:"FILE" group:"Output:" help:"Write all samples in the Go benchmark format, for benchstat."`
+	CSV       string `name:"csv" placeholder:"FILE" group:"Output:" help:"Write every individual measurement as CSV."`
+	Benchstat string `placeholder:"FILE" group:"Output:" help:"Write every individual measurement in the Go benchmark format, for benchstat."`
 	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with plots."`
 	PNG       string `name:"png" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as PNG images."`
 	SVG       string `name:"svg" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as SVG images that adapt to light and dark themes."`
@@ -58,7 +58,7 @@ func (b *Bench) validate() error {
 	own := len(b.Targets) == 0
 	for _, t := range b.Targets {
 		if strings.TrimSpace(t) == "" {
-			return errors.New("empty target: expected a connection string or the word own")
+			return errors.New("empty target: expected a connection string or the word \"own\"")
 		}
 		own = own || t == OwnTarget
 	}
@@ -68,9 +68,9 @@ func (b *Bench) validate() error {
 	case b.Duration < 0 || (b.Duration > 0 && b.Duration < 10*time.Millisecond) || b.Duration > time.Hour:
 		return fmt.Errorf("--duration %v: must be between 10ms and 1h", b.Duration)
 	case !own && b.Kill:
-		return errors.New("--kill: only servers that the benchmark starts can be killed; add the target own")
+		return errors.New("--kill: only servers that the benchmark starts can be killed; add \"own\" to the list of targets")
 	case !own && (len(b.Prelog) > 0 || len(b.Nodes) > 0 || b.OwnDir != ""):
-		return errors.New("--prelog, --nodes and --own-dir apply only to servers that the benchmark starts; add the target own")
+		return errors.New("--prelog, --nodes and --own-dir apply only to servers that the benchmark starts; add \"own\" to the list of targets")
 	}
 	return b.validateFiles()
 }

@@ -15,7 +15,7 @@ import (
 // ClusterFlags are the server's flags for running in a cluster.
 type ClusterFlags struct {
 	NodeID           string   `name:"node-id" placeholder:"NAME" help:"Name of this node in the cluster (default: generated). It is stored in the data directory."`
-	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value off disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
+	ClusterListen    string   `placeholder:"HOST:PORT" help:"Address of the cluster port, which other nodes and the cluster commands connect to (default: 127.0.0.1, with the port of --listen plus 100). The value \"off\" disables the port, so the node runs alone. A non-loopback address requires --cluster-cert, --cluster-key and --cluster-ca."`
 	ClusterAdvertise string   `placeholder:"HOST:PORT" help:"Address that other nodes use to reach this node (default: the address of --cluster-listen)."`
 	Join             []string `placeholder:"HOST:PORT" help:"Cluster ports of the nodes to contact in order to join their cluster. A node that is already a member of a cluster ignores this flag."`
 	BootstrapExpect  int      `placeholder:"N" help:"Form a new cluster as soon as N new nodes have found each other. Requires --join."`
@@ -42,10 +42,10 @@ type Cluster struct {
 	AnyNode `embed:""`
 
 	Status   struct{} `cmd:"" help:"Show the leader, and the role and replication lag of each node."`
-	Join     Join     `cmd:"" help:"Add the node at --node to another cluster. The node must be running alone, and no objects may ever have been created on it."`
+	Join     Join     `cmd:"" help:"Add the node at --node to another cluster. The node must be running alone, and must be unused: the command fails if any object was ever created on it."`
 	Remove   Remove   `cmd:"" help:"Permanently remove a node from the cluster. Its data directory cannot be used again."`
 	Transfer Transfer `cmd:"" help:"Transfer leadership to another node. No values are skipped."`
-	Skip     Skip     `cmd:"" help:"Advance every sequence, so that values which may already have been returned are not returned again."`
+	Skip     Skip     `cmd:"" help:"Advance every sequence, to skip values that clients may already have received."`
 	Recover  Recover  `cmd:"" help:"Create a new cluster from one node's data after quorum is permanently lost."`
 	Snapshot struct{} `cmd:"" help:"Make the node at --node write a snapshot and compact its Raft log."`
 }
@@ -63,10 +63,10 @@ type Transfer struct {
 // Recover holds the arguments of seqd cluster recover.
 type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates the number for each sequence from its rate and the age of the data."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates how far to advance each sequence from its allocation rate and the age of the data."`
 	Yes     bool    `help:"Perform the recovery. Without this flag, the command only shows what it would do."`
 
-	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this only if a proxy or another program has taken the address: if the member is still running, the two clusters return duplicate values."`
+	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this only if a proxy or another program has taken the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`
 }
 
 // Backup holds the arguments of seqd backup.
@@ -79,7 +79,7 @@ type Backup struct {
 type Restore struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory to create (default: ${default}). It must be empty or not exist."`
 	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in the new cluster (default: generated)."`
-	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates the number for each sequence from its rate and the age of the backup."`
+	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates how far to advance each sequence from its allocation rate and the age of the backup."`
 	File    string  `arg:"" help:"Backup file to read, or - for standard input."`
 }
 
@@ -91,12 +91,12 @@ type Join struct {
 
 // Skip holds the arguments of seqd cluster skip.
 type Skip struct {
-	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest range of values that the cluster has ever reserved, and at least 4096. With the default, the command fails if it would exhaust a sequence."`
+	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest range of values that the cluster has ever reserved, and at least 4096. If you omit the number, the command fails rather than exhaust a sequence."`
 }
 
 // Trial holds the arguments of seqd trial.
 type Trial struct {
-	Port int `default:"5433" placeholder:"PORT" help:"Client port of the first node (default: ${default}). The other nodes use the next two ports, and each cluster port is 100 higher."`
+	Port int `default:"5433" placeholder:"PORT" help:"Client port of the first node (default: ${default}). The other nodes use the next two ports, and each node's cluster port is its client port plus 100."`
 }
 
 // clusterOff is the value of --cluster-listen that disables the cluster port.

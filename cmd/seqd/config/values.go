@@ -205,7 +205,7 @@ func (boolMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	case "off", "false", "no", "0", "f", "n":
 		target.SetBool(false)
 	default:
-		return fmt.Errorf("expected on or off, not %q", text)
+		return fmt.Errorf("expected \"on\" or \"off\", not %q", text)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func TestRejectedLines(t *testing.T) {
 		"\nmax-connections: 99999999999999999999":         "line 2: --max-connections: 99999999999999999999 is too large",
 		"\n\nlisten: nonsense":                            "line 3: --listen",
 		"auth-timeout: soon":                              "line 1: --auth-timeout: expected a duration, such as 30s",
-		"ephemeral: perhaps":                              "line 1: --ephemeral: expected on or off",
+		"ephemeral: perhaps":                              "line 1: --ephemeral: expected \"on\" or \"off\"",
 		"log-level: loud":                                 "line 1: --log-level",
 		"data-dir: [a, b]":                                "line 1: --data-dir: expected one value, not a list",
 		"data-dir: {a: b}":                                "line 1: --data-dir: expected a value, not nested keys",

@@ -156,9 +156,9 @@ func (f *exhaustionMonitor) warn() {
 			if due++; due > maxWarnings {
 				continue
 			}
-			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f%%", 100*l.Used), "left", l.Left, "limit", l.by}
+			args := []any{"database", l.database, "sequence", l.title(), "used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "limit", l.by}
 			if l.lasts > 0 {
-				args = append(args, "ends", time.Now().Add(l.lasts).Format(time.DateOnly))
+				args = append(args, "exhausted_at", time.Now().Add(l.lasts).Format(time.DateOnly))
 			}
 			args = append(args, "remedy", l.remedy())
 			if l.exhausted {
@@ -174,7 +174,7 @@ func (f *exhaustionMonitor) warn() {
 		}
 	}
 	if due > maxWarnings {
-		f.log.Warn("more sequences are exhausted or nearly exhausted", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
+		f.log.Warn("too many sequences are exhausted or nearly exhausted to log each one", "not_logged", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
 	}
 }
 
@@ -186,7 +186,7 @@ func (l *fillLevel) title() string {
 func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
-		return "change the column to bigint in every database that has it, and change the sequence to bigint"
+		return "change the type of the column to bigint in every database that has the column, and change the sequence to bigint"
 	// AS bigint raises the limit only if it is the type's own.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
 		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
@@ -195,7 +195,7 @@ func (l *fillLevel) remedy() string {
 	case l.Limit > math.MinInt64 && l.seq.Params.Increment < 0:
 		return "ALTER SEQUENCE " + l.title() + " NO MINVALUE, if the columns that use it can hold the values"
 	}
-	return "the limit cannot be raised; find out what is consuming so many values"
+	return "the sequence's limit cannot be raised any further; find out what is consuming so many values"
 }
 
 // metrics returns the sequences that have passed a warning threshold, the most used and the busiest ones. ending is

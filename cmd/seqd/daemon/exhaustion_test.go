@@ -62,7 +62,7 @@ func TestExhaustionWarnings(t *testing.T) {
 			t.Errorf("%d, %d: %d lines, want %d: %s", c.first, c.second, n, c.lines, log.String())
 		}
 	}
-	for _, want := range []string{"orders.id integer", "left=1641600", "ends=20", "bigint"} {
+	for _, want := range []string{"orders.id integer", "values_left=1641600", "exhausted_at=20", "bigint"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("no %q in %s", want, log.String())
 		}

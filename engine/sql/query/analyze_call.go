@@ -303,7 +303,7 @@ func (s *scope) defaults(fn *builtin.Function) ([]expr, error) {
 	}
 	sel, ok := res.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok || len(sel.Targets) != fn.Defaults {
-		return nil, sqlstate.New(sqlstate.InternalError, "default arguments not found")
+		return nil, sqlstate.New(sqlstate.InternalError, "could not parse the default arguments of the function")
 	}
 	out := make([]expr, len(sel.Targets))
 	for i, t := range sel.Targets {

@@ -284,7 +284,7 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 	o.repeat = true
 	if s.a.repeats++; s.a.repeats > maxRepeats {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
-			WithHint("BETWEEN over volatile expressions is nested too deeply.")
+			WithHint("BETWEEN expressions with volatile operands are nested too deeply.")
 	}
 	return o, nil
 }

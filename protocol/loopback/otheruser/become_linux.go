@@ -17,6 +17,6 @@ func become(tb testing.TB, u loopback.User) {
 		tb.Fatal(err)
 	}
 	if now, err := unix.SetfsuidRetUid(-1); err != nil || now != int(u) {
-		tb.Fatalf("files are opened as user %d, not %d (%v)", now, u, err)
+		tb.Fatalf("setfsuid had no effect: the file system user ID is %d, want %d (%v)", now, u, err)
 	}
 }

@@ -146,10 +146,10 @@ var unlisted = []parameter{
 var own = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
 		Description: "Sets the maximum age of the catalog that queries can read when the node cannot reach the leader.",
-		extra:       "0 checks with the leader before every query that reads the catalog. -1 disables the limit."},
+		extra:       "With 0, the node checks with the leader before every query that reads the catalog. -1 disables the limit."},
 	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0", maxText: "2147483647", context: superuser,
 		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
-		extra:       "The limit is shared by all sessions of the role. Requests above it wait. 0 disables the limit."},
+		extra:       "The limit is shared by all sessions of the role. Requests that exceed the limit are delayed. 0 disables the limit."},
 }
 
 // reported lists the parameters that PostgreSQL reports to clients in ParameterStatus (GUC_REPORT).

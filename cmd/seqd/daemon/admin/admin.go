@@ -186,7 +186,7 @@ func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler 
 }
 
 // errHostName rejects a request whose Host header could come from a DNS rebinding attack.
-var errHostName = errors.New("the host name in the request is not allowed, to prevent DNS rebinding; " +
+var errHostName = errors.New("the host name in the URL is not allowed, as a protection against DNS rebinding attacks; " +
 	"use 127.0.0.1 or localhost")
 
 // trustBrowser is like trust, but it also requires a loopback name in the Host header. This prevents DNS rebinding,

@@ -63,7 +63,7 @@ var metrics = []metric{
 		return float64(s.TableLimit)
 	}),
 	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.", func(s *State) float64 { return float64(s.MemoryLimit) }),
-	gauge("sequences_ending", "Number of sequences that have passed --warn-used or will be exhausted within --warn-ending; 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
+	gauge("sequences_ending", "Number of sequences whose usage has reached the --warn-used percentage, or that will be exhausted within the --warn-ending time. Always 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
 	counter("reserved_values", "Total number of sequence values that this node, as leader, reserved in the Raft log.", func(s *State) float64 { return float64(s.Reserved) }),
 }
 
@@ -73,12 +73,12 @@ var (
 	behindDesc  = prometheus.NewDesc("seqd_follower_behind_entries", "Replication lag of the follower, in Raft log entries. Reported by the leader.", []string{"node"}, nil)
 	freeDesc    = prometheus.NewDesc("seqd_disk_free_bytes", "Free space on the file system of the data directory, in bytes.", nil, nil)
 	sizeDesc    = prometheus.NewDesc("seqd_disk_size_bytes", "Size of the file system of the data directory, in bytes.", nil, nil)
-	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of this node's certificate for clients or for the cluster, in Unix seconds.", []string{"for"}, nil)
-	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that is used. The leader reports the nearly exhausted, the most used and the busiest sequences.")
+	expiryDesc  = prometheus.NewDesc("seqd_certificate_expiry_timestamp_seconds", "Expiry time of a TLS certificate of this node (for client connections or for the cluster port), in Unix seconds.", []string{"for"}, nil)
+	usedDesc    = sequenceDesc("used_ratio", "Fraction of the sequence's values that has been used. Only the leader reports it, and only for sequences that are nearly exhausted or are among the most used or the busiest.")
 	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
-	endingDesc  = sequenceDesc("ending", "1 if the sequence has passed --warn-used or will be exhausted within --warn-ending, otherwise 0.")
+	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if it will be exhausted within the --warn-ending time; otherwise 0.")
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
 )
 

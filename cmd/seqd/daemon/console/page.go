@@ -193,7 +193,7 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	case s.PerSecond > 0:
 		return s.Left / s.PerSecond, " at this rate"
 	}
-	return s.Ends.Sub(now).Seconds(), " at the last day's rate"
+	return s.Ends.Sub(now).Seconds(), " at the average rate of the last day"
 }
 
 func newSequenceRow(s Sequence, now time.Time) sequenceRow {

@@ -118,7 +118,7 @@ func shortages(d *Data) (all []problem) {
 		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
 	if d.TableLimit > 0 && float64(d.TableBytes) > rowsUsed*float64(d.TableLimit) {
-		all = append(all, problem{warn, "Table memory is nearly full", "At the limit, INSERT fails. Sequences are not affected."})
+		all = append(all, problem{warn, "Table memory is nearly full", "When table memory is full, INSERT fails. Sequences are not affected."})
 	}
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)

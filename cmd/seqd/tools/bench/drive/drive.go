@@ -42,15 +42,15 @@ type Load struct {
 func (l *Load) check() error {
 	switch {
 	case len(l.Servers) == 0 || l.Clients < 1 || l.Batch < 1:
-		return errors.New("a load needs at least one server, one client and one value per statement")
+		return errors.New("a workload needs at least one server, one client and one value per statement")
 	case l.Depth < 1 || (l.Depth > 1 && l.Protocol != result.Pipelined):
-		return fmt.Errorf("invalid depth %d: must be at least 1, and only protocol %s allows more", l.Depth, result.Pipelined)
+		return fmt.Errorf("invalid pipeline depth %d: must be at least 1, and can be greater than 1 only with protocol %q", l.Depth, result.Pipelined)
 	case !slices.Contains([]string{result.Simple, result.Extended, result.Prepared, result.Pipelined}, l.Protocol):
 		return fmt.Errorf("unknown protocol %q", l.Protocol)
 	case !slices.Contains([]string{result.Long, result.Reconnect, result.Discard}, l.Session):
 		return fmt.Errorf("unknown session style %q", l.Session)
 	case (l.Every < 1) != (l.Session == result.Long):
-		return fmt.Errorf("invalid interval for session style %s: %d statements", l.Session, l.Every)
+		return fmt.Errorf("invalid interval for session style %q: %d statements", l.Session, l.Every)
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func (a Axes) Points() ([]result.Point, error) {
 		}
 	}
 	if len(list) > pointsMax {
-		return nil, fmt.Errorf("the options combine to %d points, but the limit is %d", len(list), pointsMax)
+		return nil, fmt.Errorf("the workload flags produce %d combinations, but the limit is %d", len(list), pointsMax)
 	}
 	return list, nil
 }
@@ -177,7 +177,7 @@ func parseSession(text string) (style string, every int, err error) {
 			return style, every, nil
 		}
 	}
-	return "", 0, fmt.Errorf("--session %q: must be long, reconnect:N or discard:N, where N is the average number of statements between reconnects or discards", text)
+	return "", 0, fmt.Errorf("--session %q: must be \"long\", \"reconnect:N\" or \"discard:N\", where N is the average number of statements between reconnects or discards", text)
 }
 
 // These are estimates of the time that a sample needs in addition to its duration and warm-up: creating the

@@ -47,8 +47,8 @@ func quantile(header string, q float64) column {
 // groups returns all column groups. first is the name of the baseline target, and targets is the number of targets.
 func groups(first string, targets int) []group {
 	rate := []column{
-		numeric("values/s", "median of the rounds", whole, func(c *cell) float64 { return c.rate.median }),
-		numeric("±", "largest deviation of a round from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
+		numeric("values/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
+		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 { return c.rate.spread() }),
 	}
 	if targets > 1 {
 		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence)", func(c *cell) relative { return c.ratio }))
@@ -73,7 +73,7 @@ func groups(first string, targets int) []group {
 			numeric("/end", "values lost per disconnect", digits, func(c *cell) float64 { return c.perEnd }),
 			numeric("/DISCARD", "values lost per DISCARD ALL", digits, func(c *cell) float64 { return c.perDiscard }),
 			numeric("/kill", "values lost when the server was killed (kill -9) under this load", digits, func(c *cell) float64 { return c.perKill }),
-			numeric("unordered", "percentage of values that were smaller than a value that any client had already received when they were requested", percent, func(c *cell) float64 { return c.outOfOrder }),
+			numeric("unordered", "percentage of values returned out of order (smaller than a value that some client had received before the request was sent)", percent, func(c *cell) float64 { return c.outOfOrder }),
 			{"errors", "", func(c *cell) string { return whole(float64(c.failures)) }, func(*cell) bool { return true }}}},
 	}
 }

@@ -65,7 +65,7 @@ type tick struct {
 
 // sections returns all figures for the run, grouped by topic.
 func (v *page) sections() []section {
-	cacheAbout := "Each marker is the median of the rounds. Bars span the slowest to the fastest round. " + kneeRule
+	cacheAbout := "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest. " + kneeRule
 	list := []section{
 		{"throughput", "Throughput vs. CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
 		{"trade", "Cost of a larger CACHE",
@@ -77,14 +77,14 @@ func (v *page) sections() []section {
 	}
 	for _, x := range []axis{clientsAxis, batchAxis, protocolAxis, sessionAxis} {
 		list = append(list, section{x.id, "Throughput by " + axisNames[x.id],
-			"Each marker is the median of the rounds. Bars span the slowest to the fastest round.", v.along(x, v.throughputAlong(x))})
+			"Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.along(x, v.throughputAlong(x))})
 	}
 	if len(v.axes.varying) == 0 && len(v.cells) > 0 {
-		list = append(list, section{"targets", "Throughput", "Each marker is the median of the rounds. Bars span the slowest to the fastest round.", v.throughputByTarget()})
+		list = append(list, section{"targets", "Throughput", "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.throughputByTarget()})
 	}
 	list = append(list,
 		section{"latency", "Latency",
-			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower.", v.latencies()},
+			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower than that percentile.", v.latencies()},
 		section{"cpu", "Server CPU time", "User and system CPU time of all server processes.", v.alongCache(v.cpuAlongCache)})
 	return slices.DeleteFunc(list, func(s section) bool { return len(s.figures) == 0 })
 }

@@ -102,12 +102,12 @@ func HTML(w io.Writer, r *result.Run) error {
 func (v *page) how() []fact {
 	s, m := v.Settings, v.Machine
 	list := []fact{{"Machine", v.machine()}}
-	measured := fmt.Sprintf("%s of %s s per target and point, alternating between targets", plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
+	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets", plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		measured += fmt.Sprintf(", each after %s s of warm-up", brief(s.WarmupSeconds))
 	}
 	if s.Kill {
-		measured += "; servers started by seqd bench were killed (kill -9) under load after each sample"
+		measured += "; servers started by seqd bench were killed (kill -9) under load after each measurement"
 	}
 	list = append(list, fact{"Method", measured})
 	if len(v.Points) > 0 {
@@ -119,7 +119,7 @@ func (v *page) how() []fact {
 			for _, x := range v.axes.varying {
 				names = append(names, x.header)
 			}
-			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), plural(int64(len(v.Points)), "point"))})
+			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), plural(int64(len(v.Points)), "workload"))})
 		}
 	}
 	return append(list, fact{"Load generator", fmt.Sprintf("seqd %s, built with %s", v.Seqd, m.Go)})

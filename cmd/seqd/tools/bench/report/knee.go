@@ -9,7 +9,7 @@ import "fmt"
 const kneeShare = 0.9
 
 // kneeRule is the definition of the knee that reports show.
-var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a target reaches %.0f%% of its best throughput (median of the rounds).", 100*kneeShare)
+var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a server reaches %.0f%% of its best throughput (using the median over all rounds).", 100*kneeShare)
 
 // knee identifies the smallest CACHE that reaches kneeShare of the best throughput.
 type knee struct {

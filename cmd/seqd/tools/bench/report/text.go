@@ -19,7 +19,7 @@ func (v *page) firstName() string {
 // about returns the report's header lines, which describe the settings, the machine and the targets.
 func (v *page) about() []string {
 	s := v.Settings
-	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and point", v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
+	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and workload", v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
 		plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		how += fmt.Sprintf(" after %s s of warm-up", brief(s.WarmupSeconds))
@@ -105,7 +105,7 @@ func (v *page) describeKnee(curve []*cell, k knee) string {
 	}
 	at, first := curve[k.at], curve[0]
 	if k.at == 0 {
-		s := fmt.Sprintf("Knee at CACHE %s, the smallest measured: it already reaches at least %.0f%% of the best throughput", v.cacheOf(at), 100*kneeShare)
+		s := fmt.Sprintf("Knee at CACHE %s: the smallest CACHE measured already reaches at least %.0f%% of the best throughput", v.cacheOf(at), 100*kneeShare)
 		if k.high > k.at {
 			s += v.inRounds(curve, k)
 		}
@@ -140,10 +140,10 @@ func pluralOf(f float64, word string) string {
 func (v *page) notes() []string {
 	var list []string
 	if v.Interrupted {
-		list = append(list, "The run was interrupted, so some rounds or points are missing.")
+		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
 	}
 	if s := v.noise(); s > noiseThreshold {
-		list = append(list, fmt.Sprintf("The results are noisy: in half of the measurements, a round deviates from the median by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
+		list = append(list, fmt.Sprintf("The results are noisy: for half of the results, at least one round differs from the median by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
 	}
 	for t, target := range v.Targets {
 		if target.Problem != "" {
@@ -200,5 +200,5 @@ func (v *page) describeKept(target int) string {
 	if have == 0 {
 		return "Nothing was measured."
 	}
-	return fmt.Sprintf("The report includes the %d of %d samples that completed.", have, of)
+	return fmt.Sprintf("The report includes the %d of %d measurements that completed.", have, of)
 }

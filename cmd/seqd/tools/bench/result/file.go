@@ -85,7 +85,7 @@ func (r *Run) check() error {
 	}
 	for i, p := range r.Points {
 		if p.Cache < 1 || p.Clients < 1 || p.Depth < 1 || p.Batch < 1 || p.Protocol == "" || p.Session == "" {
-			return fmt.Errorf("point %d is invalid: %+v", i, p)
+			return fmt.Errorf("workload %d is invalid: %+v", i, p)
 		}
 	}
 	type cell struct{ target, point, round int }
@@ -94,13 +94,13 @@ func (r *Run) check() error {
 		c := cell{s.Target, s.Point, s.Round}
 		switch {
 		case s.Target < 0 || s.Target >= len(r.Targets), s.Point < 0 || s.Point >= len(r.Points), s.Round < 1:
-			return fmt.Errorf("sample %d: target %d, point %d, round %d: no such target, point or round", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("measurement %d refers to target %d, workload %d and round %d, but one of them does not exist", i, s.Target, s.Point, s.Round)
 		case seen[c]:
-			return fmt.Errorf("sample %d: target %d, point %d, round %d: duplicate sample", i, s.Target, s.Point, s.Round)
+			return fmt.Errorf("measurement %d is a duplicate: target %d, workload %d, round %d was already measured", i, s.Target, s.Point, s.Round)
 		case s.Latency == nil || s.Latency.Histogram == nil:
-			return fmt.Errorf("sample %d has no latency histogram", i)
+			return fmt.Errorf("measurement %d has no latency histogram", i)
 		case s.Values < 0 || s.Drawn < s.Values || s.Statements < 0 || !(s.Seconds >= 0):
-			return fmt.Errorf("sample %d has invalid counts", i)
+			return fmt.Errorf("measurement %d has invalid counts", i)
 		}
 		seen[c] = true
 	}

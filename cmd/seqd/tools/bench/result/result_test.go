@@ -93,10 +93,10 @@ func TestCorruptFiles(t *testing.T) {
 		{"newer", `{"format": 99, "new": true}`, "format 99, but this version supports formats up to 1"},
 		{"unknown field", change(`"round": 1`, `"round": 1, "colour": 2`), `unknown field "colour"`},
 		{"no such target", change(`"target": 0`, `"target": 7`), "target 7"},
-		{"no such point", change(`"point": 0`, `"point": -1`), "point -1"},
+		{"no such point", change(`"point": 0`, `"point": -1`), "workload -1"},
 		{"histogram", change(`"latency": "`, `"latency": "AAAA`), "corrupt"},
 		{"more values than drawn", change(`"drawn": 12`, `"drawn": 2`), "invalid counts"},
-		{"zero clients", change(`"clients": 2`, `"clients": 0`), "point 0"},
+		{"zero clients", change(`"clients": 2`, `"clients": 0`), "workload 0"},
 	} {
 		_, err := Read(strings.NewReader(tt.text))
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
