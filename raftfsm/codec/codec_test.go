@@ -183,7 +183,7 @@ func TestUnknownEntries(t *testing.T) {
 		{"field that may be skipped", seal(1, typeReserve, 0xc2, 0x3e, 0x00), ""}, // field 1000
 		{"wrong wire type", seal(1, typeReserve, 0x0d, 1, 2, 3, 4), "field 1: malformed"},
 		{"huge length", seal(1, typeReserve, 0x1a, 0xff, 0xff, 0xff, 0xff, 0x0f), "malformed"},
-		{"increment 0", seal(1, typeCommit, 0x1a, 8, 0x12, 6, 0x0a, 4, 0x0a, 2, 0x08, 1), "is unknown"},
+		{"increment 0", seal(1, typeCommit, 0x1a, 8, 0x12, 6, 0x0a, 4, 0x0a, 2, 0x08, 1), "unknown relation persistence"},
 	} {
 		e, err := DecodeEntry(tt.b)
 		switch {
