@@ -1,6 +1,11 @@
-// Package bench implements the measurement loop of seqd bench. It measures each target server at every point of a
-// parameter grid, over several rounds. If a target fails or the run is interrupted, the samples taken so far are
-// still returned.
+// Package bench implements the measurement loop of seqd bench. Its packages share these terms:
+//   - A target is a server under test. It is "spawned" if the benchmark started it.
+//   - An axis is a benchmark parameter, such as CACHE or the number of clients.
+//   - A point is a workload: one value for each parameter.
+//   - A round measures every workload once on every target.
+//   - A sample is one measurement: one target, one workload, one round.
+//
+// If a target fails or the run is interrupted, the measurements taken so far are still returned.
 package bench
 
 import (
@@ -20,7 +25,7 @@ type Config struct {
 	Targets []*target.Target // servers to measure; Run opens them
 	Points  []result.Point
 	Plan    grid.Plan
-	// Progress is called before each point of a round. Notify is called with messages that the user should see
+	// Progress is called before each measurement starts. Notify is called with messages that the user should see
 	// immediately.
 	Progress func(done, total int, what string)
 	Notify   func(text string)
@@ -34,12 +39,13 @@ type runner struct {
 	Config
 	run     *result.Run
 	dead    []bool
-	related bool // whether some targets may be the same server
+	related bool // whether two of the targets may point to the same server
 	count   int  // number of sequences created so far
 }
 
-// Run opens the targets, measures them, and cleans up, even if ctx is canceled. It stores the samples, the points
-// and each target's problems in run. The returned error reports only cleanup failures.
+// Run connects to the servers under test and measures them. It always cleans up afterward, even if ctx is canceled.
+// It stores the workloads, the measurements and each server's problems in the argument run. The returned error
+// reports only cleanup failures.
 func Run(ctx context.Context, c Config, run *result.Run) error {
 	r := &runner{Config: c, run: run, dead: make([]bool, len(c.Targets))}
 	run.Points = c.Points
@@ -60,8 +66,8 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 	return err
 }
 
-// open opens all targets. Each gets its own schema, because two targets may be the same server. A target that fails
-// to open does not prevent the others from being measured.
+// open connects to all servers under test. Each target gets its own schema, because two targets may point to the
+// same server. If one target cannot be opened, the others are still measured.
 func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
 		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
@@ -92,8 +98,8 @@ func (r *runner) markDead(i int, problem string) {
 	r.problem(i, problem)
 }
 
-// problem records and reports a target's first problem. Later problems are ignored, because they usually result
-// from the first.
+// problem records and reports the first error of the server under test with index i. Later errors are ignored,
+// because they usually result from the first.
 func (r *runner) problem(i int, problem string) {
 	t := r.Targets[i]
 	if t.Info.Problem == "" {

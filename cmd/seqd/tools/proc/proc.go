@@ -30,8 +30,8 @@ type Process struct {
 }
 
 // Start starts cmd and collects its stdout and stderr. If onLine is not nil, it is called with each line. The
-// signal orphan is sent to the child if this process exits first. If cmd.Stderr is set, it receives a copy of all
-// output.
+// argument orphan is the signal that the child receives if this process exits first. If cmd.Stderr is set, it
+// receives a copy of all output.
 func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()
@@ -49,8 +49,9 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 	}()
 	started := make(chan error)
 	go func() {
-		// The kernel sends the parent-death signal when the forking thread exits, so this goroutine stays locked to
-		// its thread until the child has exited.
+		// The kernel sends the parent-death signal as soon as the thread that forked the child exits, even if this
+		// process keeps running. To keep that thread alive, this goroutine stays locked to it until the child has
+		// exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -114,7 +115,8 @@ func (p *Process) Wait(d time.Duration) error {
 	}
 }
 
-// Stop sends sig and waits up to d for the child to exit. After that it kills the child and returns an error.
+// Stop sends sig and waits up to d for the child to exit. If the child is still running then, Stop kills it and
+// returns an error.
 func (p *Process) Stop(sig syscall.Signal, d time.Duration) error {
 	select {
 	case <-p.done:

@@ -14,8 +14,8 @@ import (
 //	seqd 0.1.0 ready: listening on 127.0.0.1:5433, data in ./seqd-data; try: psql -h 127.0.0.1 -p 5433 -U postgres
 var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on ([^\s,]+),`)
 
-// StartSeqd starts a seqd process with the environment returned by Environment. The process is killed if this one
-// exits first. When it is ready, its client address is sent on ready.
+// StartSeqd starts a seqd process with the environment returned by the function Environment. The child is killed if
+// this process exits first. When the server is ready, its client address is sent on the returned channel.
 func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	cmd.Env = Environment()
 	addr := make(chan string, 1)
@@ -30,8 +30,9 @@ func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	return p, addr, err
 }
 
-// Environment returns this process's environment without the SEQD_ variables. It also disables the Unix socket, so
-// that the server creates none in a system directory unless a flag requests it.
+// Environment returns the environment for a seqd child process: this process's environment without the SEQD_
+// variables. It adds SEQD_SOCKET_DIR=off, so that the server creates no Unix socket in a system directory unless a
+// flag requests one.
 func Environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "SEQD_") })
 	return append(env, "SEQD_SOCKET_DIR=off")

@@ -20,7 +20,7 @@ import (
 // conn is a client connection with its read buffer.
 type conn struct {
 	net  net.Conn
-	in   io.Reader // reader for net; see dial
+	in   io.Reader // reads from the connection; the comment in dial explains why it is separate
 	buf  []byte    // buf[r:w] holds the bytes not yet parsed
 	r, w int
 }
@@ -34,9 +34,9 @@ const (
 func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	// After a slow write, pgconn starts a goroutine that reads ahead, and it may still be blocked in Read after
-	// authentication. Reading directly from the connection would miss the bytes that it receives, so use pgconn's
-	// reader.
+	// Capture pgconn's reader, and use it for all later reads. After a slow write, pgconn starts a goroutine that
+	// reads ahead, and that goroutine may still be blocked in Read after authentication. Reading directly from the
+	// connection would miss the bytes that the goroutine receives.
 	var in io.Reader
 	server = server.Copy()
 	server.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
@@ -54,8 +54,9 @@ func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	return &conn{net: h.Conn, in: in, buf: make([]byte, bufferMin)}, h.Conn.SetDeadline(time.Time{})
 }
 
-// close terminates the session and waits for the server to close the connection. Only then can the session's lost
-// values be counted. Letting the server close first also keeps local ports out of TIME_WAIT.
+// close terminates the session and waits for the server to close the connection. The session's lost values can be
+// counted only after the server has ended the session. Letting the server close first also keeps local ports out of
+// TIME_WAIT.
 func (c *conn) close(deadline time.Time) {
 	if c.net.SetDeadline(deadline) == nil {
 		if _, err := c.net.Write([]byte{'X', 0, 0, 0, 4}); err == nil {
@@ -71,8 +72,8 @@ func (c *conn) abandon() { _ = c.net.Close() }
 // cancel makes pending reads and writes fail immediately. It is safe to call from any goroutine.
 func (c *conn) cancel() { _ = c.net.SetDeadline(time.Unix(1, 0)) }
 
-// roundTrip sends a message and reads the complete response. An ErrorResponse from the server is returned in
-// answer, not in err.
+// roundTrip sends a message and reads the complete response. An ErrorResponse from the server is returned as the
+// first result, not as the Go error.
 func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Error, err error) {
 	if err := c.net.SetDeadline(deadline); err != nil {
 		return answer, err
@@ -90,15 +91,18 @@ func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Erro
 	return answer, err
 }
 
-// received accumulates the responses to one pipeline.
+// received accumulates the responses to one pipeline of nextval statements.
 type received struct {
 	values, statements int64
-	floor, top, below  int64 // largest value before the pipeline; largest value now; number of values not above floor
-	failed             *result.Error
-	ready              bool // whether ReadyForQuery has arrived
+	// These fields detect out-of-order values. The field floor is the largest value that any client had received
+	// before the pipeline was sent. The field top is the largest value seen so far, and the field below counts the
+	// values that were not above floor.
+	floor, top, below int64
+	failed            *result.Error
+	ready             bool // whether ReadyForQuery has arrived
 }
 
-// receive reads from the connection once and processes all complete messages. It does not allocate unless the
+// receive reads from the connection once and processes all complete messages. It allocates no memory unless the
 // server sends an error or a message larger than the buffer.
 func (c *conn) receive(r *received, binaryValues bool) error {
 	if c.r == c.w {
@@ -132,7 +136,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 		body := in[at+5 : at+size]
 		at += size
 		switch typ {
-		case '1', '2', 'T': // ParseComplete, BindComplete and RowDescription are frequent but not counted.
+		case '1', '2', 'T': // Ignore ParseComplete, BindComplete and RowDescription.
 		case 'D':
 			if err := r.row(body, binaryValues); err != nil {
 				return err
@@ -189,7 +193,7 @@ func (c *conn) writeError(err error) error {
 	return c.readError(&r, err)
 }
 
-// row counts the value in a DataRow message.
+// row parses the sequence value in a DataRow message and updates the counters.
 func (r *received) row(body []byte, binaryValues bool) error {
 	var v int64
 	if binaryValues && len(body) == 14 && body[1] == 1 && body[5] == 8 { // fast path: one column of eight bytes

@@ -29,13 +29,13 @@ type Load struct {
 	Servers  []*pgconn.Config
 	Sequence string // sequence name, quoted for SQL if necessary
 	Clients  int
-	Protocol string // a constant of package result, as is Session
+	Protocol string // Protocol is one of the protocol constants of package result, such as result.Simple.
 	Depth    int    // statements sent before the first response is read
 	Batch    int    // values per statement
 	Session  string
-	// Every is the average number of statements between reconnects or DISCARDs. The actual number is uniformly
-	// distributed from 1 to 2·Every-1. With a fixed number, sessions would lose no values whenever it is a
-	// multiple of CACHE.
+	// Every is the average number of statements between reconnects or DISCARD ALL statements. The actual number is
+	// random, uniformly distributed from 1 to 2·Every-1. A fixed number would distort the results: if it were a
+	// multiple of CACHE, every session would use up its cache exactly and lose no values.
 	Every int
 }
 
@@ -62,15 +62,17 @@ type Tally struct {
 	Elapsed    time.Duration
 	Latency    *result.Latency
 	OutOfOrder int64
-	// SessionEnds and Discards count only sessions that had received a value.
+	// SessionEnds counts disconnects, and Discards counts DISCARD ALL statements. Both ignore sessions that had not
+	// received any value.
 	SessionEnds, Discards int64
 	Errors                []result.Error
-	// Failure is the error that stopped a client early: a lost or refused connection, or a timeout. Errors that the
-	// server returns for a nextval statement are only counted in Errors.
+	// Failure is the error that stopped a client early: a lost or refused connection, or a timeout. An error
+	// response to a nextval statement does not stop the client, and is only counted in Errors.
 	Failure error
 }
 
-// answerTimeout is how long a client keeps waiting for a response after its run time has elapsed.
+// answerTimeout is how long a client keeps waiting for an outstanding response after the measurement period has
+// ended.
 const answerTimeout = 30 * time.Second
 
 // closeTimeout is how long a client waits for the server to close a session.
@@ -81,10 +83,10 @@ type Fleet struct {
 	load    Load
 	clients []*client
 	highest atomic.Int64  // largest value that any client has received
-	elapsed time.Duration // time under load since the last Take
+	elapsed time.Duration // time under load since the last call of Take
 }
 
-// Open connects all clients.
+// Open connects all clients of the workload, and returns them as a Fleet.
 func Open(ctx context.Context, load Load) (*Fleet, error) {
 	if err := load.check(); err != nil {
 		return nil, err
@@ -115,14 +117,15 @@ func first(errs []error) error {
 	return nil
 }
 
-// Run runs the load for d, or until ctx is canceled, and returns the tally.
+// Run generates load for the duration d, or until ctx is canceled, and returns the counters that the clients
+// collected.
 func (f *Fleet) Run(ctx context.Context, d time.Duration) *Tally {
 	_ = f.Drive(ctx, d) // the error is also in Tally.Failure
 	return f.Take()
 }
 
-// Drive runs the load for d, or until ctx is canceled, and adds the results to the tally that Take returns. A
-// client that has failed stays idle until the next Take. Drive returns the error of a failed client, if any.
+// Drive generates load for the duration d, or until ctx is canceled. The counters accumulate until the next call of
+// Take. A client that has failed stays idle until that call. Drive returns the error of a failed client, if any.
 func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -137,10 +140,10 @@ func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// Elapsed returns the time under load since the last Take.
+// Elapsed returns the time under load since the last call of Take.
 func (f *Fleet) Elapsed() time.Duration { return f.elapsed }
 
-// Take returns the tally accumulated since the last Take, and resets it.
+// Take returns the counters that all clients have accumulated since the previous call, and resets them.
 func (f *Fleet) Take() *Tally {
 	all := join(f.clients)
 	all.Elapsed, f.elapsed = f.elapsed, 0
@@ -151,7 +154,8 @@ func (f *Fleet) Take() *Tally {
 	return all
 }
 
-// Close closes all sessions. It returns how many sessions with received values it closed and how many it discarded.
+// Close closes all sessions. It returns the numbers of disconnects and of DISCARD ALL statements that this caused,
+// counting only sessions that had received a value.
 func (f *Fleet) Close() (ends, discards int64) {
 	var wg sync.WaitGroup
 	var e, d atomic.Int64
@@ -207,10 +211,10 @@ type client struct {
 	*messages
 	conn     *conn
 	open     atomic.Pointer[conn] // copy of conn for the goroutine that cancels the run
-	since    int                  // statements since the session was opened or discarded
-	renewAt  int                  // value of since at which to reconnect or discard; 0 means never
-	gotValue bool                 // whether a value was received since the session was opened or discarded
-	tally    Tally                // counters since the last Take
+	since    int                  // number of statements since the session was opened or last ran DISCARD ALL
+	renewAt  int                  // statement count at which to reconnect or run DISCARD ALL; 0 means never
+	gotValue bool                 // whether a value was received since the session was opened or last ran DISCARD ALL
+	tally    Tally                // counters since the last call of Fleet.Take
 }
 
 // connect opens a session.
@@ -222,7 +226,8 @@ func (c *client) connect(ctx context.Context) (err error) {
 	return c.prepare(time.Now().Add(answerTimeout))
 }
 
-// prepare initializes a new or discarded session and creates its prepared statement, if the protocol uses one.
+// prepare initializes a session after connecting or after DISCARD ALL. It creates the prepared statement, if the
+// protocol uses one.
 func (c *client) prepare(deadline time.Time) error {
 	c.since, c.gotValue = 0, false
 	if every := c.fleet.load.Every; every > 0 {
@@ -272,7 +277,7 @@ func (c *client) fail(err error) {
 	}
 }
 
-// round sends one pipeline and reads its responses.
+// round sends one pipeline of nextval statements and reads the responses.
 func (c *client) round(sent time.Time) (now time.Time, err error) {
 	highest := &c.fleet.highest
 	floor := highest.Load()
@@ -353,15 +358,15 @@ func (c *client) discard(deadline time.Time) error {
 	return nil
 }
 
-// end closes the session. In the discard session style it runs DISCARD ALL first, so that all lost values have the
-// same cause.
+// end closes the session. With the session style "discard", it runs DISCARD ALL first, so that all lost values can
+// be attributed to DISCARD ALL and none to the disconnect.
 func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return
 	}
 	deadline := now.Add(closeTimeout)
 	if c.fleet.load.Session == result.Discard && c.gotValue {
-		_ = c.discard(deadline) // if this fails, the session is counted in SessionEnds instead
+		_ = c.discard(deadline) // if DISCARD ALL fails, the session counts as a disconnect instead
 	}
 	if c.gotValue {
 		c.tally.SessionEnds++

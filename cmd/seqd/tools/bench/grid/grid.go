@@ -1,5 +1,5 @@
-// Package grid expands the parameter axes of a benchmark, from flags or from a preset, into the list of points to
-// measure. It also estimates the duration of the run.
+// Package grid expands the values of the benchmark's parameters, from flags or from a preset, into the list of
+// workloads to measure. It also estimates the duration of the run.
 package grid
 
 import (
@@ -19,19 +19,19 @@ type Axes struct {
 	Protocol []string
 	Depth    []int // applies only to the pipelined protocol
 	Batch    []int
-	Session  []string // long, reconnect:N or discard:N
-	Prelog   []uint64 // applies only to spawned servers; empty means their default
-	Nodes    []int    // applies only to spawned servers
+	Session  []string // "long", "reconnect:N" or "discard:N"
+	Prelog   []uint64 // values of --prelog-max for servers that the benchmark starts; empty means seqd's default
+	Nodes    []int    // cluster sizes for servers that the benchmark starts
 }
 
 // Default is the name of the default preset.
 const Default = "default"
 
-// presets are predefined grids, each of which answers a common tuning question.
+// presets are predefined sets of parameter values, each of which answers a common tuning question.
 var presets = map[string]Axes{
 	// The benefit and cost of CACHE, with one client and with several.
 	Default: {Cache: []int64{1, 10, 100}, Clients: []int{1, 8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
-	// The full CACHE curve for a fixed number of clients.
+	// A wide range of CACHE settings, with a fixed number of clients.
 	"cache": {Cache: []int64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}, Clients: []int{8}, Protocol: []string{result.Prepared}, Session: []string{"long", "reconnect:100"}},
 	// Scaling with the number of clients, for each protocol.
 	"clients": {Cache: []int64{1}, Clients: []int{1, 2, 4, 8, 16, 32, 64}, Protocol: []string{result.Simple, result.Prepared, result.Pipelined}, Session: []string{"long"}},
@@ -51,7 +51,8 @@ func Presets() []string {
 	return names
 }
 
-// Preset returns the axes of the named preset, overridden by the non-empty axes of given.
+// Preset returns the parameter values of the named preset. Each non-empty list in the argument given replaces the
+// preset's list for that parameter.
 func Preset(name string, given Axes) (Axes, error) {
 	a, ok := presets[name]
 	if !ok {
@@ -78,8 +79,8 @@ func override[T any](axis *[]T, given []T) {
 	}
 }
 
-// These are the upper limits of the axes. More clients would only test the machine's limits, and a larger batch
-// would take longer than a sample.
+// These are the upper limits of the benchmark parameters. More than clientsMax clients would only test the
+// machine's limits. A statement with more than batchMax values would take longer than a whole measurement.
 const (
 	clientsMax = 10000
 	depthMax   = 10000
@@ -88,8 +89,8 @@ const (
 	pointsMax  = 10000
 )
 
-// Points returns all combinations of the axes. CACHE varies fastest, so that the points to be compared are adjacent
-// both in time and in tables.
+// Points returns one workload for each combination of the parameter values. CACHE varies fastest, so that workloads
+// that differ only in CACHE are measured one after another and appear in adjacent table rows.
 func (a Axes) Points() ([]result.Point, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -180,7 +181,7 @@ func parseSession(text string) (style string, every int, err error) {
 	return "", 0, fmt.Errorf("--session %q: must be \"long\", \"reconnect:N\" or \"discard:N\", where N is the average number of statements between reconnects or discards", text)
 }
 
-// These are estimates of the time that a sample needs in addition to its duration and warm-up: creating the
+// These are estimates of the time that a measurement needs in addition to its duration and warm-up: creating the
 // sequence, connecting the clients and reading statistics.
 const (
 	sampleOverhead = 50 * time.Millisecond
@@ -189,15 +190,15 @@ const (
 	electOverhead  = 2500 * time.Millisecond // additional time for a killed cluster to elect a leader
 )
 
-// Plan specifies the number and duration of the samples.
+// Plan specifies how often and for how long each workload is measured.
 type Plan struct {
 	Rounds           int
 	Duration, Warmup time.Duration
-	Kill             bool // whether to kill spawned servers after each sample
+	Kill             bool // whether to kill the servers that the benchmark started after each measurement
 }
 
-// Estimate returns the expected duration of the plan for the given number of targets. own lists the node count of
-// each spawned target.
+// Estimate returns the expected duration of the plan for the given number of servers under test. The argument own
+// lists the number of nodes in each cluster that the benchmark starts itself.
 func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Duration {
 	var sum time.Duration
 	for _, at := range points {
@@ -215,17 +216,19 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 	return sum * time.Duration(p.Rounds)
 }
 
-// The default sample duration is chosen so that the whole run takes fitTime, but it stays between durationMin and
-// durationMax. Shorter samples are too noisy, and longer ones add no information. Many short samples are better
-// than a few long ones, because a brief slowdown of the machine then affects both sides of a ratio.
-// docs/choosing-cache.md shows how much two runs differ.
+// The default duration of a measurement is chosen so that the whole run takes fitTime, but it stays between
+// durationMin and durationMax. Measurements shorter than durationMin are too noisy, and those longer than
+// durationMax add no information. Many short measurements are better than a few long ones, because a brief slowdown
+// of the machine then affects all the servers being compared. docs/choosing-cache.md shows how much two runs
+// differ.
 const (
 	fitTime     = 112 * time.Second
 	durationMin = 120 * time.Millisecond
 	durationMax = time.Second
 )
 
-// Fit returns p with a default sample duration if it has none, and with a warm-up of one tenth of the duration.
+// Fit returns a copy of p with the durations filled in. If p.Duration is zero, Fit chooses it so that the whole run
+// takes about fitTime. The warm-up is one tenth of the duration.
 func (p Plan) Fit(points []result.Point, targets int, own []int) Plan {
 	if p.Duration == 0 {
 		overhead := p.Estimate(points, targets, own)

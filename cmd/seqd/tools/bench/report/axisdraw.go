@@ -63,7 +63,7 @@ func (log1pScale) Normalize(min, max, x float64) float64 {
 	return (math.Log1p(x) - math.Log1p(min)) / (math.Log1p(max) - math.Log1p(min))
 }
 
-// relabeled is a plot.Ticker that keeps gonum's major ticks but formats their labels with show.
+// relabeled is a plot.Ticker that keeps gonum's major ticks but formats their labels with a custom function.
 type relabeled struct{ show func(float64) string }
 
 func (r relabeled) Ticks(min, max float64) []plot.Tick {
@@ -78,8 +78,8 @@ func (r relabeled) Ticks(min, max float64) []plot.Tick {
 	return kept
 }
 
-// decades returns ticks at the powers of ten between low and high. If there are fewer than three, it adds
-// intermediate multiples.
+// decades returns axis ticks at the powers of ten between low and high. If that gives fewer than three ticks, it
+// adds ticks at multiples in between, such as 30 or 200.
 func decades(low, high float64, show func(float64) string) []plot.Tick {
 	for _, steps := range [][]float64{{1}, {1, 3}, {1, 2, 5}, {1, 1.5, 2, 3, 4, 5, 6, 7, 8, 9}} {
 		var ticks []plot.Tick

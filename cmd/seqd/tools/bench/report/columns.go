@@ -1,11 +1,11 @@
 package report
 
-// column is a table column that shows one metric of each cell.
+// column is a table column that shows one metric, such as throughput, for each server and workload.
 type column struct {
 	header string
 	about  string // explanation for the legend; "" if the header is self-explanatory
 	text   func(*cell) string
-	has    func(*cell) bool // reports whether the metric was measured for a cell
+	has    func(*cell) bool // reports whether the metric was measured for the given server and workload
 }
 
 // group is a set of related columns. On a narrow terminal, each group is a separate table.
@@ -44,7 +44,8 @@ func quantile(header string, q float64) column {
 	}, func(c *cell) bool { return c.latency.TotalCount() > 0 }}
 }
 
-// groups returns all column groups. first is the name of the baseline target, and targets is the number of targets.
+// groups returns all groups of table columns. The argument first is the name of the baseline server, to which
+// ratios refer. The argument targets is the number of servers under test.
 func groups(first string, targets int) []group {
 	rate := []column{
 		numeric("values/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
@@ -78,7 +79,7 @@ func groups(first string, targets int) []group {
 	}
 }
 
-// shown returns list without the columns that were not measured for any cell.
+// shown returns a copy of the column groups, leaving out each column that has no measured value in any row.
 func shown(list []group, cells []cell) []group {
 	var out []group
 	for _, g := range list {
@@ -98,7 +99,8 @@ func shown(list []group, cells []cell) []group {
 	return out
 }
 
-// curve returns a target's cells for a family of points, omitting those that were not measured.
+// curve returns one server's results for a set of workloads that differ in one parameter. It omits workloads that
+// were not measured.
 func (v *page) curve(target int, f family) []*cell {
 	var list []*cell
 	for _, p := range f.points {
@@ -109,7 +111,8 @@ func (v *page) curve(target int, f family) []*cell {
 	return list
 }
 
-// kneeAlong returns the knee of a curve that is ordered by CACHE.
+// kneeAlong returns the knee of a throughput curve: the smallest CACHE that comes close to the best throughput. The
+// curve must be ordered by CACHE.
 func (v *page) kneeAlong(curve []*cell) knee {
 	var medians []float64
 	var rounds [][]float64

@@ -8,8 +8,8 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// csvColumns defines the CSV output. It has one row per sample, so that other tools can aggregate freely. Times are
-// in seconds, and a field that was not measured is empty.
+// csvColumns defines the CSV output. The output has one row per measurement, so that other tools can aggregate the
+// data in any way. Times are in seconds, and a field that was not measured is empty.
 var csvColumns = []struct {
 	name string
 	of   func(*result.Run, *result.Sample) string
@@ -71,7 +71,7 @@ var csvColumns = []struct {
 	}},
 }
 
-// CSV writes the samples of a run in chronological order.
+// CSV writes the measurements of a run as CSV rows, in chronological order.
 func CSV(w io.Writer, r *result.Run) error {
 	out := csv.NewWriter(w)
 	row := make([]string, len(csvColumns))

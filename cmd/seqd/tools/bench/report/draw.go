@@ -38,14 +38,15 @@ func style(f font.Font, size vg.Length, c color.Color) text.Style {
 	return text.Style{Color: c, Font: font.From(f, size), Handler: plot.DefaultTextHandler}
 }
 
-// spot is the canvas position of a mark, where the SVG places its tooltip.
+// spot is the canvas position of a plotted data point. The SVG shows the point's tooltip there.
 type spot struct {
 	vg.Point
 	tip string
 }
 
-// drawFigure draws the legend and plot of f on a canvas of the figure's size, and returns the positions of the
-// marks. It draws the title only if headed is set, because the HTML page has its own captions.
+// drawFigure draws the legend and the plot of f on a canvas of the figure's size, and returns the positions of the
+// data points. It draws the title only if the argument headed is true. Figures in the HTML page need no title,
+// because the page has its own captions.
 func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	c = draw.Crop(c, 4, -8, 4, -4)
 	if headed {
@@ -101,7 +102,7 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 	return c.Max.Y - 9 - y + row + 4
 }
 
-// ring draws the circle that marks a knee.
+// ring draws the circle that highlights a knee, the smallest CACHE that comes close to the best throughput.
 func ring(c *draw.Canvas, at vg.Point) {
 	c.SetLineStyle(draw.LineStyle{Color: foreground.light, Width: 1.4})
 	var p vg.Path
@@ -154,7 +155,7 @@ func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
 	return xlow, xhigh, ylow, yhigh
 }
 
-// plottersOf returns the plotters for a series: range bars, a connecting line and markers.
+// plottersOf returns the plotters that draw one server's data: error bars, a connecting line and markers.
 func plottersOf(f figure, s series) []plot.Plotter {
 	k := styleOf(s.target)
 	var list []plot.Plotter
@@ -169,8 +170,8 @@ func plottersOf(f figure, s series) []plot.Plotter {
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})
 }
 
-// bars draws a vertical line from the slowest to the fastest round of each mark. gonum's error bars are not used
-// because their caps would hide the small markers.
+// bars draws a vertical line through each data point, from its slowest to its fastest round. It replaces gonum's
+// error bars, whose caps would hide the small markers.
 type bars struct {
 	marks []mark
 	color color.Color

@@ -13,10 +13,10 @@ import (
 type figure struct {
 	id       string // identifier used in file names and HTML anchors
 	title    string
-	subtitle string // values of the other varying parameters
+	subtitle string // values of the parameters that vary in the run but are fixed in this figure
 	x, y     scale
 	series   []series
-	knees    bool // whether any mark is a knee, in which case the legend explains the ring
+	knees    bool // whether any data point is circled as a knee (see kneeRule), so that the legend must explain the circle
 }
 
 // section is a group of figures on one topic.
@@ -25,7 +25,7 @@ type section struct {
 	figures          []figure
 }
 
-// series holds the marks of one target, from left to right.
+// series holds the data points of one server in a figure, from left to right.
 type series struct {
 	target int
 	name   string
@@ -35,8 +35,8 @@ type series struct {
 type mark struct {
 	x, y      float64
 	low, high float64 // minimum and maximum over the rounds; both equal y if y is not a median
-	label     string  // text drawn next to the mark; usually empty
-	tip       string  // tooltip that describes the mark
+	label     string  // text drawn next to the data point; usually empty
+	tip       string  // tooltip that describes the data point
 	knee      bool
 }
 
@@ -45,7 +45,7 @@ type form int
 
 const (
 	linear        form = iota // linear, starting at zero
-	logarithmic               // logarithmic
+	logarithmic               // log(x), for positive values only
 	logarithmic1p             // log(1+x), so that zero can be shown
 	categorical               // one position per category
 	percentiles               // percentiles, with 90%, 99%, 99.9% and so on evenly spaced
@@ -91,7 +91,7 @@ func (v *page) sections() []section {
 
 var axisNames = map[string]string{"clients": "clients", "batch": "values per statement", "protocol": "protocol", "session": "session style"}
 
-// alongCache returns one figure for each family of points that differ only in CACHE.
+// alongCache returns one figure for each set of workloads that differ only in CACHE.
 func (v *page) alongCache(f func(family) figure) []figure { return v.along(cacheAxis, f) }
 
 func (v *page) along(x axis, f func(family) figure) []figure {
@@ -134,8 +134,8 @@ func slug(s string) string {
 	}, strings.ToLower(s))
 }
 
-// eachTarget returns one series per target. It calls of to convert each of the target's cells in the family to a
-// mark.
+// eachTarget returns one data series per server under test. For each workload in f, it calls the given function to
+// convert the server's results to a data point.
 func (v *page) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []series {
 	var list []series
 	for t, target := range v.Targets {
@@ -189,7 +189,8 @@ func (v *page) cacheScale(f family) scale {
 	return x
 }
 
-// isKnee returns a function that reports whether a cell is its target's knee within the family.
+// isKnee returns a function that reports whether a result is its server's knee among the workloads in f. The knee
+// is the smallest CACHE that comes close to the server's best throughput.
 func (v *page) isKnee(f family) func(*cell) bool {
 	at := map[[2]int]bool{}
 	for t := range v.Targets {
@@ -231,8 +232,8 @@ func (v *page) tradeOff(f family) figure {
 	return fig
 }
 
-// flat returns a mark without a range bar, for a value that is aggregated over all rounds instead of being their
-// median.
+// flat returns a data point without an error bar. It is used for values that are computed from the totals of all
+// rounds, and therefore have no per-round range.
 func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }
@@ -275,7 +276,8 @@ func (v *page) throughputAlong(x axis) func(family) figure {
 	}
 }
 
-// throughputByTarget returns the throughput figure for a run that has only one point.
+// throughputByTarget returns the throughput figure for a run that has only one workload. The figure has one data
+// point per server.
 func (v *page) throughputByTarget() []figure {
 	fig := figure{id: "targets", title: "Throughput", subtitle: describe(v.Points[0], v.axes.fixed), x: scale{form: categorical}}
 	for i := range v.cells {
@@ -290,8 +292,8 @@ func (v *page) throughputByTarget() []figure {
 // quantiles are the quantiles shown in latency figures.
 var quantiles = []float64{0.5, 0.75, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9995, 0.9999}
 
-// latencies returns the latency figures: for each combination of the other axes, one for the smallest CACHE and one
-// for the largest.
+// latencies returns the latency figures. For each combination of the parameters other than CACHE, there are two
+// figures: one for the smallest CACHE and one for the largest.
 func (v *page) latencies() []figure {
 	var points []int
 	for _, f := range v.families(cacheAxis) {

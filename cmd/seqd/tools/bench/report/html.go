@@ -41,7 +41,7 @@ type fact struct{ Name, Value string }
 type pageTarget struct {
 	Name, What, Problem string
 	First               bool
-	Sample              template.HTML // legend symbol
+	Sample              template.HTML // SVG symbol that represents this server in the legend
 }
 
 type pageSection struct {
@@ -55,7 +55,7 @@ type pageFigure struct {
 }
 
 type pageTable struct {
-	Before  int    // number of columns to the left of the column groups
+	Before  int    // number of leading columns (the parameters and the server name) before the metric columns
 	Groups  []fact // title and column count of each group
 	Axes    []string
 	Columns []fact // header and explanation of each column
@@ -66,7 +66,7 @@ type pageRow struct {
 	Axes   []string
 	Target string
 	Cells  []string
-	First  bool // whether this is the first row of its point
+	First  bool // whether this is the first row of its workload
 }
 
 // HTML writes a run as a self-contained web page, with no scripts and no external fonts or images.

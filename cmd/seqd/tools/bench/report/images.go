@@ -66,8 +66,9 @@ func (f figure) png() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// svg renders the figure as SVG. If alone is set, the result is a standalone file with a title, a background and
-// theme colors. Otherwise it is meant for embedding in the HTML page, which provides those.
+// svg renders the figure as SVG. If the argument alone is true, the result is a standalone file with a title, a
+// background and theme colors. Otherwise the result is meant for embedding in the HTML page, which provides those
+// three things.
 func (f figure) svg(alone bool) string {
 	height := figureHeight
 	if alone {
@@ -92,7 +93,7 @@ func (f figure) svg(alone bool) string {
 	return b.String()
 }
 
-// sampleSVG returns the legend symbol of a target: a short line with its marker.
+// sampleSVG returns the symbol that represents a server in the legend: a short line with the server's marker.
 func sampleSVG(target int) string {
 	const width, height = 36, 14
 	canvas := vgsvg.New(width, height)
@@ -117,7 +118,8 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 	return strings.TrimSuffix(strings.TrimSpace(body), "</svg>")
 }
 
-// fonts lists fonts that are metric-compatible with the one used for layout.
+// fonts is the CSS font list for SVG text. The fonts have the same character widths as Liberation Sans, with which
+// the layout is computed.
 const fonts = "Liberation Sans,Arimo,Arial,Helvetica,sans-serif"
 
 // stripFonts removes the font attributes that gonum repeats on every text element.
@@ -131,7 +133,7 @@ func (f figure) fullTitle() string {
 	return f.title + ", " + f.subtitle
 }
 
-// altText returns a description of the figure for screen readers: its axes and the value of each mark.
+// altText returns a description of the figure for screen readers: its axes and the value of each data point.
 func (f figure) altText() string {
 	var b strings.Builder
 	if f.x.label != "" {

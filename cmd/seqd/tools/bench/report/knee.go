@@ -2,26 +2,31 @@ package report
 
 import "fmt"
 
-// kneeShare is the fraction of the best throughput that defines the knee. Beyond the knee, a larger CACHE gains
-// about 10% at most, which is within the noise of a small machine, and loses more values. Curvature-based methods
-// such as Kneedle are sensitive to noise in neighboring points and to the measured range, whereas this rule depends
-// only on the best throughput.
+// kneeShare defines the knee of a throughput curve: the smallest CACHE that reaches this fraction of the best
+// throughput. A CACHE above the knee loses more values and gains about 10% at most, which is within the noise of a
+// small machine.
+//
+// This rule depends only on the best throughput. Curvature-based methods such as Kneedle were not chosen, because
+// they are sensitive to noise in neighboring points and to the measured range.
 const kneeShare = 0.9
 
-// kneeRule is the definition of the knee that reports show.
+// kneeRule is the sentence with which reports explain the term "knee" to their readers.
 var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a server reaches %.0f%% of its best throughput (using the median over all rounds).", 100*kneeShare)
 
-// knee identifies the smallest CACHE that reaches kneeShare of the best throughput.
+// knee identifies the smallest CACHE that reaches the fraction kneeShare of the best throughput.
 type knee struct {
-	at int // index in the curve; -1 if there is no knee
-	// low and high are the smallest and largest knee indexes of the individual rounds, which show the uncertainty.
+	at int // index of the knee in the list of measured CACHE settings; -1 if there is no knee
+	// The knee is also computed for each round separately, to show how uncertain it is. These fields hold the
+	// smallest and the largest of the resulting indexes.
 	low, high int
-	// open is set if the knee is the largest CACHE measured, so that a larger one might be faster still.
+	// This field is true if the knee is the largest CACHE measured, in which case an even larger CACHE might be
+	// faster still.
 	open bool
 }
 
-// kneeOf finds the knee of a target's throughput curve. medians is ordered by increasing CACHE, and rounds[i] holds
-// the per-round rates from which medians[i] was computed.
+// kneeOf finds the smallest CACHE that comes close to a server's best throughput. The slice medians holds the
+// median throughput for each CACHE, in order of increasing CACHE. The slice rounds[i] holds the per-round
+// throughputs from which medians[i] was computed.
 func kneeOf(medians []float64, rounds [][]float64) knee {
 	k := knee{at: reaches(medians, kneeShare)}
 	k.low, k.high = k.at, k.at

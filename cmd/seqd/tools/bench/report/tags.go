@@ -7,8 +7,9 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// tags is a plotter that draws the labels of all marks without overlaps. It tries to place each label above its
-// mark, then below it, then beside it, and omits a label that fits nowhere. Labels of knees are placed first.
+// tags is a plotter that draws the labels of all data points without overlaps. It tries to place each label above
+// its point, then below it, then beside it, and omits a label that fits nowhere. The labels of highlighted points
+// (knees) are placed first.
 type tags []series
 
 func tagStyle() text.Style {
@@ -45,7 +46,8 @@ func (t tags) Plot(c draw.Canvas, p *plot.Plot) {
 
 const tagDistance = 5.2 * markerRadius
 
-// marked returns the bounding boxes of all markers and rings.
+// marked returns the bounding boxes of all markers and of the circles that highlight them. Labels must not overlap
+// these boxes.
 func (t tags) marked(x, y func(float64) vg.Length) []vg.Rectangle {
 	var list []vg.Rectangle
 	for _, s := range t {
@@ -70,7 +72,7 @@ func meets(box vg.Rectangle, others []vg.Rectangle) bool {
 	return false
 }
 
-// GlyphBoxes implements plot.GlyphBoxer. It reserves room for labels above the marks.
+// GlyphBoxes implements plot.GlyphBoxer. It reserves space for the labels above the data points.
 func (t tags) GlyphBoxes(p *plot.Plot) []plot.GlyphBox {
 	var list []plot.GlyphBox
 	for _, s := range t {

@@ -78,10 +78,12 @@ func describeTarget(t result.Target) string {
 	return what
 }
 
-// finding is a sentence that describes the knee of one target.
+// finding is a sentence for the report that describes one server's knee: the smallest CACHE that comes close to its
+// best throughput.
 type finding struct{ Name, Where, Text string }
 
-// findings returns a finding for each knee in the run.
+// findings returns a sentence about the knee (see kneeRule) for each server and each set of workloads that differ
+// only in CACHE.
 func (v *page) findings() []finding {
 	if !v.axes.varies(cacheAxis) {
 		return nil
@@ -98,7 +100,8 @@ func (v *page) findings() []finding {
 	return list
 }
 
-// describeKnee describes the throughput gained and the values lost at the knee of a curve.
+// describeKnee describes the throughput gained and the values lost at the knee, which is the smallest CACHE that
+// comes close to the best throughput.
 func (v *page) describeKnee(curve []*cell, k knee) string {
 	if k.at < 0 || len(curve) < 2 {
 		return ""
@@ -152,7 +155,7 @@ func (v *page) notes() []string {
 	}
 	for _, target := range v.Targets {
 		if target.Kind == "" {
-			continue // the target was unreachable, which is reported above
+			continue // the server was unreachable, and the previous loop has already reported that
 		}
 		if target.CPUUnknown != "" {
 			list = append(list, fmt.Sprintf("%s: CPU time not measured (%s).", target.Name, target.CPUUnknown))
@@ -174,11 +177,13 @@ func (v *page) notes() []string {
 	return list
 }
 
-// noiseThreshold is the spread above which the report warns that the results are noisy. On an otherwise idle
-// machine, rounds stay within 10% of their median.
+// noiseThreshold is a deviation of a round's throughput from the median, as a fraction of the median. If the
+// typical deviation is larger, the report warns that the results are noisy. On an otherwise idle machine, rounds
+// stay within 10% of their median.
 const noiseThreshold = 0.15
 
-// noise returns the median spread of all cells.
+// noise measures how noisy the run was. For each server and workload, it takes the largest relative deviation of a
+// round from the median throughput. It returns the median of these deviations.
 func (v *page) noise() float64 {
 	var spreads []float64
 	for _, c := range v.cells {
@@ -189,7 +194,7 @@ func (v *page) noise() float64 {
 	return median(spreads)
 }
 
-// describeKept returns a sentence that states how many samples of a failed target were completed.
+// describeKept returns a sentence that states how many measurements were completed on a server that failed.
 func (v *page) describeKept(target int) string {
 	have, of := 0, len(v.Points)*v.Settings.Rounds
 	for i := range v.Samples {

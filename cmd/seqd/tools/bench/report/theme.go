@@ -30,9 +30,9 @@ var (
 	gridLines  = paint{"--plot-grid", rgb(0xDFE3E8), rgb(0x30353D)}
 )
 
-// hues is the Okabe-Ito palette, darkened for the light theme and lightened for the dark one until each color has a
-// contrast ratio of 3:1 with the background. Tests check the contrast, and that the first four colors remain
-// distinguishable with red-green color blindness.
+// hues is the Okabe-Ito color palette. Each color is darkened for the light theme and lightened for the dark theme,
+// until it has a contrast ratio of 3:1 with the background. Tests check the contrast, and that the first four
+// colors remain distinguishable with red-green color blindness.
 var hues = []paint{
 	{"--plot-1", rgb(0x0072B2), rgb(0x56B4E9)}, // blue
 	{"--plot-2", rgb(0xD55E00), rgb(0xF0883E)}, // vermilion
@@ -42,7 +42,8 @@ var hues = []paint{
 	{"--plot-6", rgb(0x4B5563), rgb(0xC4CBD4)}, // gray
 }
 
-// seriesStyle distinguishes a target's series from the others, by color and also by marker and dash pattern.
+// seriesStyle distinguishes one server's line in a plot from those of the other servers, by color, marker shape and
+// dash pattern.
 type seriesStyle struct {
 	paint
 	glyph  draw.GlyphDrawer
@@ -63,15 +64,16 @@ var (
 	dashes = [][]vg.Length{nil, {6, 2.5}, {2, 2}, {8, 2, 2, 2}, {4, 4}}
 )
 
-// styleOf returns a target's style, which is the same in all figures. The first thirty styles are distinct. Series
-// that are drawn first are thicker, so that they stay visible under a later series with equal values.
+// styleOf returns the line style of a server, which is the same in all figures. The first thirty servers get
+// distinct styles. Lines that are drawn first are thicker, so that they stay visible if a later line is drawn
+// exactly on top of them.
 func styleOf(target int) seriesStyle {
 	scale := max(0.9, 1.3-0.2*vg.Length(target))
 	return seriesStyle{hues[target%len(hues)], glyphs[target%len(glyphs)], dashes[target%len(dashes)], scale}
 }
 
-// polygon is a marker in the shape of a filled regular polygon, whose first corner is at an angle of rotation
-// degrees. gonum's outlined markers are too thin to distinguish.
+// polygon is a marker in the shape of a filled regular polygon. The field rotation is the angle of its first
+// corner, in degrees. It replaces gonum's outlined markers, which are too thin to tell apart.
 type polygon struct {
 	corners  int
 	rotation float64
@@ -79,7 +81,8 @@ type polygon struct {
 
 func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 	c.SetColor(sty.Color)
-	radius := float64(sty.Radius) * (1 + 1/float64(g.corners)) // makes it look about as large as a circle marker
+	// enlarge the polygon, so that it looks about as large as a circle marker
+	radius := float64(sty.Radius) * (1 + 1/float64(g.corners))
 	var p vg.Path
 	for i := range g.corners {
 		sin, cos := math.Sincos(g.rotation*math.Pi/180 + 2*math.Pi*float64(i)/float64(g.corners))

@@ -64,7 +64,7 @@ func Read(in io.Reader) (*Run, error) {
 	}
 	r := &Run{}
 	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields() // a new field requires a new format number
+	d.DisallowUnknownFields() // reject unknown fields, because adding a field requires a new format number
 	if err := d.Decode(r); err != nil {
 		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
@@ -74,7 +74,7 @@ func Read(in io.Reader) (*Run, error) {
 	return r, nil
 }
 
-// check verifies the invariants that reports rely on.
+// check verifies the invariants that reports rely on, such as unique server names and indexes that are in range.
 func (r *Run) check() error {
 	names := map[string]bool{}
 	for i, t := range r.Targets {

@@ -11,8 +11,8 @@ import (
 // file written by the new one.
 const Format = 1
 
-// Run holds the results of one benchmark run, in which every target is measured at the same points over several
-// rounds.
+// Run holds the results of one benchmark run, in which every server is measured with the same workloads over
+// several rounds.
 type Run struct {
 	Format      int       `json:"format"`
 	Seqd        string    `json:"seqd"` // version of seqd that ran the benchmark
@@ -21,22 +21,23 @@ type Run struct {
 	Command     []string  `json:"command"` // arguments after "seqd bench", without passwords
 	Settings    Settings  `json:"settings"`
 	Machine     Machine   `json:"machine"`
-	Interrupted bool      `json:"interrupted,omitempty"` // the user stopped the run, so rounds or points are missing
-	Targets     []Target  `json:"targets"`               // the first target is the baseline for ratios
-	Points      []Point   `json:"points"`                // in display order
-	Samples     []Sample  `json:"samples"`               // in chronological order
+	Interrupted bool      `json:"interrupted,omitempty"` // the user stopped the run, so some measurements are missing
+	Targets     []Target  `json:"targets"`               // servers under test; the first is the baseline for ratios
+	Points      []Point   `json:"points"`                // workloads, in display order
+	Samples     []Sample  `json:"samples"`               // measurements, in chronological order
 }
 
 // Settings records the measurement parameters.
 type Settings struct {
 	Preset         string  `json:"preset,omitempty"`
 	Rounds         int     `json:"rounds"`
-	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one sample, excluding the warm-up
-	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each sample
-	Kill           bool    `json:"kill,omitempty"`   // whether spawned servers were killed after each sample
+	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one measurement, excluding the warm-up
+	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each measurement
+	Kill           bool    `json:"kill,omitempty"`   // whether the benchmark killed its own servers after each measurement
 }
 
-// Machine describes the machine that ran the load generator and all Local targets.
+// Machine describes the machine that ran the load generator. Servers whose Target.Local is true ran on the same
+// machine.
 type Machine struct {
 	CPUs        int    `json:"cpus"`
 	Model       string `json:"model,omitempty"` // CPU model
@@ -46,25 +47,27 @@ type Machine struct {
 	Go          string `json:"go"` // Go version that the load generator was built with
 }
 
-// Target describes a server under test. Spawned servers with different pre-log limits or node counts are separate
-// targets.
+// Target describes a server under test. If the benchmark starts servers with several --prelog-max values or cluster
+// sizes, each combination is a separate Target.
 type Target struct {
 	Name    string `json:"name"` // unique name, given by the user or derived from the DSN
 	DSN     string `json:"dsn"`  // connection string without the password
 	Kind    string `json:"kind"` // product, such as seqd, PostgreSQL or CockroachDB; "" if the server was unreachable
 	Version string `json:"version,omitempty"`
-	Local   bool   `json:"local"`           // whether it runs on the same machine as the load generator
-	Own     bool   `json:"own,omitempty"`   // whether it was spawned for the run, with a temporary data directory
-	Nodes   int    `json:"nodes,omitempty"` // node count of a spawned server; 0 if unknown
-	// PrelogMax is the --prelog-max of a spawned server: the maximum number of values that it reserves in advance.
-	// It is nil for the default and for other targets.
+	Local   bool   `json:"local"`           // whether the server runs on the same machine as the load generator
+	Own     bool   `json:"own,omitempty"`   // whether the benchmark started the server, with a temporary data directory
+	Nodes   int    `json:"nodes,omitempty"` // number of nodes, if the benchmark started the server; otherwise 0
+	// PrelogMax is the --prelog-max with which the benchmark started the server: the maximum number of values that
+	// the server reserves in advance. It is nil if the server used the default, or if the benchmark did not start
+	// it.
 	PrelogMax *uint64 `json:"prelog_max,omitempty"`
-	// CPUUnknown is the reason why the samples lack ServerCPUSeconds, or "" if they have it.
+	// CPUUnknown is the reason why the server's CPU time could not be measured, or "" if it was measured.
 	CPUUnknown string `json:"cpu_unknown,omitempty"`
-	// LogUnknown is the reason why the samples lack LogRecords and LogSyncs, or "" if they have them.
+	// LogUnknown is the reason why the server's log records and log flushes could not be counted, or "" if they
+	// were counted.
 	LogUnknown string `json:"log_unknown,omitempty"`
-	// Problem is the first error that prevented a measurement of this target, or "" if there was none. Samples that
-	// completed are kept.
+	// Problem is the first error that prevented a measurement of this server, or "" if there was none. The
+	// measurements that did complete are kept.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -73,17 +76,17 @@ const (
 	Simple    = "simple"    // one Query message per statement
 	Extended  = "extended"  // Parse, Bind, Execute and Sync for every statement
 	Prepared  = "prepared"  // Parse once, then Bind, Execute and Sync for every statement
-	Pipelined = "pipelined" // like Prepared, but Depth statements are sent before the first response is read
+	Pipelined = "pipelined" // like Prepared, but Point.Depth statements are sent before the first response is read
 )
 
 // These are the values of Point.Session.
 const (
-	Long      = "long"      // each client keeps one session for the whole sample
+	Long      = "long"      // each client keeps one session for the whole measurement
 	Reconnect = "reconnect" // clients reconnect after Point.Every statements on average
 	Discard   = "discard"   // clients run DISCARD ALL after Point.Every statements on average, as poolers do
 )
 
-// Point is one combination of benchmark parameters.
+// Point is a workload: one value for each benchmark parameter.
 type Point struct {
 	Cache    int64  `json:"cache"` // CACHE setting of the sequence
 	Clients  int    `json:"clients"`
@@ -91,18 +94,18 @@ type Point struct {
 	Depth    int    `json:"depth"` // statements in flight per client; 1 unless pipelined
 	Batch    int    `json:"batch"` // values per statement
 	Session  string `json:"session"`
-	Every    int    `json:"every,omitempty"` // mean statements between reconnects or discards; 0 for long sessions
+	Every    int    `json:"every,omitempty"` // mean number of statements between reconnects or DISCARD ALLs; 0 if sessions stay open
 }
 
-// Sample is the measurement of one target at one point in one round. A nil field was not measured.
+// Sample is one measurement: one server, one workload, one round. A nil field was not measured.
 type Sample struct {
 	Target int `json:"target"` // index in Run.Targets
 	Point  int `json:"point"`  // index in Run.Points
 	Round  int `json:"round"`  // round number, starting at 1
 
-	Values int64 `json:"values"` // values received during Seconds
-	// Drawn is the number of values received including the warm-up. SessionEnds, Discards, Lost, LogRecords and
-	// LogSyncs cover the same period.
+	Values int64 `json:"values"` // number of values received, excluding the warm-up
+	// Drawn is the number of values received, including the warm-up. The fields SessionEnds, Discards, Lost,
+	// LogRecords and LogSyncs also include the warm-up.
 	Drawn      int64   `json:"drawn"`
 	Statements int64   `json:"statements"` // statements that completed without an error
 	Seconds    float64 `json:"seconds"`    // wall-clock time under load
@@ -117,20 +120,23 @@ type Sample struct {
 	LogRecords *int64 `json:"log_records,omitempty"`
 	LogSyncs   *int64 `json:"log_syncs,omitempty"`
 
-	SessionEnds int64 `json:"session_ends"` // disconnects of sessions that had received values, including the final ones
-	Discards    int64 `json:"discards"`     // DISCARD ALL statements in sessions that had received values
+	// SessionEnds counts the disconnects of sessions that had received values, including the disconnects at the end
+	// of the measurement.
+	SessionEnds int64 `json:"session_ends"`
+	Discards    int64 `json:"discards"` // DISCARD ALL statements in sessions that had received values
 	Lost        Lost  `json:"lost"`
-	// OutOfOrder counts the values that were smaller than a value that any client had already received when their
-	// statement was sent.
+	// OutOfOrder counts the values that were returned out of order. A value is out of order if some client had
+	// already received a larger value before the statement was sent.
 	OutOfOrder int64   `json:"out_of_order"`
 	Errors     []Error `json:"errors,omitempty"` // most frequent first
 }
 
-// Lost counts the values that the sequence skipped and that no client will ever receive, by cause.
+// Lost counts the values that the sequence skipped, which no client will ever receive. It has one field per cause.
 type Lost struct {
 	SessionEnd *int64 `json:"session_end,omitempty"`
 	Discard    *int64 `json:"discard,omitempty"`
-	Kill       *int64 `json:"kill,omitempty"` // lost when the server was killed (kill -9) under the same load after the sample
+	// Kill counts the values lost when the server was killed (kill -9) under the same load, after the measurement.
+	Kill *int64 `json:"kill,omitempty"`
 }
 
 // Error counts the occurrences of one distinct error.
@@ -140,7 +146,7 @@ type Error struct {
 	Count    int64  `json:"count"`
 }
 
-// ValuesPerSecond returns the sample's throughput.
+// ValuesPerSecond returns the measured throughput, or 0 if no time was measured.
 func (s *Sample) ValuesPerSecond() float64 {
 	if s.Seconds <= 0 {
 		return 0
@@ -158,7 +164,7 @@ func (l Lost) Total() (sum int64, measured bool) {
 	return sum, measured
 }
 
-// String returns a short human-readable description of the point.
+// String returns a short description of the workload, such as "cache 10, 8 clients, prepared".
 func (p Point) String() string {
 	text := fmt.Sprintf("cache %d, %d clients, %s", p.Cache, p.Clients, p.Protocol)
 	if p.Clients == 1 {
@@ -176,7 +182,8 @@ func (p Point) String() string {
 	return text
 }
 
-// At returns the samples of a target at a point, in round order.
+// At returns the measurements of one server for one workload, in round order. The arguments are indexes in
+// r.Targets and r.Points.
 func (r *Run) At(target, point int) []*Sample {
 	var list []*Sample
 	for i := range r.Samples {

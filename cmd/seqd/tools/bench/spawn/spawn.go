@@ -39,7 +39,7 @@ type Servers struct {
 
 type node struct {
 	name      string
-	sql, peer string // client and cluster addresses; a restart reuses them
+	sql, peer string // addresses of the client port and the cluster port; a restart reuses them
 	process   *proc.Process
 }
 
@@ -76,8 +76,8 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 
 var voterLine = regexp.MustCompile(`(?m)^node\d+ .* (voter|leader) `)
 
-// awaitVoters waits until all nodes are voters. Until then the quorum is smaller, which would make commits look
-// cheaper.
+// awaitVoters waits until all nodes are Raft voters. Before that, fewer nodes have to acknowledge each commit, so
+// the benchmark would underestimate the cost of replication.
 func (s *Servers) awaitVoters(ctx context.Context) error {
 	if len(s.nodes) == 1 {
 		return nil
@@ -99,8 +99,8 @@ func (s *Servers) awaitVoters(ctx context.Context) error {
 	}
 }
 
-// Spawned servers use ports in this range. It is below the kernel's ephemeral range, so that no outgoing connection
-// can take a server's port during a restart.
+// The servers listen on ports in this range. The range is below the kernel's ephemeral ports, so that no outgoing
+// connection can take a server's port while the server restarts.
 const (
 	portMin = 10000
 	portMax = 32000

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuMeter measures the total CPU time of a server: its root processes and all their descendants. A child that has
-// exited is included in the time of its parent, provided that the parent waited for it, as PostgreSQL's postmaster
-// does.
+// cpuMeter measures the total CPU time of a server: its top-level processes and all their descendants. The time of
+// a child that has exited is included in the time of its parent, provided that the parent waited for the child, as
+// PostgreSQL's postmaster does.
 type cpuMeter struct {
 	roots []int
 	proc  string // mount point of procfs
@@ -32,7 +32,7 @@ func newCPUMeter() *cpuMeter { return &cpuMeter{proc: "/proc", clock: processClo
 const ticksPerSecond = 100
 
 // processClock returns the CPU time of all threads of a process, including exited ones, with nanosecond resolution.
-// Clock ticks are too coarse, because a sample may last little more than ten of them.
+// The 10 ms ticks of /proc/PID/stat are too coarse, because a measurement may last little more than ten ticks.
 func processClock(pid int) (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED, for the kernel's MAKE_PROCESS_CPUCLOCK(pid, clock)
 	var t unix.Timespec
@@ -44,8 +44,8 @@ func processClock(pid int) (time.Duration, error) {
 
 var errNoProc = errors.New("the server's processes are not visible in /proc")
 
-// findProcesses returns a CPU meter for the target's processes: the spawned servers or, for another local target,
-// the process that listens on its address.
+// findProcesses returns a CPU meter for the server's processes. If the benchmark started the server, their IDs are
+// known. For any other local server, findProcesses looks for the process that listens on the server's address.
 func (t *Target) findProcesses() (*cpuMeter, error) {
 	m := newCPUMeter()
 	switch {
@@ -189,8 +189,8 @@ func (m *cpuMeter) listener(host string, port int) (int, error) {
 	return m.commonAncestor(holders)
 }
 
-// commonAncestor returns the one process in pids from which all the others descend. A server's children can inherit
-// its listening socket.
+// commonAncestor returns the one process in pids from which all the others descend. Several processes can hold the
+// same listening socket, because a server's children can inherit it.
 func (m *cpuMeter) commonAncestor(pids []int) (int, error) {
 	all, err := m.processes()
 	if err != nil {
@@ -209,7 +209,7 @@ func (m *cpuMeter) commonAncestor(pids []int) (int, error) {
 	return root, nil
 }
 
-// descends reports whether pid has an ancestor in others.
+// descends reports whether the process pid is a descendant of any process in the given list.
 func descends(all map[int]process, pid int, others []int) bool {
 	for range len(all) {
 		if pid = all[pid].parent; slices.Contains(others, pid) {
@@ -219,7 +219,7 @@ func descends(all map[int]process, pid int, others []int) bool {
 	return false
 }
 
-// table calls f with the fields of each line of /proc/net/KIND.
+// table calls f with the fields of each line of a socket table in /proc/net, such as /proc/net/tcp.
 func (m *cpuMeter) table(kind string, f func(fields []string)) {
 	text, err := os.ReadFile(filepath.Join(m.proc, "net", kind))
 	if err != nil {

@@ -19,14 +19,14 @@ type DSN struct {
 }
 
 // keywords are the parameter names with which a libpq key=value connection string can start. They cannot be used as
-// target names, because NAME=DSN would be ambiguous.
+// target names: for example, "host=…" could then mean either a connection string or a target named "host".
 var keywords = strings.Fields(`host hostaddr port dbname user password passfile service servicefile sslmode sslrootcert
 	sslcert sslkey sslpassword sslnegotiation sslcertmode sslsni connect_timeout application_name options target_session_attrs
 	channel_binding min_protocol_version max_protocol_version krbspn krbsrvname require_auth client_encoding fallback_application_name
 	gssencmode keepalives requirepeer search_path timezone`)
 
-// ParseDSN parses NAME=DSN or DSN. Missing parameters come from libpq's environment variables and files. Errors do
-// not include the password.
+// ParseDSN parses a connection string, which may be prefixed with "NAME=" to name the server. Missing parameters
+// come from libpq's environment variables and files. Errors do not include the password.
 func ParseDSN(text string) (DSN, error) {
 	var d DSN
 	dsn := text
@@ -86,7 +86,8 @@ func Redacted(c *pgconn.Config) string {
 	return u.String()
 }
 
-// DefaultName returns host:port or the socket directory, which is the name of a target that was given none.
+// DefaultName returns the name to use for a server that the user did not name: its host:port, or its socket
+// directory.
 func (d DSN) DefaultName() string {
 	if socket(d.Config.Host) {
 		return d.Config.Host

@@ -19,11 +19,11 @@ import (
 type Target struct {
 	Info    result.Target
 	Servers []*pgconn.Config // nodes to which clients connect, round-robin
-	spawned *spawn.Servers   // nil unless the benchmark spawned the server
+	spawned *spawn.Servers   // nil unless the benchmark started the server
 
 	admin     *pgconn.PgConn
 	schema    string
-	created   bool            // whether the benchmark may have created the schema
+	created   bool            // true if CREATE SCHEMA succeeded or its outcome is unknown, so that Close must drop the schema
 	sequences map[string]bool // sequences that the benchmark created and has not dropped
 	cpu       *cpuMeter
 }
@@ -116,9 +116,9 @@ func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (str
 	return name, err
 }
 
-// create runs a CREATE statement and reports whether the object may exist afterward. After an error response it
-// does not exist; after a lost connection it may. Once sent, the statement is not canceled with ctx, because its
-// outcome would be unknown.
+// create runs a CREATE statement and reports whether the object may have been created. After an error response the
+// result is false. After a lost connection it is true, because the outcome is unknown. Canceling ctx does not
+// interrupt a statement that has been sent, because that would also leave the outcome unknown.
 func (t *Target) create(ctx context.Context, sql string) (made bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -142,8 +142,8 @@ func (t *Target) DropSequence(ctx context.Context, name string) error {
 	return nil
 }
 
-// LastValue returns the last_value of a benchmark sequence, or 0 if it is unused. That is the number of values
-// allocated to sessions, including cached ones.
+// LastValue returns the last_value of a benchmark sequence, or 0 if the sequence is unused. The sequence counts up
+// from 1, so this is also the number of values allocated to sessions, including cached values.
 func (t *Target) LastValue(ctx context.Context, name string) (int64, error) {
 	text, err := t.query(ctx, "SELECT CASE WHEN is_called THEN last_value ELSE 0 END FROM "+name)
 	if err != nil {
@@ -152,7 +152,7 @@ func (t *Target) LastValue(ctx context.Context, name string) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-// Next calls nextval once.
+// Next calls nextval once on the named sequence, and returns the value.
 func (t *Target) Next(ctx context.Context, name string) (int64, error) {
 	text, err := t.query(ctx, "SELECT nextval('"+name+"')")
 	if err != nil {
@@ -209,10 +209,10 @@ func (t *Target) Ping(ctx context.Context) error {
 	return err
 }
 
-// Killable reports whether Kill may be called, which is the case for spawned servers.
+// Killable reports whether Kill may be called, which is true only if the benchmark started the server.
 func (t *Target) Killable() bool { return t.spawned != nil }
 
-// Kill kills a spawned server with SIGKILL.
+// Kill kills the server with SIGKILL. The benchmark must have started the server.
 func (t *Target) Kill() error {
 	err := t.spawned.Kill()
 	if t.admin != nil {
@@ -223,7 +223,7 @@ func (t *Target) Kill() error {
 	return err
 }
 
-// Restart restarts a spawned server after Kill.
+// Restart starts the server again after Kill.
 func (t *Target) Restart(ctx context.Context) (err error) {
 	if err = t.spawned.Restart(ctx); err == nil {
 		t.cpu, err = t.findProcesses()
@@ -231,8 +231,8 @@ func (t *Target) Restart(ctx context.Context) (err error) {
 	return err
 }
 
-// Close drops the objects that the benchmark created, and nothing else. For a spawned server, it stops the server
-// instead.
+// Close drops the objects that the benchmark created, and nothing else. If the benchmark started the server, Close
+// stops the server instead.
 func (t *Target) Close(ctx context.Context) error {
 	var errs []error
 	if t.spawned != nil { // This also deletes the server's data.
@@ -281,7 +281,7 @@ func (t *Target) queryOnce(ctx context.Context, sql string) (string, error) {
 	return "", nil
 }
 
-// readable wraps err so that its message is a single line.
+// readable wraps err so that its message is a single line. It returns nil if err is nil.
 func readable(err error) error {
 	if err == nil {
 		return nil
@@ -291,14 +291,14 @@ func readable(err error) error {
 
 type oneLine struct{ error }
 
-// Error returns the server's message or the last failure. For a connection error, pgconn lists every attempt: each
-// address, with and without TLS.
+// Error returns the message on a single line. For a connection error, pgconn lists every attempt (each address,
+// with and without TLS), and Error keeps only the last one.
 func (e *oneLine) Error() string {
 	text := e.error.Error()
 	var connecting *pgconn.ConnectError
 	switch {
 	case errors.Is(e.error, context.DeadlineExceeded):
-		return "timed out waiting for the server" // answerTimeout or connect_timeout
+		return "timed out waiting for the server" // caused by answerTimeout or by the connect_timeout parameter
 	case errors.As(e.error, &connecting):
 		lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' })
 		last := strings.TrimSpace(lines[len(lines)-1])
