@@ -21,8 +21,9 @@ func (a Access) Superuser(role OID) bool {
 	return ok && r.Superuser
 }
 
-// Inherits reports whether member has the privileges of role, like PostgreSQL's has_privs_of_role. It does if it is
-// the same role, is a superuser, or is a member of role through a chain of roles that all have INHERIT.
+// Inherits reports whether member has the privileges of role, like PostgreSQL's has_privs_of_role. The result is
+// true if the two are the same role, if member is a superuser, or if member belongs to role through a chain of
+// roles that all have INHERIT.
 func (a Access) Inherits(member, role OID) bool {
 	return member == role || a.Superuser(member) || slices.Contains(a.Inherited(member), role)
 }
@@ -30,8 +31,9 @@ func (a Access) Inherits(member, role OID) bool {
 // Inherited returns the roles whose privileges member has, starting with member itself.
 func (a Access) Inherited(member OID) []OID { return a.closure(member, true, nil) }
 
-// IsMember reports whether member can SET ROLE to role, like PostgreSQL's is_member_of_role. It can if it is the
-// same role, is a superuser, or is a direct or indirect member of role, regardless of INHERIT.
+// IsMember reports whether member can SET ROLE to role, like PostgreSQL's is_member_of_role. The result is true if
+// the two are the same role, if member is a superuser, or if member belongs to role directly or indirectly. INHERIT
+// does not matter.
 func (a Access) IsMember(member, role OID) bool {
 	return a.Superuser(member) || a.IsMemberNotSuper(member, role)
 }
@@ -55,9 +57,9 @@ func (a Access) IsAdmin(member, role OID) bool {
 	return admin
 }
 
-// closure returns member and all roles that it directly or indirectly belongs to, in breadth-first order. If
-// inherit is set, it does not follow the memberships of NOINHERIT roles. If each is not nil, it is called for every
-// membership found.
+// closure returns member and all roles that member directly or indirectly belongs to, in breadth-first order. If
+// the argument inherit is true, the memberships of NOINHERIT roles are not followed. The optional callback each is
+// called for every membership found.
 func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID {
 	list := []OID{member}
 	add := func(role OID) {
@@ -84,8 +86,8 @@ func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID 
 	return list
 }
 
-// Has returns the subset of want that role holds on an object with the given owner and ACL. Superusers hold all
-// privileges.
+// Has returns those of the requested privileges (want) that role holds on an object with the given owner and ACL.
+// Superusers hold all privileges.
 func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.Privileges) acl.Privileges {
 	if a.Superuser(role) {
 		return want
@@ -121,5 +123,6 @@ func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 	return have
 }
 
-// Owns reports whether role counts as the owner of an object that belongs to owner.
+// Owns reports whether role passes an ownership check on an object with the given owner. As in PostgreSQL, a role
+// passes if it has the owner's privileges.
 func (a Access) Owns(role, owner OID) bool { return a.Inherits(role, owner) }

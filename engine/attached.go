@@ -24,14 +24,16 @@ func parentsOf(k Key) [2]parent {
 	return [2]parent{}
 }
 
-// attachedTo reports whether the object with key k is attached to the object with key gone.
+// attachedTo reports whether dropping the object with the second key also drops the object with key k, as dropping
+// a table drops its comments.
 func attachedTo(k, gone Key) bool {
 	w := parentsOf(k)
 	return slices.Contains(w[:], parent{gone.Class, gone.OID})
 }
 
-// discardAttached discards the transaction's pending writes of objects attached to k, which is being dropped.
-// Attached objects that are already committed need no write, because applying the drop removes them.
+// discardAttached is called when the object with key k is dropped. It discards the transaction's pending writes of
+// the objects attached to it, such as comments. Attached objects that are already committed need no write, because
+// applying the drop removes them.
 func (t *Tx) discardAttached(k Key) {
 	for _, i := range t.attached[parent{k.Class, k.OID}] {
 		if i < len(t.writes) && t.writes[i] != nil && attachedTo(t.writes[i].key(), k) {

@@ -19,8 +19,8 @@ type AllocationRecord struct {
 	Block       sequence.Block
 	Fate        Fate
 	From, Until int64 // allocation times of the first and last value, in Unix milliseconds
-	// Taker is the session that allocated the values. For values discarded from a node cache, only Taker.Node is
-	// set. For values that the leader skipped, Taker is zero.
+	// Taker identifies the session that allocated the values. If a node discarded the values from its cache, only
+	// Taker.Node is set. If the leader skipped them, Taker is the zero value.
 	Taker Taker
 }
 
@@ -28,24 +28,25 @@ type AllocationRecord struct {
 type Taker struct {
 	Holder
 	Node string
-	PID  uint32 `json:",omitempty"` // 0 if the record combines several sessions whose other fields are equal
+	PID  uint32 `json:",omitempty"` // backend process ID; 0 if the record combines several sessions that differ only in PID
 }
 
-// Fate describes what happened to the values in an AllocationRecord. It is Allocated, Unrecorded, or a SkipReason
-// plus 1 (see Skipped).
+// Fate describes what happened to the values in an AllocationRecord. It is one of the constants Allocated and
+// Unrecorded or, for skipped values, the SkipReason plus 1 (see Skipped).
 type Fate byte
 
-// Fates that do not correspond to a SkipReason.
+// These are the values of Fate other than those for skipped values.
 const (
 	Allocated  Fate = 0
-	Unrecorded Fate = 100 // details were dropped because there were too many records
+	Unrecorded Fate = 100 // there were too many records, so seqd discarded the details of these values
 )
 
 // Skipped returns the Fate of values that were skipped for the given reason.
 func Skipped(why SkipReason) Fate { return Fate(why) + 1 }
 
-// These are the provider names of the internal security labels for the allocation audit. A label with auditProvider
-// enables auditing for its sequence. Labels with a numbered pageProvider store the pages of records.
+// The allocation audit is stored in internal security labels with these provider names. A label whose provider is
+// auditProvider enables auditing for its sequence. Each page of records is a further label, whose provider is
+// pageProvider formatted with the page number.
 const (
 	auditProvider = "seqd blocks"
 	pageProvider  = auditProvider + " %08d"
@@ -59,7 +60,7 @@ func AuditLabel(seq OID) *SecurityLabel {
 	return &SecurityLabel{Class: ClassRelation, OID: seq, Provider: auditProvider, Label: "audit=blocks"}
 }
 
-// Audits reports whether l is an AuditLabel.
+// Audits reports whether l is the label that enables the allocation audit for a sequence (see AuditLabel).
 func (l *SecurityLabel) Audits() bool { return l.Class == ClassRelation && l.Provider == auditProvider }
 
 // Audited reports whether the allocation audit is enabled for a sequence.
@@ -92,7 +93,7 @@ const headFormat = "%d %d %d %d\n"
 
 // ReadPageHead returns the header of an audit page.
 func ReadPageHead(l *SecurityLabel) (h PageHead) {
-	// an unreadable header has time 0, so the page counts as old
+	// If the header is unreadable, its times stay 0, so the page is treated as old.
 	_, _ = fmt.Sscanf(l.Label, headFormat, &h.Least, &h.Most, &h.From, &h.Until)
 	return h
 }
@@ -114,12 +115,13 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 	return runs
 }
 
-// AppendRecords appends records to the audit pages of a sequence and returns the pages to write: the updated last
-// page, unless it was full, and any new pages. last is the current last page, or nil if there is none.
+// AppendRecords appends records to the audit pages of a sequence. The argument last is the sequence's newest page,
+// or nil if it has no pages. The result lists the pages to write: the updated newest page, unless it was already
+// full, and any new pages.
 func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages []*SecurityLabel) {
 	number := 1
 	if last != nil {
-		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // cannot fail, because this function wrote the name
+		_, _ = fmt.Sscanf(last.Provider, pageProvider, &number) // cannot fail, because AppendRecords itself generated the provider name
 		if len(last.Label) < pageSize {
 			runs = MergeRecords(append(ReadRecords(last), runs...))
 		} else {

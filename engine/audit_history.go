@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// RecordsContaining returns the stored allocation records of a sequence that contain value. It also returns the
-// range of values and times covered by all of the sequence's records, which is zero if there are none.
+// RecordsContaining returns the stored allocation records of a sequence that contain the given value. The second
+// result is the range of values and times that all of the sequence's records cover together. It is zero if the
+// sequence has no records.
 func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRecord, all PageHead) {
 	for i, page := range d.AuditPages(seq) {
 		h := ReadPageHead(page)
@@ -30,9 +31,9 @@ func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRec
 // first:
 //
 //   - A record that was stored twice counts once.
-//   - If a session cached the value and then discarded it, the discard replaces that session's allocation.
-//     Allocations by other sessions are kept.
-//   - An uncertain record (see Fate.uncertain) is returned only if no session or node has a record of the value.
+//   - If a session cached the value and then discarded it, the record of the discard replaces the record of that
+//     session's allocation. Allocations by other sessions are kept.
+//   - An approximate record (see Fate.uncertain) is returned only if no other record names a session or node.
 func History(runs []AllocationRecord) (list []AllocationRecord) {
 	slices.SortStableFunc(runs, func(a, b AllocationRecord) int { return cmp.Compare(a.From, b.From) })
 	recorded := slices.ContainsFunc(runs, func(r AllocationRecord) bool { return r.Taker != Taker{} })
@@ -56,9 +57,10 @@ func (f Fate) uncertain() bool {
 	return f == Unrecorded || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
 }
 
-// repeats reports whether r duplicates an earlier record that contains the same value. Either copy may have been
-// merged with an adjacent record. The records of one session never overlap in time, but records that combine
-// several sessions (PID 0) can.
+// repeats reports whether r is a second copy of an earlier record that contains the same value. The times of two
+// copies can differ, because either copy may have been merged with an adjacent record. Distinct records of one
+// session never overlap in time, so an overlap also indicates a copy. That test is skipped for records that combine
+// several sessions (PID 0), because they can overlap.
 func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
@@ -66,8 +68,9 @@ func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	return r.From == earlier.From || r.Until == earlier.Until || r.Taker.PID != 0 && r.From <= earlier.Until
 }
 
-// discards returns the index in list of the allocation that r cancels, or -1 if there is none. Only values in a
-// session cache are first recorded as allocated and later as skipped.
+// discards checks whether r records that a session discarded its cached values. If so, it returns the index in list
+// of the record in which that session allocated them. Otherwise it returns -1. Only values in a session cache are
+// recorded twice, first as allocated and later as skipped.
 func (r AllocationRecord) discards(list []AllocationRecord) int {
 	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
 		return -1
@@ -80,7 +83,8 @@ func (r AllocationRecord) discards(list []AllocationRecord) int {
 	return -1
 }
 
-// mayBe reports whether t and other could be the same session. A Taker may lack the PID or have only the node.
+// mayBe reports whether two Takers could describe the same session. The comparison is inexact, because a Taker may
+// lack the PID or may name only the node.
 func (t Taker) mayBe(other Taker) bool {
 	switch {
 	case t.Node != other.Node:

@@ -2,8 +2,8 @@ package engine
 
 // Catalog holds the definitions of all objects in a cluster at one point in time.
 //
-// Invariant: a published Catalog is never modified. Readers therefore share it without locks, and a cached plan
-// stays valid as long as the Catalog pointer is unchanged.
+// Invariant: a Catalog is never modified once readers can see it. Readers therefore share it without locks, and a
+// cached query plan stays valid as long as the Catalog pointer is unchanged.
 type Catalog struct {
 	nextOID       OID
 	roles         table[OID, *Role]
@@ -14,7 +14,7 @@ type Catalog struct {
 	databases     table[OID, *Database]
 	databaseNames table[string, OID]
 	notes         notes           // comments and security labels on roles and databases
-	mentions      table[OID, int] // number of references to each role as a database's owner or in a database's ACL
+	mentions      table[OID, int] // for each role, how often it appears as the owner of a database or in a database's ACL
 }
 
 // fork returns a copy that can be modified without affecting c.
@@ -80,12 +80,12 @@ func (c *Catalog) Memberships(yield func(*Membership) bool) {
 	c.memberships.all(func(_ uint64, m *Membership) bool { return yield(m) })
 }
 
-// MembersOf yields the memberships that grant role to other roles, ordered by member OID.
+// MembersOf yields one Membership for each direct member of the given role, ordered by the member's OID.
 func (c *Catalog) MembersOf(role OID, yield func(*Membership) bool) {
 	c.memberships.from(pair(role, 0), func(_ uint64, m *Membership) bool { return m.Role == role && yield(m) })
 }
 
-// RolesOf yields the memberships granted to member, ordered by role OID.
+// RolesOf yields the direct memberships of member in other roles, ordered by the OID of the granted role.
 func (c *Catalog) RolesOf(member OID, yield func(*Membership) bool) {
 	c.memberOf.of(member, func(role OID) bool {
 		m, _ := c.memberships.get(pair(role, member))
@@ -114,7 +114,8 @@ func (c *Catalog) Comments(yield func(*Comment) bool) { c.notes.comments(yield) 
 func (c *Catalog) SecurityLabels(yield func(*SecurityLabel) bool) { c.notes.labels(yield) }
 
 // Mentions yields each database whose objects refer to role as an owner or in an ACL, with the number of
-// references. References in the owner and ACL of the databases themselves are reported under InvalidOID.
+// references. If role owns a database or appears in a database's own ACL, those references are yielded separately,
+// with InvalidOID as the database.
 func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	if n, ok := c.mentions.get(role); ok && !yield(InvalidOID, n) {
 		return

@@ -5,8 +5,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Command is a change to the replicated state, stored in a Raft log entry. The types below implement it. A command
-// carries every choice that its proposer made, so Apply only validates and stores it and is deterministic.
+// Command is a change to the replicated state, stored in a Raft log entry. The types below implement it. The node
+// that proposes a command makes all choices, such as OIDs, and includes them in the command. Store.Apply only
+// validates the command and stores the result, so it is deterministic.
 type Command interface{ command() }
 
 // Reserve advances the replicated positions of sequences, so that the leader can allocate the values up to the new
@@ -21,11 +22,11 @@ type ReserveItem struct {
 	Count uint64
 }
 
-// Release moves replicated positions back to the last values actually allocated, so that a clean shutdown or a
-// leadership transfer skips no values.
+// Release gives back values that were reserved but not used. It moves the replicated position of each sequence back
+// to the last value actually allocated, so that a clean shutdown or a leadership transfer skips no values.
 //
-// Invariant: the proposer has stopped allocating from these sequences. A value allocated afterward would be
-// allocated again later, as a duplicate.
+// Invariant: the leader has stopped allocating from these sequences before it proposes the command. Otherwise a
+// value allocated after the release would be returned again later, as a duplicate.
 type Release struct{ Items []ReleaseItem }
 
 // ReleaseItem holds the exact position of a sequence, that is, the last value that the leader allocated.
@@ -47,9 +48,9 @@ type SetVal struct {
 type Commit struct {
 	Database OID
 	Writes   []Write
-	// Exact holds the exact positions of the sequences in Writes that keep their current position (MoveNone,
-	// MoveOn) and have reserved values. The leader fills it in, sorted by OID. Apply ignores an item with a stale
-	// epoch.
+	// Exact holds the last value that the leader has allocated from certain sequences in Writes. A sequence is
+	// listed if it has reserved values and continues from its current position (its Move is MoveNone or MoveOn).
+	// The leader fills in the list, sorted by OID. Apply ignores an item whose epoch is out of date.
 	//
 	// Invariant: between reading these positions and applying this command, the leader allocates no values from
 	// these sequences to other sessions.
@@ -57,8 +58,8 @@ type Commit struct {
 	// Rows holds the changes to table rows. A table can have several entries. All entries are validated before the
 	// first is applied.
 	Rows []ChangeRows
-	// Ticket identifies the transaction's set of table and row locks, or is 0 if it has none. Apply cannot check
-	// locks. It relies on the leader to propose the command only while the transaction still holds them.
+	// Ticket identifies the transaction's set of table and row locks, or is 0 if it has none. Store.Apply cannot
+	// check locks, so the leader must propose the command only while the transaction still holds them.
 	Ticket uint64
 	// Notifications are delivered, in this order, to the sessions that listen on their channels in the database.
 	// They are not stored in the replicated state. Each node delivers them when it applies the command.
@@ -71,19 +72,20 @@ type Commit struct {
 // process ID. The high 32 bits distinguish between nodes.
 type Notification struct{ Channel, Payload string }
 
-// SkipAll advances every sequence in every database by Steps values. It is used when the newest Raft log entries
-// were lost: values reserved by those entries may have been allocated and must not be allocated again. It
-// invalidates all earlier reservations and cached values.
+// SkipAll advances every sequence in every database by the number of values given in Steps. It is used when the
+// newest Raft log entries were lost. Clients may have received values that those entries reserved, and skipping
+// ahead prevents duplicates of them. The command invalidates all earlier reservations and cached values.
 type SkipAll struct{ Steps uint64 }
 
-// CreateDatabase creates a database as a branch of a template database. The branch starts with all objects of the
-// template, with the same OIDs. The time it takes does not depend on the number of objects.
+// CreateDatabase creates a database as a branch (a copy-on-write copy) of a template database. The branch starts
+// with all objects of the template, with the same OIDs. The command's running time does not depend on the number of
+// objects.
 type CreateDatabase struct {
 	Database DatabaseInfo // Version is set by Apply
 	Template OID
-	// Exact holds the exact positions of the template's sequences that have reserved values. The branch's sequences
-	// continue from these positions. Apply ignores an item with a stale epoch, because the command that started the
-	// new epoch stored an exact position.
+	// Exact holds the last value that the leader has allocated from each of the template's sequences that has
+	// reserved values. The sequences of the new database continue from these positions. Apply ignores an item whose
+	// epoch is out of date, because the command that started the newer epoch already stored an exact position.
 	//
 	// Invariant: the leader makes no reservation between reading these positions and applying this command.
 	Exact []ReleaseItem
@@ -92,12 +94,12 @@ type CreateDatabase struct {
 // DropDatabase removes a database and everything in it.
 type DropDatabase struct {
 	OID    OID
-	Expect uint64 // expected DatabaseInfo.Version
+	Expect uint64 // the command fails unless this is the database's current Version
 }
 
-// Recheck is a command that leaves the state unchanged. The leader proposes it before a transaction locks a
-// sequence whose values other nodes may have cached. After applying it, a node checks with the leader, once per
-// sequence, before it returns any more cached values.
+// Recheck is a command that leaves the state unchanged and only notifies the nodes. The leader proposes it before a
+// transaction locks a sequence whose values other nodes may have cached. After applying the command, a node must
+// contact the leader once for each sequence before it returns more cached values of that sequence.
 type Recheck struct{}
 
 // Write is a change to one catalog object. The types below implement it. A Commit holds at most one Write per
@@ -129,32 +131,35 @@ type PutSequence struct {
 	// Position is the initial position of a new sequence. For an existing sequence, Move determines how Position is
 	// used.
 	Position      *sequence.State
-	ExpectSerial  uint64         // for MoveSeen: the Position.Serial that the transaction saw
+	ExpectSerial  uint64         // used with MoveSeen: the Serial of the sequence's position when the transaction read it
 	Move          Move           // ignored for a new sequence
-	From          sequence.State // for MoveOn and MoveTo: the position from which the transaction allocated; zero if unknown
-	ResetLogCount bool           // for MoveNone: reset log_cnt to 0
+	From          sequence.State // used with MoveOn and MoveTo: the position before the transaction allocated values; zero if unknown
+	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
 }
 
-// Move specifies how a change to an existing sequence affects its position. It ensures that a position moves
-// backward only if the client asked for it, even if the transaction lost its locks and other sessions allocated
-// values in the meantime.
+// Move specifies how a change to an existing sequence affects its position. A transaction can lose its locks, and
+// other sessions can then allocate values before it commits. Move ensures that even then the position moves
+// backward only if the client asked for that.
 type Move byte
 
 // Values of Move.
 const (
-	// MoveSeen leaves the position and its epoch unchanged if Position is nil. Otherwise it stores Position,
-	// provided that the current position's Serial equals ExpectSerial. If it does not, the commit fails with 40001
-	// (serialization_failure). Allocating values from the leader's memory does not change Serial, so the proposer
-	// must ensure that none were allocated. This is the only Move in log formats before 3.
+	// MoveSeen stores PutSequence.Position, provided that the stored position has not changed since the transaction
+	// read it (its Serial equals ExpectSerial). Otherwise the commit fails with 40001 (serialization_failure). If
+	// PutSequence.Position is nil, the position and its epoch stay unchanged.
+	//
+	// The check does not detect values that the leader allocated from memory, because they do not change Serial.
+	// The proposer must ensure that there were none. Raft log formats before version 3 support only MoveSeen.
 	MoveSeen Move = iota
-	// MoveNone starts a new epoch at the sequence's current exact position. It ignores Position, so it is safe even
-	// if other sessions have allocated values in the meantime.
+	// MoveNone leaves the sequence at its current exact position and starts a new epoch. It ignores
+	// PutSequence.Position, so it is safe even if other sessions have allocated values in the meantime.
 	MoveNone
-	// MoveOn sets the position to Position, after the transaction itself allocated the values between From and
-	// Position. If the sequence is no longer at From, other sessions have allocated the same values, and the commit
-	// fails with 40001 (serialization_failure).
+	// MoveOn is used when the transaction itself allocated the values between PutSequence.From and
+	// PutSequence.Position. It stores the latter as the new position. If the sequence is no longer at
+	// PutSequence.From, other sessions have allocated the same values, and the commit fails with 40001
+	// (serialization_failure).
 	MoveOn
-	// MoveTo sets the position to Position unconditionally, for RESTART and setval. From is used only for
+	// MoveTo stores PutSequence.Position unconditionally, for RESTART and setval. PutSequence.From is used only for
 	// statistics.
 	MoveTo
 
@@ -200,12 +205,13 @@ type EffectKind byte
 
 // Kinds of effects.
 const (
-	EffectRejected        EffectKind = iota // the item was rejected: stale epoch, unknown sequence, or sequence exhausted
-	EffectReserved                          // the proposer can now allocate the values in Block
-	EffectReset                             // State is the new position; earlier reservations are invalid (see also EndsEpoch)
-	EffectDropped                           // the sequence was dropped
-	EffectChanged                           // the definition changed but the position did not
-	EffectDatabaseDropped                   // the database ID.Database was dropped with all its sequences
+	EffectRejected EffectKind = iota // the item was rejected: stale epoch, unknown sequence, or sequence exhausted
+	EffectReserved                   // the leader that proposed the reservation can allocate the values in Effect.Block
+	// the position was set to Effect.State, which invalidates earlier reservations (see also EndsEpoch)
+	EffectReset
+	EffectDropped         // the sequence was dropped
+	EffectChanged         // the definition changed but the position did not
+	EffectDatabaseDropped // the database ID.Database was dropped with all its sequences
 )
 
 // Effect describes what a command did to one sequence. The leader's allocator processes effects in Raft log order.
@@ -217,8 +223,8 @@ type Effect struct {
 	State sequence.State // new position, for EffectReset
 }
 
-// EndsEpoch reports whether the effect invalidates all earlier reservations and cached values of the sequence.
-// index is the Raft log index of the command that produced the effect.
+// EndsEpoch reports whether the effect invalidates all earlier reservations and cached values of the sequence. The
+// argument is the Raft log index of the command that produced the effect.
 func (e *Effect) EndsEpoch(index uint64) bool {
 	return e.Kind == EffectDropped || e.Kind == EffectDatabaseDropped || (e.Kind == EffectReset && e.Epoch == index)
 }

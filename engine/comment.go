@@ -8,7 +8,7 @@ import (
 // Comment is a row of pg_description, or of pg_shdescription for a shared object. It is dropped together with the
 // object that it describes.
 type Comment struct {
-	Class   Class // class of the described object; can be the OID of any PostgreSQL catalog
+	Class   Class // kind of the commented object; can be the OID of any PostgreSQL system catalog
 	OID     OID   // OID of the described object
 	Column  int32 // column number, or 0 for the whole object; see also RowsMissing
 	Text    string
@@ -29,8 +29,8 @@ type SecurityLabel struct {
 const columnRowsMissing = -1
 
 // RowsMissing returns the marker for a table that is incomplete because some of its rows did not fit in the
-// available space. The marker is stored as a comment, so that nodes of every release preserve it and it is dropped
-// with the table.
+// available space. The marker is stored as a comment on the table, for two reasons: nodes that run older seqd
+// releases preserve comments, and comments are dropped with their table.
 func RowsMissing(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnRowsMissing, Text: "rows are missing"}
 }
@@ -79,22 +79,22 @@ func (l *SecurityLabel) at(version uint64) Object {
 	return &next
 }
 
-// notes maps an object's OID to its notes, that is, its comments and security labels. Each list is sorted by
-// compareNotes.
+// notes maps an object's OID to the list of its comments and security labels, which this package calls notes. Each
+// list is sorted by compareNotes.
 //
-// Invariant: forks share the lists, so a list is always replaced and never modified in place.
+// Invariant: copies of the map share the lists, so a list is always replaced and never modified in place.
 type notes struct{ dense[[]Object] }
 
 func (n *notes) fork() notes { return notes{n.dense.fork()} }
 
-// compareNotes compares a note with a key. The notes for one OID are ordered by class, column and provider.
-// Comments have no provider, so they sort before security labels.
+// compareNotes compares the key of a comment or security label with k, for sorting. The entries for one OID are
+// ordered by class, column and provider. Comments have no provider, so they sort before security labels.
 func compareNotes(o Object, k Key) int {
 	x := o.Key()
 	return cmp.Or(cmp.Compare(x.Second, k.Second), cmp.Compare(uint32(x.Sub), uint32(k.Sub)), cmp.Compare(x.Provider, k.Provider))
 }
 
-// find returns the note with key k, or nil if there is none.
+// find returns the comment or security label with key k, or nil if there is none.
 func (n *notes) find(k Key) Object {
 	list, _ := n.get(k.OID)
 	if i, found := slices.BinarySearchFunc(list, k, compareNotes); found {
@@ -120,7 +120,7 @@ func (n *notes) remove(k Key) {
 	n.filter(k.OID, func(o Object) bool { return compareNotes(o, k) != 0 })
 }
 
-// filter removes the notes on oid for which keep returns false.
+// filter removes those comments and security labels on oid for which the function keep returns false.
 func (n *notes) filter(oid OID, keep func(Object) bool) {
 	var kept []Object
 	list, _ := n.get(oid)
@@ -138,7 +138,8 @@ func (n *notes) filter(oid OID, keep func(Object) bool) {
 	}
 }
 
-// removeAbout removes all notes on an object. If column > 0, it removes only the notes on that column.
+// removeAbout removes all comments and security labels on an object. If column > 0, it removes only the ones on
+// that column.
 func (n *notes) removeAbout(class Class, oid OID, column int32) {
 	n.filter(oid, func(o Object) bool { return !isAbout(o, class, column) })
 }
@@ -156,8 +157,8 @@ func (n *notes) comment(class Class, oid OID, column int32) (string, bool) {
 	return c.Text, true
 }
 
-// each yields all notes, ordered by class, OID, column and provider. The map is ordered by OID, so it is scanned
-// once per class. The number of classes is small.
+// each yields all comments and security labels, ordered by class, OID, column and provider. The map itself is
+// ordered by OID only, so the method scans it once per class. This is cheap, because there are few classes.
 func (n *notes) each(yield func(Object) bool) {
 	more := true
 	for _, class := range n.classes() {
@@ -172,7 +173,7 @@ func (n *notes) each(yield func(Object) bool) {
 	}
 }
 
-// classes returns the sorted classes of all objects that have notes.
+// classes returns the sorted classes of all objects that have a comment or security label.
 func (n *notes) classes() (list []OID) {
 	n.all(func(_ OID, notes []Object) bool {
 		for _, o := range notes {

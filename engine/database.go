@@ -28,12 +28,12 @@ type Schema struct {
 	Version uint64
 }
 
-// Database holds a database and all its objects. A published Database is immutable.
+// Database holds a database and all its objects. It is never modified once readers can see it.
 type Database struct {
 	DatabaseInfo
 
-	// The database's objects, keyed by OID. A database and the branches created from it share the nodes of these
-	// trees (see Part).
+	// These trees hold the database's objects, keyed by OID. A database that was created from a template shares
+	// tree nodes with that template (see Part).
 	schemas     dense[*Schema]
 	defaultACLs dense[*DefaultACL]
 	tables      dense[*Table]
@@ -49,7 +49,7 @@ type Database struct {
 	typeNames     table[string, OID] // keyed by relationName(schema, name)
 	defaultKeys   table[string, OID] // OIDs of default ACLs, keyed by role, schema and kind
 
-	// These sets of OID pairs make it possible to find dependent objects without a full scan.
+	// The following sets of OID pairs make it possible to find dependent objects without a full scan.
 	owned      pairs // (table, sequence owned by one of its columns)
 	defaults   pairs // (sequence, table that uses it in a default or check constraint)
 	indexed    pairs // (table, index on the table)
@@ -69,12 +69,12 @@ func (p *pairs) add(a, b OID)    { p.put(pair(a, b), struct{}{}) }
 func (p *pairs) remove(a, b OID) { p.delete(pair(a, b)) }
 func (p *pairs) fork() pairs     { return pairs{p.table.fork()} }
 
-// of yields, in ascending order, every b for which the set contains the pair (a, b).
+// of yields the second element of every pair whose first element is the given OID, in ascending order.
 func (p *pairs) of(a OID, yield func(OID) bool) {
 	p.from(pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }
 
-// any reports whether the set contains a pair whose first element is a.
+// any reports whether the set contains a pair whose first element is the given OID.
 func (p *pairs) any(a OID) (found bool) {
 	p.of(a, func(OID) bool { found = true; return false })
 	return found
@@ -202,8 +202,8 @@ func (d *Database) DefaultUsers(sequence OID, yield func(*Table) bool) {
 	})
 }
 
-// Referencing yields the tables that have a foreign key referencing table. This includes table itself if it is
-// self-referencing.
+// Referencing yields the tables that have a foreign key to the given table. A table with a foreign key to itself is
+// included.
 func (d *Database) Referencing(table OID, yield func(*Table) bool) {
 	d.references.of(table, func(oid OID) bool {
 		t, _ := d.tables.get(oid)

@@ -7,23 +7,24 @@ import (
 
 // dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. It stays compact even with a
 // million entries: OIDs are allocated consecutively, so most leaves are nearly full, and a leaf stores its values
-// in one slice. Forking takes constant time, because the fork shares all nodes with the original until one of them
-// is modified.
+// in one slice. The method fork copies the map in constant time, because the copy shares all tree nodes with the
+// original until one of the two is modified.
 //
 // Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. Restore relies on
-// this: the trees of sequences and of their positions have the same keys, so their nodes must correspond one to
-// one.
+// this when it compares the tree of sequences with the tree of their positions. Both have the same keys, so their
+// nodes must correspond one to one.
 type dense[V any] struct {
 	root  *node[V] // nil if the map is empty
 	owner *owner   // nil until the first modification
 }
 
-// owner is a token that identifies the map that is allowed to modify a node in place. Each fork gets its own token,
-// and copies a node that has a different owner before modifying it. The type must not be zero-sized, because Go may
-// give all zero-sized values the same address.
+// owner is a copy-on-write token. A map may modify a tree node in place only if the node carries the map's token;
+// otherwise the map copies the node first. Each copy of a map gets a new token. The type must not be zero-sized,
+// because Go may give all zero-sized values the same address.
 type owner struct{ _ byte }
 
-// Each level of the tree uses slotBits bits of the OID to select one of fanout slots.
+// Each level of the tree consumes slotBits bits of the OID, which select one slot in a node. The constant fanout is
+// the number of slots per node.
 const (
 	slotBits = 6
 	fanout   = 1 << slotBits
@@ -51,8 +52,8 @@ func (n *node[V]) covers(oid OID) bool {
 	return oid>>shift == n.first>>shift
 }
 
-// at returns the index of the entry or child for oid, and the bit of its slot in n.occupied. If the slot is empty,
-// found is false and i is the insertion point.
+// at locates the slot for oid. It returns the slot's index i in n.items or n.children, and the slot's bit in
+// n.occupied. If the slot is empty, the last result is false and i is the insertion point.
 func (n *node[V]) at(oid OID) (i int, bit uint64, found bool) {
 	bit = 1 << (oid >> (slotBits * uint(n.level)) % fanout)
 	return bits.OnesCount64(n.occupied & (bit - 1)), bit, n.occupied&bit != 0
@@ -81,7 +82,8 @@ func (t *dense[V]) put(oid OID, v V) {
 	t.root = t.set(t.root, oid, v)
 }
 
-// own returns n if t is allowed to modify it in place, and otherwise a copy owned by t.
+// own returns a version of the node n that the map t may modify in place: n itself if t already owns it, and
+// otherwise a copy.
 func (t *dense[V]) own(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
@@ -138,7 +140,7 @@ func (t *dense[V]) join(a, b *node[V]) *node[V] {
 	return p
 }
 
-// firstOf returns the first OID of the node range that contains oid at the given level.
+// firstOf rounds oid down to the start of the OID range that a tree node at the given level covers.
 func firstOf(oid OID, level uint8) OID {
 	shift := slotBits * (uint(level) + 1)
 	return oid >> shift << shift
@@ -209,12 +211,13 @@ func (n *node[V]) all(yield func(OID, V) bool) bool {
 	return true
 }
 
-// differences compares two trees. It calls before for each entry that is only in a, and now for each entry that is
-// only in b. Two values with the same OID are considered equal if same returns true, and are always different if
-// same is nil. Shared nodes are skipped, so the running time depends on the size of the difference.
+// differences compares the trees a and b. It calls before() for each entry that is only in the first tree, and
+// now() for each entry that is only in the second. The function same() decides whether two values with the same OID
+// are equal; if it is nil, they always count as different. Shared tree nodes are skipped, so the running time
+// depends on the size of the difference.
 //
-// If the value for an OID differs, before is called first and now second. The indexes on table rows rely on this
-// order.
+// If the value for an OID differs, before() is called with the old value and then now() with the new one. The
+// indexes on table rows rely on this order.
 func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	switch {
 	case a == b:
@@ -234,7 +237,8 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	}
 }
 
-// diffSameRange implements differences for two nodes that cover the same range.
+// diffSameRange compares two tree nodes that cover the same OID range, slot by slot. It is a helper of the function
+// differences.
 func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	for rest := a.occupied | b.occupied; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
@@ -262,7 +266,8 @@ func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(
 	}
 }
 
-// diffNested implements differences for the case that the range of outer contains the range of inner.
+// diffNested compares two tree nodes when the OID range of the outer node contains the range of the inner node. It
+// is a helper of the function differences.
 func diffNested[V any](outer, inner *node[V], compare func(ofOuter, ofInner *node[V])) {
 	at, _, found := outer.at(inner.first)
 	for i, c := range outer.children {

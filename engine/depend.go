@@ -30,26 +30,27 @@ func DefaultRef(table, attrdef OID) Ref { return Ref{Class: ClassDefault, OID: a
 // Dropped describes one object that a DROP statement removes.
 type Dropped struct {
 	Ref
-	// Because is the dropped object that this object depends on. It is zero for a root, that is, an object named in
-	// the statement.
+	// Because identifies the other dropped object that this object depends on. It is zero for an object that the
+	// DROP statement names directly.
 	Because Ref
 	// Silent is set if the object is dropped without CASCADE and without a notice, because the statement names it
 	// or it is part of another dropped object.
 	Silent bool
 }
 
-// Required reports that Part cannot be dropped on its own because Owner requires it.
+// Required reports that one object (Part) cannot be dropped on its own because another object (Owner) requires it.
+// An example is the index of a primary key constraint.
 type Required struct{ Part, Owner Ref }
 
 // dependent is an object that depends on another object.
 type dependent struct {
 	Ref
 	silent bool // the dependency is automatic or internal, in PostgreSQL's terms
-	via    OID  // ArrayTypes if the dependency is on a type's array type, otherwise 0
+	via    OID  // the flag ArrayTypes if the object depends on an array of the type rather than on the type itself; otherwise 0
 }
 
-// counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. It
-// orders objects by creation time.
+// counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. Sorting
+// by the result orders objects by creation time.
 func (r Ref) counterOID() OID {
 	if r.Class == ClassType {
 		return r.OID & typeNumbers
@@ -57,7 +58,7 @@ func (r Ref) counterOID() OID {
 	return r.OID
 }
 
-// appendIfUses appends x to list if x's declared type is the type r or its array type.
+// appendIfUses appends the object x to list if the declared type of x is the type r or an array of that type.
 func appendIfUses(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	if DefinedType(declared) != r.OID {
 		return list
@@ -65,9 +66,9 @@ func appendIfUses(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	return append(list, dependent{Ref: x, via: declared & ArrayTypes})
 }
 
-// DropPlan returns all objects that must be dropped together with roots, in the order in which PostgreSQL reports
-// them (see its findDependentObjects). If a root is an internal part of an object that is not being dropped,
-// DropPlan returns a Required instead of a plan.
+// DropPlan takes the objects that a DROP statement names (the roots) and returns all objects that must be dropped,
+// in the order in which PostgreSQL reports them (see its findDependentObjects). If a root is an internal part of an
+// object that is not being dropped, DropPlan returns no plan. Its second result then identifies the two objects.
 func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	p := &dropPlan{d: d, seen: map[Ref]int{}, named: make(map[Ref]bool, len(roots))}
 	for _, r := range roots {
@@ -82,7 +83,7 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	}
 	for i, x := range p.list {
 		if _, whole := p.seen[TableRef(x.OID, 0)]; whole && x.Sub != 0 {
-			p.list[i].Silent = true // the column's whole table is being dropped
+			p.list[i].Silent = true // no separate notice for a column whose whole table is being dropped
 		}
 	}
 	slices.Reverse(p.list)
@@ -92,11 +93,11 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 type dropPlan struct {
 	d     *Database
 	named map[Ref]bool // objects named in the statement (the roots)
-	seen  map[Ref]int  // 1-based index in list, or 0 while the object is being visited
-	list  []Dropped    // each object follows all objects that depend on it
+	seen  map[Ref]int  // each object's 1-based position in the field list, or 0 while the object is being visited
+	list  []Dropped    // result so far; each object comes after all objects that depend on it
 }
 
-// isRoot reports whether the statement names r itself or, if r is a column, its table.
+// isRoot reports whether the DROP statement names the object r or, if r is a column, its table.
 func (p *dropPlan) isRoot(r Ref) bool {
 	return p.named[r] || p.named[Ref{Class: r.Class, OID: r.OID}]
 }
@@ -139,9 +140,9 @@ func (d *Database) AllExist(refs []Ref) bool {
 	})
 }
 
-// ownerOf returns the object that r is an internal part of: the column of an identity sequence, or the constraint
-// that an index implements. Such a part can only be dropped with its owner. For all other objects, ownerOf returns
-// false.
+// ownerOf returns the object that r is an internal part of. For an identity sequence that is its column, and for an
+// index it is the constraint that the index implements. An internal part can only be dropped together with that
+// object. For all other objects, ownerOf returns false.
 func (d *Database) ownerOf(r Ref) (Ref, bool) {
 	if r.Class != ClassRelation || r.Sub != 0 {
 		return Ref{}, false
@@ -237,7 +238,8 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 	})
 	d.Tables(func(t *Table) bool {
 		for i := range t.Columns {
-			// A view's columns are skipped: the whole view is dropped through its own dependencies.
+			// Skip the columns of views. A view that uses the type is dropped as a whole, because the view itself
+			// records a dependency on the type.
 			if c := &t.Columns[i]; !c.Dropped && t.View == nil {
 				list = appendIfUses(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
 			}
@@ -352,8 +354,8 @@ func (t *Tx) DropAll(plan []Dropped) error {
 	return nil
 }
 
-// without returns a copy of the table without the columns, constraints and defaults listed in gone. different
-// reports whether any were removed.
+// without returns a copy of the table from which the given columns, constraints and defaults have been removed. The
+// second result reports whether anything was removed.
 func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	next = t.Clone()
 	for i := range next.Columns {

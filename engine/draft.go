@@ -6,14 +6,15 @@ import (
 	"seqd/engine/acl"
 )
 
-// draft is an unpublished catalog that can still be modified, together with the database that the current command
-// or transaction operates on.
+// draft is a catalog under construction: readers cannot see it yet, so it can still be modified. It also points to
+// the database that the current command or transaction operates on.
 type draft struct {
 	c *Catalog
 	d *Database
 }
 
-// open returns a writable fork of c for changes to the given database, or nil if the database does not exist.
+// open returns a writable copy of the catalog c for changes to the given database, or nil if the database does not
+// exist.
 func open(c *Catalog, database OID) *draft {
 	d, ok := c.DatabaseByOID(database)
 	if !ok {
@@ -59,8 +60,8 @@ func (v *draft) get(k Key) (o Object) {
 // which must be a database of c.
 func (c *Catalog) Object(d *Database, k Key) Object { return (&draft{c, d}).get(k) }
 
-// found returns o if ok is true, and otherwise a nil Object rather than a non-nil interface that holds a nil
-// pointer.
+// found converts the result of a map lookup to an Object. If ok is false, it returns a nil interface rather than an
+// interface that holds a nil pointer.
 func found[T Object](o T, ok bool) Object {
 	if !ok {
 		return nil
@@ -182,8 +183,8 @@ func (v *draft) unlink(o Object) {
 	}
 }
 
-// uses calls inDefault for every sequence used in a column default, and reference for every table referenced by a
-// foreign key.
+// uses calls its first argument for every sequence used in a column default, and its second argument for every
+// table referenced by a foreign key.
 func (t *Table) uses(inDefault, reference func(OID)) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
@@ -199,7 +200,8 @@ func (t *Table) uses(inDefault, reference func(OID)) {
 	}
 }
 
-// remove removes an object but not its comments and security labels (see detach).
+// remove removes an object. It leaves the object's comments and security labels in place; the method detach removes
+// those.
 func (v *draft) remove(o Object) {
 	v.unlink(o)
 	switch o := o.(type) {
@@ -230,8 +232,8 @@ func (v *draft) remove(o Object) {
 	}
 }
 
-// replace replaces a sequence's definition without updating the name and ownership indexes. It is a faster
-// alternative to remove and put, and is valid only if keepsIndexKeys returns true.
+// replace replaces a sequence's definition without updating the indexes by name and by owning column. It is faster
+// than calling remove() and then put(), but is valid only if keepsIndexKeys returns true.
 func (v *draft) replace(was, is *Sequence) {
 	if was.Owner != is.Owner || !was.ACL.Equal(is.ACL) {
 		v.mention(was, -1)
@@ -266,8 +268,8 @@ func (v *draft) detachRole(role OID) {
 	})
 }
 
-// removeAll removes all objects yielded by each. It collects them first, because a map must not be modified during
-// iteration.
+// removeAll removes all objects that the given iterator yields. It collects them first, because a map must not be
+// modified during iteration.
 func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	var list []Object
 	each(func(o Object) bool { list = append(list, o); return true })
@@ -276,8 +278,8 @@ func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	}
 }
 
-// detachParts removes the comments and security labels on columns and constraints that exist in old but not in now.
-// now is nil if the table was dropped.
+// detachParts compares the old and the new version of a table, and removes the comments and security labels on the
+// columns and constraints that no longer exist. The new version is nil if the table was dropped.
 func (v *draft) detachParts(old, now *Table) {
 	if now == nil {
 		now = &Table{}
@@ -295,8 +297,8 @@ func (v *draft) detachParts(old, now *Table) {
 	}
 }
 
-// detachChecks removes the comments on domain constraints that exist in old but not in now. now is nil if the type
-// was dropped.
+// detachChecks compares the old and the new version of a domain, and removes the comments on the constraints that
+// no longer exist. The new version is nil if the type was dropped.
 func (v *draft) detachChecks(old, now *Type) {
 	if old.Domain == nil {
 		return
@@ -308,7 +310,8 @@ func (v *draft) detachChecks(old, now *Type) {
 	}
 }
 
-// mention adjusts, by the given amount, the reference count of every role that o names as its owner or in its ACLs.
+// mention adds the given amount (+1 or -1) to the reference count of every role that owns the object o or appears
+// in its ACLs.
 func (v *draft) mention(o Object, by int) {
 	counts := &v.d.mentions
 	if _, ok := o.(*DatabaseInfo); ok {

@@ -18,7 +18,8 @@ func SequenceText(oid OID) string {
 	return "'" + strconv.FormatUint(uint64(oid), 10) + "'::regclass"
 }
 
-// ShowSequences returns the expression text with each sequence reference replaced by the result of show.
+// ShowSequences returns the text of an expression with each sequence reference replaced. It calls show() with the
+// sequence's OID to get the replacement.
 func ShowSequences(text string, show func(OID) string) string {
 	return sequenceByOID.ReplaceAllStringFunc(text, func(found string) string {
 		oid, err := strconv.ParseUint(sequenceByOID.FindStringSubmatch(found)[1], 10, 32)
@@ -40,14 +41,14 @@ func SequencesIn(text string) (list []OID) {
 	return list
 }
 
-// namesType reports whether a stored expression refers to an enum or domain, or to its array type. Such a type is
-// stored as its OID between two \x03 bytes. The format must match pgtypes.Mark.
+// namesType reports whether a stored expression refers to the given enum or domain, or to its array type. In the
+// expression text, such a type appears as its OID between two \x03 bytes. The format must match pgtypes.Mark.
 func namesType(text string, typ OID) bool {
 	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
 }
 
-// refsNamingType returns the defaults, generated columns, check constraints and indexes of t whose expressions
-// refer to typ. They depend on the type even if no column has it.
+// refsNamingType returns the defaults, generated columns, check constraints and indexes of table t whose
+// expressions refer to the type typ. These objects depend on the type even if no column is declared with it.
 func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]

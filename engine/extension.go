@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// Extension is a row of pg_extension. It has no record type of its own. Instead it is stored as a security label on
-// its own OID, which nodes of every release can store and replicate.
+// Extension is a row of pg_extension. It is stored as a security label on the extension's OID rather than as a
+// record type of its own. This lets nodes that run older seqd releases store and replicate it.
 type Extension struct {
 	OID     OID // see ExtensionOID
 	Name    string
@@ -15,8 +15,9 @@ type Extension struct {
 	Owner   OID
 }
 
-// Extensions and their functions use a separate OID range. Security labels do not advance Catalog.NextOID, so an
-// OID from the normal range could be allocated a second time.
+// Extensions and their functions use a separate OID range. An extension is stored as a security label, and storing
+// a label does not advance Catalog.NextOID. If an extension had an OID from the normal range, that OID could
+// therefore be allocated again to another object.
 const (
 	firstExtensionOID OID = 0xe0000000
 	extensionOIDs         = FirstTemporaryOID - firstExtensionOID

@@ -98,8 +98,8 @@ func addSchemas(d *Database) {
 	}
 }
 
-// schemaComments holds the comments that initdb sets on schemas. The random iteration order of this map does not
-// break determinism, because the comments are inserted into a sorted tree.
+// schemaComments holds the comments that initdb sets on schemas. Go iterates over this map in random order, but
+// every node still builds the same catalog, because the comments are inserted into a sorted tree.
 var schemaComments = map[OID]string{
 	PgCatalogNamespace: "system catalog schema",
 	PgToastNamespace:   "reserved schema for TOAST tables",

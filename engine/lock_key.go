@@ -1,6 +1,6 @@
 package engine
 
-// LockClass is the kind of a LockKey.
+// LockClass is the kind of resource that a LockKey identifies, such as an advisory lock, a table or a row.
 type LockClass byte
 
 // Lock classes.
@@ -23,12 +23,12 @@ type LockKey struct {
 	Name     string
 }
 
-// Renewed reports whether the session's node keeps renewing a lock of this class with the leader for as long as the
-// session needs it. Only name locks are not renewed.
+// Renewed reports whether the session's node must keep renewing this lock with the leader while the session holds
+// it. This is true for all classes except LockName.
 func (k LockKey) Renewed() bool { return k.Class != LockName }
 
-// OfTransaction reports whether a lock of this kind protects only the transaction's own changes. If it
-// is lost, the commit fails, but the session is not terminated.
+// OfTransaction reports whether the lock protects only the uncommitted changes of the transaction that holds it. If
+// such a lock is lost, the commit fails, but the session is not terminated.
 func (k LockKey) OfTransaction() bool { return k.Class == LockName || k.Class == LockTable }
 
 // TableKey returns the lock key of a table.
@@ -36,12 +36,13 @@ func TableKey(database, table OID) LockKey {
 	return LockKey{Class: LockTable, Database: database, Number: uint64(table)}
 }
 
-// RowLevel reports whether the key belongs to a class that pg_locks does not list: row and unique-key locks, of
-// which a transaction can hold thousands, and LockSerializable. As in PostgreSQL, a session that waits for such a
-// lock is shown as waiting for a transaction.
+// RowLevel reports whether the key belongs to a lock class that pg_locks does not list. These classes are LockRow
+// and LockUnique, of which a transaction can hold thousands, and LockSerializable. As in PostgreSQL, a session that
+// waits for such a lock is shown as waiting for a transaction.
 func (k LockKey) RowLevel() bool { return k.Class >= LockRow }
 
-// LockState describes a lock on a sequence or a key that a session holds or is waiting for.
+// LockState describes one lock that a session holds or is waiting for. The locked resource is either a sequence or
+// a LockKey.
 type LockState struct {
 	Owner    uint64
 	Sequence SequenceID // zero if the lock is on Key
@@ -49,5 +50,5 @@ type LockState struct {
 	Mode     string // PostgreSQL's name for the lock mode
 	Granted  bool
 	Waited   int64    // time spent waiting so far, in microseconds
-	Blockers []uint64 // when waiting for a row-level key, the lock owners that block the request
+	Blockers []uint64 // owners of the conflicting locks; set only for a request that waits for a row-level lock
 }

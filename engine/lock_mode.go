@@ -15,16 +15,18 @@ const (
 	ShareRowExclusive
 	Exclusive
 	AccessExclusive
-	// Writing is added to a row lock when the transaction updates or deletes the row.
+	// Writing is a mode that is added to a row lock when the transaction updates or deletes the row.
 	Writing
-	// AwaitingWriter is requested in order to wait for transactions that hold Writing on a row. It is never held.
+	// AwaitingWriter is a mode that a session requests only to wait until no transaction holds the Writing mode on
+	// a row. It is never held.
 	AwaitingWriter
 
 	// LockModeCount is the number of lock modes.
 	LockModeCount = iota
 )
 
-// The row lock modes are aliases of four table lock modes that have the same conflicts among themselves.
+// The four row lock modes are aliases of table lock modes. These table lock modes conflict with each other in the
+// same way as PostgreSQL's row lock modes do.
 const (
 	ForKeyShare    = AccessShare
 	ForShare       = RowShare
@@ -85,8 +87,8 @@ func (m LockModes) Conflicts() (all LockModes) {
 	return all
 }
 
-// Covers reports whether m is at least as strong as others, that is, whether every mode that conflicts with others
-// also conflicts with m.
+// Covers reports whether m is at least as strong as the given set of modes. That is the case if every mode that
+// conflicts with the given set also conflicts with m.
 func (m LockModes) Covers(others LockModes) bool { return others.Conflicts()&^m.Conflicts() == 0 }
 
 // String returns the pg_locks name of the strongest mode in the set.

@@ -3,12 +3,12 @@ package engine
 import "reflect"
 
 // Applying a large commit can take seconds. To avoid blocking other commands, the commit can be applied to a copy
-// of the Store. Meanwhile the original Store applies later commands that are independent of the commit. Conflicts
-// detects the commands that are not independent, and Merge combines the two results.
+// of the Store. Meanwhile the original Store applies later commands that are independent of the commit. The
+// function Conflicts detects the commands that are not independent, and Store.Merge combines the two results.
 
-// Conflicts reports whether a command that changes the position of sequence id must wait for the command earlier,
-// because their order affects the result. If earlier is a Commit, writes holds its writes keyed by relation OID. c
-// is the catalog before either command.
+// Conflicts reports whether a command that changes the position of the given sequence must wait until an earlier
+// command has been applied, because their order affects the result. If the earlier command is a Commit, the map
+// writes must hold its writes, keyed by relation OID. The argument c is the catalog before either command.
 func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
 	switch earlier := earlier.(type) {
 	case *Commit:
@@ -41,11 +41,11 @@ func (w *PutSequence) definesOnly() bool {
 	return w.Expect != 0 && reflect.ValueOf(rest).IsZero()
 }
 
-// Merge incorporates into s the effects of commands that were applied to a copy of s. start is the state when the
-// copy was made, and next is the copy after those commands.
+// Merge incorporates into s the effects of commands that were applied to a copy of s. The argument start is the
+// state at the time of copying, and the argument next is the copy after those commands.
 //
-// Invariant: since start, s has changed only positions, and only those for which Conflicts returned false. The
-// result is then the same as if s had applied all commands in Raft log order.
+// Invariant: since the copy was made, only sequence positions have changed in s, and only those for which Conflicts
+// returned false. The result is then the same as if s had applied all commands in Raft log order.
 func (s *Store) Merge(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
 	positions := next.positions.fork()
@@ -68,8 +68,8 @@ func (s *Store) Merge(start, next *Store) {
 	s.positions = positions
 }
 
-// changed yields the entries of the tree now that were added or modified since its earlier state was. No entry may
-// have been removed in between.
+// changed compares an older and a newer version of a tree of positions, and yields the entries that were added or
+// modified in the newer one. The newer version must still contain every OID of the older one.
 func changed(was, now *node[packed], yield func(OID, packed)) {
 	if was == now {
 		return

@@ -8,11 +8,11 @@ import (
 )
 
 // names is the index of a database's relations, sorted by schema and then bytewise by name. To save memory it
-// stores only OIDs. Every method takes a finder, which it uses to look up a relation's name. Like table, the index
-// forks in constant time.
+// stores only OIDs. Every method therefore takes a finder, a function that looks up a relation, and thus its name,
+// by OID. The method fork copies the index in constant time.
 //
-// Invariant: the finder can resolve every OID in the index. Store a relation before adding it to the index, and
-// delete it from the index before removing it.
+// Invariant: the finder can resolve every OID in the index. Store a relation in the database before adding it to
+// the index, and delete it from the index before removing it from the database.
 type names struct {
 	// pages holds the OIDs in name order. A page's key is a lower bound of the names in the page. The first page
 	// has the key "", so every name maps to a page.
@@ -90,8 +90,8 @@ func (n *names) put(by finder, r Relation) {
 	}
 }
 
-// own returns a writable version of the page whose range contains name, and the key of that page. A page that is
-// shared with a fork is first replaced by a copy.
+// own returns a writable version of the page whose range contains the given name, and the key of that page. A page
+// that is shared with another copy of the index is cloned first.
 func (n *names) own(name string) (string, *page) {
 	if n.owner == nil {
 		n.owner = &owner{}
@@ -123,7 +123,7 @@ func (n *names) delete(by finder, r Relation) {
 	}
 }
 
-// in yields the relations of a schema in order.
+// in yields the relations in a schema, sorted by name.
 func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 	key, p := n.page(relationName(schema, ""))
 	if p == nil {
@@ -143,7 +143,7 @@ func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 	})
 }
 
-// relationName returns a key for pages that sorts relations by schema and then by name.
+// relationName combines a schema OID and a name into a map key that sorts by schema and then by name.
 func relationName(schema OID, name string) string {
 	b := make([]byte, 4, 4+len(name))
 	binary.BigEndian.PutUint32(b, uint32(schema))

@@ -71,11 +71,19 @@ func (c Class) Shared() bool {
 // Key identifies a record in the catalog.
 type Key struct {
 	Class Class
-	// OID is the object's own OID, with these exceptions: it is the granted role for a Membership, the database for
-	// a Setting, the role for a DefaultACL, and the described object for a Comment or SecurityLabel.
+	// OID is normally the object's own OID. The exceptions are:
+	//
+	//   - Membership: the granted role
+	//   - Setting: the database
+	//   - DefaultACL: the role
+	//   - Comment and SecurityLabel: the described object
 	OID OID
-	// Second is the member for a Membership, the role for a Setting, the schema for a DefaultACL, and the class of
-	// the described object for a Comment or SecurityLabel.
+	// Second is a further OID that completes the key of these objects:
+	//
+	//   - Membership: the member
+	//   - Setting: the role
+	//   - DefaultACL: the schema
+	//   - Comment and SecurityLabel: the class of the described object
 	Second   OID
 	Sub      int32  // the column of a Comment or SecurityLabel, or the Kind of a DefaultACL
 	Provider string // the provider of a SecurityLabel

@@ -43,8 +43,8 @@ type Option struct {
 // options holds a statement's options, indexed by kind. An option that was not specified is nil.
 type options [optionKinds]*Option
 
-// collect indexes the options by kind. It rejects duplicates, and options that PostgreSQL's grammar accepts but
-// CREATE SEQUENCE and ALTER SEQUENCE do not.
+// collect indexes the options by kind. It rejects duplicate options. It also rejects options that PostgreSQL's
+// grammar allows but that are not valid in CREATE SEQUENCE and ALTER SEQUENCE.
 func collect(list []Option) (options, error) {
 	var o options
 	for i := range list {
@@ -69,7 +69,7 @@ func collect(list []Option) (options, error) {
 type Definition struct {
 	Params    sequence.Params
 	State     sequence.State
-	Restarted bool // State was set by CREATE or RESTART rather than carried over
+	Restarted bool // true if CREATE or RESTART set State; false if State is the sequence's previous position
 }
 
 // CreateOptions resolves the options of CREATE SEQUENCE. The defaults, the checks, their order and the error
@@ -78,8 +78,8 @@ func CreateOptions(list []Option) (Definition, error) {
 	return resolve(Definition{}, list, true)
 }
 
-// AlterOptions resolves the options of ALTER SEQUENCE. old.State must be the sequence's exact position, not the
-// replicated one.
+// AlterOptions applies the options of ALTER SEQUENCE to a definition. old.State must hold the last value actually
+// allocated (the exact position), not the end of the reserved range (the replicated position).
 func AlterOptions(old Definition, list []Option) (Definition, error) {
 	old.Restarted = false
 	return resolve(old, list, false)
@@ -99,7 +99,8 @@ func resolve(d Definition, list []Option, create bool) (Definition, error) {
 		if err != nil {
 			return d, err
 		}
-		// If a bound was the old type's minimum or maximum, it becomes the new type's.
+		// If MINVALUE or MAXVALUE equals the limit of the old data type, reset it to the limit of the new data
+		// type.
 		resetMax = !create && d.Params.Max == d.Params.Type.Max()
 		resetMin = !create && d.Params.Min == d.Params.Type.Min()
 		d.Params.Type = typ
@@ -206,8 +207,8 @@ func (d *Definition) start(o *Option, create bool) error {
 	return inBounds("START", p.Start, *p)
 }
 
-// restart sets the position. Without RESTART, the current position must be within the new bounds. If it is not, the
-// error still mentions RESTART, as in PostgreSQL.
+// restart applies the RESTART option, which sets the position. If the option is absent, the current position must
+// be within the new bounds. As in PostgreSQL, the error for an out-of-bounds position mentions RESTART even then.
 func (d *Definition) restart(o *Option, create bool) error {
 	d.Restarted = o != nil || create
 	switch {

@@ -1,10 +1,10 @@
 package engine
 
-// PartKind identifies which of a database's trees a Part belongs to. The values are stored in snapshots and must
-// never change.
+// PartKind identifies the tree that a Part (a tree node) belongs to. A database has one tree for its schemas, one
+// for its sequences, and so on. The values are stored in snapshots and must never change.
 type PartKind uint8
 
-// Kinds of parts.
+// Values of PartKind, one for each kind of tree.
 const (
 	SchemaParts PartKind = iota
 	DefaultACLParts
@@ -13,8 +13,8 @@ const (
 	NoteParts
 	SequenceParts
 	PositionParts
-	RowParts  // the rows of one table; these trees are referenced from HeapParts
-	HeapParts // one Rows value for each table
+	RowParts  // the rows of one table; an entry in the HeapParts tree points to each such tree
+	HeapParts // one entry per table, of type Rows
 	TypeParts
 
 	PartKinds // number of PartKind values
@@ -23,26 +23,26 @@ const (
 // Part is a read-only view of a node in one of the radix trees that store a database. It holds the entries for a
 // range of OIDs. The shape of a tree depends only on the OIDs in it.
 //
-// A database and a branch created from it share a Part until one of them modifies it, and shared Parts compare
-// equal with ==. Snapshots rely on this to store a shared Part only once.
+// A database that was created from a template shares a Part with that template until one of the two modifies it.
+// Shared Parts compare equal with ==. Snapshots rely on this to store a shared Part only once.
 type Part interface {
-	// Range returns the first OID of the Part's range and its level in the tree. A Part at level 0 covers 64 OIDs
-	// and holds their entries. Each higher level covers 64 times as many OIDs and has children, each within 1/64 of
-	// the range.
+	// Range returns the first OID that the tree node covers and the node's level. A node at level 0 covers 64 OIDs
+	// and holds their entries. A node at a higher level covers 64 times as many OIDs as a node one level below. It
+	// has children instead of entries, and each child lies within 1/64 of its range.
 	Range() (first OID, level int)
 	// Occupied returns a bitmap of the 64 slots that have an entry or a child. Bit 0 is the first slot.
 	Occupied() uint64
 	// Child returns the i-th child.
 	Child(i int) Part
-	// Objects yields the i-th entry. This is a single object or, for NoteParts, all comments and security labels on
-	// one OID.
+	// Objects yields the i-th entry of the node. An entry is a single object, except in a NoteParts tree, where it
+	// consists of all comments and security labels on one OID.
 	Objects(i int, yield func(Object))
-	// Position returns the i-th entry of PositionParts.
+	// Position returns the i-th entry of a node in a PositionParts tree.
 	Position(i int) Position
-	// Row returns the i-th entry of RowParts.
+	// Row returns the i-th entry of a node in a RowParts tree.
 	Row(i int) Row
-	// Rows returns the i-th entry of HeapParts and the root of its RowParts tree. The root is nil if the table has
-	// no rows.
+	// Rows returns the i-th entry of a node in a HeapParts tree, which describes one table. It also returns the
+	// root of the tree that holds that table's rows, or nil if the table is empty.
 	Rows(i int) (*Rows, Part)
 
 	size() int       // number of entries in the subtree

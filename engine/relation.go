@@ -26,7 +26,7 @@ type Relation interface {
 	Where() (schema OID, name string)
 }
 
-// Table is the definition of a table or view. A published Table is immutable.
+// Table is the definition of a table or view. It is never modified once readers can see it.
 type Table struct {
 	OID         OID
 	Schema      OID
@@ -73,8 +73,8 @@ type Default struct {
 	Sequences []OID
 }
 
-// Text returns the expression as SQL. It calls name to format each sequence reference, such as the 's'::regclass in
-// nextval('s'::regclass).
+// Text returns the expression as SQL. It calls name() to format each sequence reference, such as the 's'::regclass
+// in nextval('s'::regclass).
 func (d *Default) Text(name func(OID) string) string {
 	text := d.Pieces[0]
 	for i, oid := range d.Sequences {

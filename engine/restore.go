@@ -58,15 +58,15 @@ func objects(yield func(Object) bool, each ...func(func(Object) bool)) {
 // produced, so that a corrupt snapshot is detected immediately rather than by a later command.
 type Restore struct {
 	store *Store
-	// bare is set for an old snapshot format that lacks some of the initial objects (see NewCatalog).
-	// NewRestoreBare adds all of them, and the snapshot's own records for them are ignored.
+	// bare is set when restoring an old snapshot format that lacks some of the initial objects (see NewCatalog).
+	// NewRestoreBare then creates all initial objects itself, and any records for them in the snapshot are ignored.
 	bare bool
 	open map[OID]*draft // databases added so far, to which objects can be added
 
-	// The remaining fields are for snapshots that store databases as Parts. See Fill.
+	// The remaining fields are used for snapshots that store databases as tree nodes (Parts). See the method Fill.
 	parts   []Part
-	filled  map[OID]bool     // databases that Fill has populated and validated
-	matched map[[2]Part]bool // pairs of nodes that the matches method has already validated
+	filled  map[OID]bool     // databases that the method Fill has populated and validated
+	matched map[[2]Part]bool // pairs of tree nodes (sequences, positions) that Restore.matches has already validated
 	lineage
 }
 
@@ -76,9 +76,9 @@ func NewRestore(nextOID OID) *Restore {
 		filled: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
 }
 
-// NewRestoreBare is like NewRestore, but for a snapshot from a release that had no template databases or predefined
-// roles. It starts from NewCatalog, so that the result is the same as on a node that applied the Raft log from the
-// beginning.
+// NewRestoreBare is like NewRestore, but for a snapshot written by a seqd release that had no template databases or
+// predefined roles. It starts from NewCatalog, which contains them. The result is then the same as on a node that
+// applied the Raft log from the beginning.
 func NewRestoreBare(nextOID OID) *Restore {
 	r := NewRestore(nextOID)
 	r.bare = true
@@ -91,7 +91,8 @@ func NewRestoreBare(nextOID OID) *Restore {
 	return r
 }
 
-// Shared adds a shared object. If the object is a DatabaseInfo, it adds an empty database.
+// Shared adds an object that all databases share, such as a role. If the object is a DatabaseInfo, it adds an empty
+// database.
 func (r *Restore) Shared(o Object) error {
 	if r.bare && ownOID(o) < FirstNormalObjectID {
 		return nil

@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// Fill populates a previously added database from Parts. roots holds, for each kind, the number of the tree's root
-// Part, or 0 for an empty tree.
+// Fill populates a previously added database from the tree nodes that Restore.Part has added. For each kind of
+// tree, the argument roots holds the number of the root node, or 0 if the tree is empty.
 //
-// Snapshots do not contain lookup indexes. Fill forks the indexes of the most similar database restored so far and
-// applies the differences. Branches therefore share their indexes again after a restore, and use time and memory
-// only for their differences.
+// Snapshots do not contain lookup indexes. Fill copies the indexes of the most similar database restored so far and
+// applies the differences. Databases created from the same template therefore share their indexes again after a
+// restore, and need time and memory only for their differences.
 func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
 	if v == nil || r.filled[database] {
@@ -55,7 +55,8 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 	return d, positions, err
 }
 
-// attachRows sets the table rows of a database. number is the number of the root Part of kind HeapParts.
+// attachRows sets the table rows of a database. The second argument is the number of the root node of the
+// database's HeapParts tree.
 func (r *Restore) attachRows(d *Database, number int) error {
 	var tables dense[*Rows]
 	if !root(r, number, &tables) {
@@ -85,9 +86,10 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 	return ok
 }
 
-// switchTo replaces the objects of v's database, which is a fork of base, with the objects of next. It updates the
-// lookup indexes and checks references only for objects that differ from base. The others were checked when base
-// was restored.
+// switchTo replaces the objects of the database being restored with those of the argument next. The database being
+// restored must be a copy of the argument base. The method updates the lookup indexes and checks references only
+// for the objects that differ between the two arguments. The other objects were checked when the base database was
+// restored.
 func (v *draft) switchTo(base, next *Database) error {
 	var failed error
 	unlink, link, check := v.unlink, func(o Object) {
@@ -115,8 +117,8 @@ func (v *draft) switchTo(base, next *Database) error {
 	return failed
 }
 
-// diff compares the objects of two databases. It calls before for each object that is only in d, and now for each
-// object that is only in next. Schemas are reported before the relations that they contain.
+// diff compares the objects of two databases. It calls before() for each object that is only in d, and now() for
+// each object that is only in the other database. Schemas are reported before the relations that they contain.
 func (d *Database) diff(next *Database, before, now func(Object)) {
 	diffTable(&d.schemas, &next.schemas, before, now)
 	diffTable(&d.types, &next.types, before, now)
@@ -141,8 +143,8 @@ func diffTable[V interface {
 	differences(a.root, b.root, func(x, y V) bool { return x == y }, func(o V) { before(o) }, func(o V) { now(o) })
 }
 
-// linkNew is like link, but for an object from a snapshot that may be corrupt. It rejects an object with a
-// duplicate OID, key or name.
+// linkNew adds an object to the lookup indexes, like draft.link. The object comes from a snapshot that may be
+// corrupt, so linkNew first rejects a duplicate OID, key or name.
 func (v *draft) linkNew(o Object) error {
 	twice := false
 	switch o := o.(type) {
@@ -172,8 +174,8 @@ func has[V any](t *dense[V], r Relation) bool {
 	return ok
 }
 
-// hasDanglingRefs reports whether removing or replacing the object was has left a reference to it, or to one of its
-// parts, that no longer resolves.
+// hasDanglingRefs is called after the given object has been removed or replaced. It reports whether a reference to
+// that object, or to one of its columns, no longer resolves.
 func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	k := was.Key()
 	if v.get(k) == nil && v.used(k, was) {
@@ -194,7 +196,7 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 var errPositions = errors.New("the sequence positions in the snapshot do not match the database's list of sequences")
 
 // matches checks that every sequence has a position within its bounds and that every position has a sequence.
-// Branches share most nodes, so each pair of nodes is checked only once.
+// Databases created from the same template share most tree nodes, so the result is cached for each pair of nodes.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
 		return nil

@@ -1,8 +1,8 @@
 package engine
 
-// lineage finds the already restored database that shares the most tree nodes with a new one. last maps each Part
-// seen so far to the most recent database that contains it. The search does not descend into a shared Part, because
-// its whole subtree is shared too.
+// lineage finds, among the databases restored so far, the one that shares the most tree nodes with a new database.
+// Its map records, for each tree node seen so far, the most recently restored database that contains it. The search
+// does not descend into a shared node, because the node's whole subtree is shared too.
 type lineage struct{ last map[Part]*Database }
 
 // definitions returns the roots of the trees that hold the database's objects. The lookup indexes are derived from
@@ -12,8 +12,8 @@ func (d *Database) definitions() [SequenceParts + 2]Part {
 		partOf(d.notes.root), partOf(d.sequences.root), partOf(d.types.root)}
 }
 
-// nearest returns the database that shares the most entries with d. It returns an empty
-// database if none shares any.
+// nearest returns the previously restored database that shares the most tree entries with d. If d shares no entries
+// with any of them, it returns an empty database.
 func (l *lineage) nearest(d *Database) *Database {
 	best, shared := &Database{}, map[*Database]int{}
 	for _, root := range d.definitions() {
@@ -27,7 +27,7 @@ func (l *lineage) nearest(d *Database) *Database {
 	return best
 }
 
-// known yields the topmost Parts in the subtree p that have been seen before.
+// known yields the topmost nodes in the subtree p that also occur in a previously restored database.
 func (l *lineage) known(p Part, yield func(Part)) {
 	if p == nil {
 		return
@@ -41,8 +41,8 @@ func (l *lineage) known(p Part, yield func(Part)) {
 	}
 }
 
-// remember records d as the most recent database that contains its Parts. It does not descend into Parts that have
-// been seen before.
+// remember records that d is the most recently restored database that contains its tree nodes. It does not descend
+// into nodes that an earlier database also contains.
 func (l *lineage) remember(d *Database) {
 	for _, root := range d.definitions() {
 		l.mark(root, d)

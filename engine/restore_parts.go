@@ -6,19 +6,21 @@ import (
 	"math/bits"
 )
 
-// NewPart is the description of a Part in a snapshot. It can be encoded as a delta against Base, an earlier Part
-// with the same range.
+// NewPart describes a tree node (a Part) as it is stored in a snapshot. It can be encoded as a delta against an
+// earlier node with the same OID range.
 type NewPart struct {
 	Kind     PartKind
 	First    OID
 	Level    int
 	Occupied uint64
-	// Base is the 1-based number of a previously added Part, or 0 if there is none. Fresh is the bitmap of the
-	// slots whose contents are listed in this NewPart. All other occupied slots are copied from Base.
+	// Base is the 1-based number of the earlier node that this node is a delta against, or 0 if there is none.
+	// Fresh is the bitmap of the slots whose contents this NewPart lists itself. All other occupied slots are
+	// copied from the base node.
 	Base  int
 	Fresh uint64
-	// Children holds the Part numbers for the Fresh slots if Level is above 0. At level 0, one of the following
-	// fields holds the entries instead, depending on Kind. All lists are in OID order.
+	// Children holds, for an inner node, the number of the child node in each slot that is marked in Fresh. A leaf
+	// (Level 0) holds its entries in one of the following fields instead, depending on Kind. All lists are in OID
+	// order.
 	Children  []int
 	Objects   []Object
 	Positions []Position
@@ -26,12 +28,12 @@ type NewPart struct {
 	RowsOf    []NewRows // one entry per table, for HeapParts
 }
 
-// NewRows describes the Rows of a table in a snapshot.
+// NewRows is the snapshot form of the type Rows, which holds the rows of one table.
 type NewRows struct {
 	Version uint64
 	Relied  uint64
 	Next    uint32
-	Part    int // number of the root Part of the rows, or 0 if the table is empty
+	Part    int // number of the root node of the tree that holds the rows, or 0 if the table is empty
 }
 
 var (
@@ -39,8 +41,9 @@ var (
 	errPartBase  = errors.New("a tree node in the snapshot refers to another tree node that is missing or of the wrong kind")
 )
 
-// Part adds a tree node. Later nodes and Fill refer to it by its 1-based number. A node's OID range fixes its place
-// in a tree, so a small snapshot cannot expand into a huge tree by repeating a node.
+// Part adds a tree node. Nodes are numbered from 1 in the order in which they are added, and later nodes and the
+// method Fill refer to them by number. A node can occur only once in a tree, because its OID range fixes its place.
+// A corrupt snapshot therefore cannot expand into a huge tree by repeating a node.
 func (r *Restore) Part(p *NewPart) error {
 	var n Part
 	var err error
@@ -162,8 +165,9 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 	})
 }
 
-// newNode builds the node that p describes. It rejects a node that dense.put could not have produced. place returns
-// the OID of an entry. It is nil for positions, which do not store their OID.
+// newNode builds the tree node that p describes. It rejects a node that normal insertion (dense.put) could not have
+// produced. The callback place() returns the OID of an entry. The callback is nil for sequence positions, which do
+// not store their OID.
 func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part, error) {
 	n := &node[V]{first: p.First, level: uint8(p.Level), occupied: p.Occupied}
 	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.Occupied == 0 || p.Fresh&^p.Occupied != 0 {
@@ -201,8 +205,8 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	return n, nil
 }
 
-// fill sets the children of an inner node. Each child must be a Part of the same kind whose range lies within its
-// slot.
+// fill sets the children of an inner node. Each child must belong to the same kind of tree, and its OID range must
+// lie within the slot that it occupies.
 func (n *node[V]) fill(r *Restore, p *NewPart, base *node[V]) error {
 	fresh := p.Children
 	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {

@@ -38,7 +38,7 @@ var (
 	MinusInfinity = Time{Set: true, Micros: math.MinInt64}
 )
 
-// Membership is a row of pg_auth_members: Role was granted to Member.
+// Membership is a row of pg_auth_members. It records the result of GRANT Role TO Member.
 type Membership struct {
 	Role, Member OID
 	// Grantor may be the OID of a dropped role, as in PostgreSQL 15.

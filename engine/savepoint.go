@@ -3,8 +3,8 @@ package engine
 import "seqd/engine/bigslice"
 
 // Savepoint is a state to which a transaction can roll back. Rolling back undoes CREATE SEQUENCE and ALTER
-// SEQUENCE, because they give the sequence a new PrivatePosition. It does not undo nextval and setval, which modify
-// in place a PrivatePosition that the savepoint shares.
+// SEQUENCE, because these statements give the sequence a new PrivatePosition. It does not undo nextval and setval,
+// because they modify the existing PrivatePosition in place, and the savepoint refers to that same value.
 type Savepoint struct {
 	base   *Catalog
 	view   *Catalog
@@ -13,15 +13,16 @@ type Savepoint struct {
 	rows   map[OID]txRows
 }
 
-// undo is the undo log of a transaction, kept from its first savepoint on. Creating a savepoint therefore does not
-// copy the writes, and a rollback takes time proportional to the number of steps undone.
+// undo is the undo log of a transaction. Logging starts at the transaction's first savepoint. Thanks to this log,
+// creating a savepoint does not have to copy the pending writes, and a rollback takes time proportional to the
+// number of steps undone.
 type undo struct {
 	on    bool // set once a savepoint has been created
 	steps []undoStep
 }
 
-// undoStep restores either a discarded write (fields write and at) or the previous private position of a sequence
-// (fields oid and private).
+// undoStep is one entry of the undo log. It restores either a discarded write (using the fields "write" and "at")
+// or a sequence's previous PrivatePosition (using the fields "oid" and "private").
 type undoStep struct {
 	at      int // index in Tx.writes
 	write   Write
@@ -85,7 +86,8 @@ func (t *Tx) remove(i int) {
 	t.live--
 }
 
-// setPrivate sets the private position of a sequence, or removes it if p is nil.
+// setPrivate sets the position that this transaction alone sees for a sequence (see PrivatePosition), or removes it
+// if p is nil.
 func (t *Tx) setPrivate(oid OID, p *PrivatePosition) {
 	if t.undo.on {
 		t.undo.steps = append(t.undo.steps, undoStep{oid: oid, private: t.private[oid]})

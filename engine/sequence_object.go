@@ -51,15 +51,15 @@ func ParseOrder(name string) (Order, bool) {
 	return Order(max(i, 0)), i >= 0
 }
 
-// Sequence is the definition of a sequence. A published Sequence is immutable. The position changes far more often
-// than the definition, so it is kept separately, in the Store and in the leader's allocator.
+// Sequence is the definition of a sequence. It is never modified once readers can see it. The position changes far
+// more often than the definition, so it is kept separately, in the Store and in the leader's allocator.
 type Sequence struct {
 	OID         OID
 	Schema      OID
 	Name        string
 	Owner       OID
 	Persistence Persistence
-	Order       Order // next to the other small fields to avoid padding; there can be a million sequences
+	Order       Order // placed next to the other small field to avoid padding, which adds up over a million sequences
 	Params      sequence.Params
 	ACL         acl.ACL
 	OwnedBy     OwnedBy
@@ -122,8 +122,8 @@ type Position struct {
 	Serial uint64
 }
 
-// packed is the compact in-memory form of a Position. With a million sequences, positions are a large part of the
-// state's memory, so IsCalled is stored in the same word as the epoch.
+// packed is the compact in-memory form of a Position. With a million sequences, positions take up a large part of
+// the memory. To save space, the IsCalled flag is stored in the same word as the epoch.
 type packed struct {
 	lastValue, logCount int64
 	epoch               uint64 // the epoch shifted left by one, and IsCalled in the lowest bit

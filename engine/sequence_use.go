@@ -12,22 +12,23 @@ import (
 // the statistics, and the other nodes copy them (see raftfsm/usage). The field names are part of a JSON format.
 type SequenceUse struct {
 	ID       SequenceID
-	Position Position // the exact position, not the replicated one
-	// Values is the number of values allocated since statistics collection began. It includes unused values in a
-	// session's cache until the session discards them.
+	Position Position // the last value actually allocated, not the end of the reserved range
+	// Values is the number of values allocated since statistics collection began. Unused values in a session's
+	// cache count as allocated until the session discards them.
 	Values  int64
 	Skipped [SkipReasons]int64
-	// Minute, Hour and Day are allocation rates in values per second, averaged over roughly that period. Day is 0
-	// during the first hour, which is too short to predict when the sequence will be exhausted.
+	// Minute, Hour and Day are allocation rates in values per second, averaged over roughly that period. Day stays
+	// 0 during the first hour of statistics, because that is too little data to predict when the sequence will be
+	// exhausted.
 	Minute, Hour, Day float64
 	// By describes the session that allocated the last value, if known.
 	By          Holder
 	Since, Last int64 // times at which the first and the last value were counted, in Unix microseconds
-	// Warned is the number of values that were left when the last exhaustion warning was logged, plus 1. It is 0 if
+	// Warned is 1 plus the number of values that were left when the last exhaustion warning was logged. It is 0 if
 	// no warning has been logged.
 	Warned uint64 `json:",omitempty"`
-	// Estimated is set if the counts of a node are missing, for example because it was killed. Values
-	// and Skipped are then approximate.
+	// Estimated is set if some node's counts were lost, for example because its process was killed. The fields
+	// Values and Skipped are then approximate.
 	Estimated bool `json:",omitempty"`
 }
 
@@ -45,8 +46,8 @@ type SkipReason byte
 
 // Skip reasons. The values are part of the protocol between nodes and must not change.
 const (
-	SkippedByCrash   SkipReason = iota // reserved by a process that exited without releasing them
-	SkippedByLeader                    // reserved by a leader that was replaced before it released them
+	SkippedByCrash   SkipReason = iota // reserved by a seqd process that exited without giving them back
+	SkippedByLeader                    // reserved by a leader that was replaced before it gave them back
 	SkippedBySession                   // cached by a session that closed
 	SkippedBySetval                    // skipped by setval, ALTER SEQUENCE or `seqd cluster skip`
 	SkippedByNode                      // discarded from a node cache (order=node)
@@ -79,8 +80,8 @@ func (c *Column) precision() (precision, scale int32) {
 	return packed >> 16, packed << 21 >> 21
 }
 
-// integerRange returns the range of integers that the column can hold. narrow is false if the column's type is not
-// known to be narrower than bigint.
+// integerRange returns the range of integers that the column can hold. The last result is true only if the column's
+// type is known to have a smaller range than bigint.
 func (c *Column) integerRange() (least, most int64, narrow bool) {
 	switch precision, scale := c.precision(); {
 	case c.Type == int2OID:
@@ -94,8 +95,9 @@ func (c *Column) integerRange() (least, most int64, narrow bool) {
 	return 0, 0, false
 }
 
-// RoomOf returns how close a sequence at the given position is to exhaustion. The limit is the tightest of the
-// sequence's own bound and the ranges of the columns that own the sequence or use it in their default.
+// RoomOf returns how close a sequence at the given position is to exhaustion. It uses whichever limit the sequence
+// reaches first: its own MAXVALUE or MINVALUE, or the range of a column's type. The columns considered are those
+// that own the sequence or use it in their default.
 func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 	p := s.Params
 	r := Room{Limit: p.Max, Ends: !p.Cycle}
@@ -107,8 +109,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		if !narrow {
 			return
 		}
-		// Report a column even if its limit equals the sequence's, because widening only the sequence would not
-		// help.
+		// Report the column even if its limit equals the sequence's own limit. The user must then widen the column
+		// too, and not only the sequence.
 		if p.Increment > 0 && most <= r.Limit || p.Increment < 0 && least >= r.Limit {
 			limit := max(least, min(most, r.Limit))
 			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit
@@ -125,7 +127,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 			r.Left++
 		}
 	}
-	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // setval may have moved the sequence to before START
+	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // the fraction would be negative if setval moved the sequence to before START
 	return r
 }
 
@@ -146,8 +148,8 @@ func (r Room) By(d *Database, s *Sequence) string {
 	return "MAXVALUE"
 }
 
-// TimeLeft returns the number of seconds until the sequence is exhausted at its daily average rate. ends is false
-// if it will not be exhausted within 10,000 years.
+// TimeLeft returns the number of seconds until the sequence is exhausted at its daily average rate. The second
+// result is false if the sequence will not be exhausted within 10,000 years.
 func (r Room) TimeLeft(u *SequenceUse) (seconds float64, ends bool) {
 	seconds = float64(r.Left) / u.Day
 	if r.Left == 0 {
@@ -169,7 +171,7 @@ func totalValues(p sequence.Params) float64 {
 	return float64(p.StepsLeft(from)) + 1
 }
 
-// fedBy calls each for every column that owns the sequence or uses it in its default.
+// fedBy calls the given function for every column that owns the sequence or uses it in its default.
 func (d *Database) fedBy(s *Sequence, each func(t *Table, number int)) {
 	if t, ok := d.TableByOID(s.OwnedBy.Table); ok && int(s.OwnedBy.Column) <= len(t.Columns) && s.OwnedBy.Column > 0 {
 		each(t, int(s.OwnedBy.Column))

@@ -6,8 +6,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// SequenceRate is the recorded allocation rate of a sequence. A restore or recovery uses it to estimate how many
-// values were allocated after the data was written. It is not part of the replicated state.
+// SequenceRate is the recorded allocation rate of a sequence. When seqd restores a backup or recovers a cluster
+// from old data, it uses the rate to estimate how many values were allocated after that data was written. It is not
+// part of the replicated state.
 type SequenceRate struct {
 	ID       SequenceID
 	PerDay   uint64 // values per day, using the highest of the minute, hour and day averages
@@ -15,9 +16,9 @@ type SequenceRate struct {
 	Observed uint64 // length of the observation period, in seconds
 }
 
-// SkipEach advances each sequence by the number of values that steps returns for it. It is not a command and is not
-// replicated, so it may only be used on a state that will become the initial state of a new cluster. Branches of a
-// database continue to share the positions that remain equal.
+// SkipEach advances each sequence by the number of values that the callback steps() returns for it. The change is
+// not replicated, so SkipEach may only be used on a Store that will become the initial state of a new cluster.
+// Databases that shared their positions in memory continue to share the ones that remain equal.
 func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence.State) uint64) {
 	latest := map[*node[packed]]*node[packed]{} // most recent result for each input node
 	var skip func(db *Database, p *node[packed]) *node[packed]
@@ -67,8 +68,9 @@ type skipper struct {
 	nodes        map[skipKey]*node[packed]
 }
 
-// skipKey is the memoization key of a skipper: a node of positions and the node of sequence definitions that covers
-// it. The result depends on both, because a branch may have changed only the definitions.
+// skipKey is the key under which a skipper caches its results. It pairs a tree node of positions with the tree node
+// that holds the definitions of the same sequences. Both are needed, because two databases can share the positions
+// but have different definitions.
 type skipKey struct {
 	positions *node[packed]
 	sequences *node[*Sequence]

@@ -16,16 +16,18 @@ import (
 // Invariant: applying the same commands in the same order produces the same Store on every node.
 type Store struct {
 	catalog *Catalog
-	// positions holds a separate tree for each database, so that a database can be branched in constant time.
+	// positions holds the sequence positions in a separate tree for each database. CREATE DATABASE can therefore
+	// copy its template's positions in constant time, by sharing the tree.
 	positions table[OID, dense[packed]]
 	// rows holds table rows, keyed by database and then by table. Rows are kept outside the catalog so that
 	// changing them does not invalidate cached plans, in particular those of nextval queries.
 	rows     table[OID, dense[*Rows]]
 	contents *Contents // cached result of Contents; nil after rows have changed
-	// owner marks the position nodes that this Store is allowed to modify in place.
+	// owner is the copy-on-write token for the position trees. The Store may modify a tree node in place only if
+	// the node carries this token.
 	//
-	// Invariant: a shared node is never marked with the current owner. Snapshot and CreateDatabase, which share all
-	// nodes with a copy, reset owner to nil so that the next write copies the nodes first.
+	// Invariant: a shared node never carries the current token. Snapshot and CreateDatabase share all nodes with a
+	// copy, so they reset the token to nil. The next write then copies a node before modifying it.
 	owner *owner
 }
 
@@ -106,8 +108,8 @@ func (s *Store) writable(database OID) dense[packed] {
 	return t
 }
 
-// at returns a sequence and its position. It returns false if the sequence does not exist or is not in the given
-// epoch.
+// at looks up a sequence and its replicated position. It returns false if the sequence does not exist or if its
+// current epoch is not the given one.
 func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 	seq, ok := s.sequence(id)
 	if !ok {
@@ -127,7 +129,7 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 		}
 		block, state, err := sequence.Reserve(seq.Params, pos.State, item.Count)
 		if err != nil {
-			continue // the sequence is exhausted, which the allocator detects on its own
+			continue // the sequence is exhausted; the allocator detects this itself, so no error is returned
 		}
 		s.setPosition(item.ID, Position{State: state, Epoch: pos.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].Block = EffectReserved, block
@@ -227,7 +229,8 @@ func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	return nil
 }
 
-// moved returns the position of a sequence after put is applied, or nil if the position and epoch stay unchanged.
+// moved returns the position that a sequence will have after the given write, or nil if its position and epoch stay
+// unchanged.
 func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
 	if put.Move == MoveTo || put.Expect == 0 || (put.Move == MoveSeen && put.Position == nil) {
 		return put.Position, nil
@@ -255,8 +258,8 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 	return &at, nil
 }
 
-// exact returns the exact position of a sequence. It uses the entry in c.Exact if there is one for the current
-// epoch, and otherwise the replicated position pos.
+// exact returns the position of the last value actually allocated from a sequence. It uses the entry in c.Exact if
+// there is one for the current epoch, and otherwise the replicated position pos.
 func (c *Commit) exact(oid OID, pos Position) sequence.State {
 	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
 	if ok && c.Exact[i].Epoch == pos.Epoch && c.Exact[i].ID.Database == c.Database {
@@ -273,7 +276,8 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 		case *PutSequence:
 			id := SequenceID{c.Database, w.Sequence.OID}
 			e := Effect{Kind: EffectChanged, ID: id}
-			if state, _ := s.moved(c, w); state != nil { // Store.check has already rejected the commit if this fails.
+			// The error can be ignored, because Store.check has already made the same call.
+			if state, _ := s.moved(c, w); state != nil {
 				s.setPosition(id, Position{State: *state, Epoch: index, Serial: index})
 				e = Effect{Kind: EffectReset, ID: id, Epoch: index, State: *state}
 			}
@@ -288,8 +292,8 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 	return effects
 }
 
-// applyCreateDatabase creates a database as a branch of its template. The two share all objects, positions and rows
-// until one of them changes them (copy-on-write).
+// applyCreateDatabase creates a database as a copy-on-write copy of its template. The two databases share all
+// objects, positions and rows until one of the databases changes them.
 func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	template, ok := s.catalog.DatabaseByOID(c.Template)
 	if !ok {

@@ -6,15 +6,14 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// table is an ordered copy-on-write map, not a SQL table. Forking takes constant time, because the fork shares its
-// nodes with the original until one of them is modified.
+// table is an ordered copy-on-write map, not a SQL table. The method fork copies it in constant time, because the
+// copy shares its tree nodes with the original until one of the two is modified.
 type table[K cmp.Ordered, V any] struct{ m btree.Map[K, V] }
 
-// fork returns a writable copy. It only reads the receiver, so any number of goroutines can fork a published table
-// concurrently.
+// fork returns a writable copy. It only reads the receiver, so any number of goroutines can call it concurrently.
 //
-// Invariant: the receiver is not modified while the fork is in use, because it still owns the shared nodes and
-// would modify them in place. To change a published table, modify a fork.
+// Invariant: the receiver is not modified while the copy is in use. The receiver still owns the shared tree nodes
+// and would modify them in place. To change a table that readers can see, modify a copy instead.
 func (t *table[K, V]) fork() table[K, V] {
 	local := t.m
 	return table[K, V]{*local.Copy()}

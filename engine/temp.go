@@ -3,11 +3,11 @@ package engine
 import "strconv"
 
 // Temp holds the temporary objects of one session: the schema pg_temp_N and its contents. They are never written to
-// the Raft log. Over returns a catalog that includes them. A Tx changes them, and Tx.KeepTemp saves the changes
-// after the transaction commits. A nil *Temp has no objects.
+// the Raft log. The method Over returns a catalog that includes them. A Tx changes them, and Tx.KeepTemp saves the
+// changes after the transaction commits. A nil *Temp has no objects.
 //
 // Temporary objects use a separate OID range. A session can therefore allocate these OIDs without contacting the
-// leader, and they cannot collide with committed OIDs.
+// leader, and they cannot collide with the OIDs of permanent objects.
 type Temp struct {
 	database  OID
 	name      string
@@ -16,13 +16,14 @@ type Temp struct {
 	at        map[Key]int // index in objects
 	positions map[OID]*PrivatePosition
 	rows      map[OID]*Rows // rows of each temporary table
-	epoch     uint64        // counter for private epochs and for the versions of temporary objects
+	epoch     uint64        // counter that generates PrivatePosition.Epoch and the versions of temporary objects
 	next      OID
 
-	base, view *Catalog // cached argument and result of the last call to Over
+	base, view *Catalog // cache for the method Over: its last argument and its last result
 }
 
-// NewTemp returns an empty Temp. number is the N in pg_temp_N and must be unique among concurrent sessions.
+// NewTemp returns a Temp without any objects. The second argument is the N in pg_temp_N and must be unique among
+// concurrent sessions.
 func NewTemp(database OID, number int) *Temp {
 	return &Temp{database: database, name: "pg_temp_" + strconv.Itoa(number), at: map[Key]int{},
 		positions: map[OID]*PrivatePosition{}, next: FirstTemporaryOID}
@@ -74,8 +75,9 @@ func (t *Temp) Position(oid OID) (*PrivatePosition, bool) {
 	return p, ok
 }
 
-// Over returns the catalog c with the temporary objects added, or c itself if there are none. For the same c it
-// returns the same pointer until a temporary object changes, because cached plans are validated by that pointer.
+// Over returns the catalog c with the temporary objects added, or c itself if there are none. Repeated calls with
+// the same c return the same pointer until a temporary object changes. This matters because a cached query plan is
+// reused only while the catalog pointer is unchanged.
 func (t *Temp) Over(c *Catalog) *Catalog {
 	if t == nil || t.schema == 0 {
 		return c
@@ -134,7 +136,7 @@ func (t *Temp) keep(o Object) {
 		t.objects[i] = o
 		return
 	}
-	if t.view != nil { // Update the cached catalog, so that Over does not have to add all objects again.
+	if t.view != nil { // Update the cached catalog, so that the method Over does not have to add all objects again.
 		v := open(t.view, t.database)
 		v.put(o)
 		t.view = v.c

@@ -13,20 +13,21 @@ type Tx struct {
 	database OID
 	temp     *Temp    // the session's temporary objects; may be nil
 	base     *Catalog // the committed catalog, without temporary objects or pending writes
-	view     *Catalog // base with the temporary objects and pending writes applied
+	view     *Catalog // the base catalog with the temporary objects and pending writes applied
 	writes   []Write  // pending writes, at most one per object; a discarded write leaves a nil element
 	at       map[Key]int
-	live     int  // number of non-nil elements in writes
+	live     int  // number of non-nil elements in t.writes
 	shared   bool // the transaction has changed shared objects
 	private  map[OID]*PrivatePosition
-	epoch    uint64 // counter for private epochs; used only if temp is nil
+	epoch    uint64 // counter that generates PrivatePosition.Epoch; used only if the field temp is nil
 	undo     undo
 	rows     map[OID]*txRows // keyed by table OID
 	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
 	// canceled. If it returns an error, the change fails with that error.
 	Interrupted func() error
-	// attached maps an object to the indexes in writes of the objects that are dropped together with it, such as
-	// its comments. An index can be stale if the write was discarded or rolled back.
+	// attached finds the pending writes that must be discarded when an object is dropped, such as the writes of its
+	// comments. It maps the object to indexes into Tx.writes. An index can be stale if the write was discarded or
+	// rolled back.
 	attached map[parent][]int
 }
 
@@ -38,10 +39,11 @@ type PrivatePosition struct {
 	// Epoch always has its top bit set, unlike a committed epoch. Values cached from a private position are
 	// therefore never mistaken for values of the committed sequence.
 	Epoch uint64
-	// move and from are copied to PutSequence.Move and PutSequence.From at commit.
+	// These two fields are copied to PutSequence.Move and PutSequence.From at commit.
 	move Move
 	from sequence.State
-	// taken holds the values that the transaction has allocated, if the sequence is audited (see AllocationRecord).
+	// taken holds the values that the transaction has allocated. It is filled only if the allocation audit is
+	// enabled for the sequence (see AllocationRecord).
 	taken []sequence.Block
 }
 
@@ -59,12 +61,12 @@ func (p *PrivatePosition) Took(b sequence.Block) {
 	}
 }
 
-// Taken returns the blocks recorded by Took.
+// Taken returns the ranges of values that the transaction allocated, as recorded by the method Took.
 func (p *PrivatePosition) Taken() []sequence.Block { return p.taken }
 
 const privateEpoch = 1 << 63
 
-// Advance updates the position after the transaction has allocated values. to is the position after the allocation.
+// Advance records that the transaction has allocated values. The argument is the position after the allocation.
 func (p *PrivatePosition) Advance(to sequence.State) {
 	p.State = to
 	if p.move == MoveNone {
@@ -75,8 +77,7 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 // Set sets the position for a setval call.
 func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to, MoveTo, to }
 
-// Begin starts a transaction in a database. temp holds the temporary objects of the session,
-// and may be nil.
+// Begin starts a transaction in a database. The argument temp holds the session's temporary objects and may be nil.
 func Begin(c *Catalog, database OID, temp *Temp) *Tx {
 	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
 }
@@ -185,8 +186,9 @@ func (t *Tx) Commit() *Commit {
 	return c
 }
 
-// setPosition copies the transaction's private position into w. It sets Position for every Move, because older log
-// formats require it. codec.Fit later removes the fields that the cluster's format does not need.
+// setPosition copies the position that the transaction sees for a sequence into the write w. It sets w.Position
+// regardless of w.Move, because older Raft log formats require that field. codec.Fit later removes the fields that
+// the cluster's log format does not need.
 func (w *PutSequence) setPosition(p *PrivatePosition) {
 	state := p.State
 	w.Position = &state
@@ -196,7 +198,7 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	}
 }
 
-// NewSequence describes a sequence for CreateSequence.
+// NewSequence holds the arguments of Tx.CreateSequence.
 type NewSequence struct {
 	OID         OID // an unused OID, allocated by the leader
 	Schema      OID
@@ -221,8 +223,9 @@ func (t *Tx) CreateSequence(n NewSequence) error {
 	return nil
 }
 
-// AlterSequence replaces the options of a sequence and starts a new epoch. at must be the sequence's exact
-// position, and d must have been computed from it.
+// AlterSequence replaces the options of a sequence and starts a new epoch, which invalidates cached values. The
+// last argument must be the sequence's exact position (the last value actually allocated), and the definition d
+// must have been computed from that position.
 func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	next := *seq
 	next.Params = d.Params
@@ -241,8 +244,8 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	return nil
 }
 
-// ReplaceSequence changes the name, schema, owner or persistence of a sequence. The position is unchanged, so next
-// must have the same Params as old.
+// ReplaceSequence changes the name, schema, owner or persistence of a sequence. It does not change the position, so
+// the new definition must have the same Params as the old one.
 func (t *Tx) ReplaceSequence(old *Sequence, next Sequence) error {
 	return t.put(&PutSequence{Sequence: next, Expect: old.Version})
 }
@@ -253,9 +256,9 @@ func (t *Tx) DropSequence(seq *Sequence) error {
 	return t.put(&DropSequence{OID: seq.OID, Expect: seq.Version})
 }
 
-// Put creates an object, or replaces the object with the same key. It fails if the name is already in use. A
-// *Sequence must already exist, and keeps its position. References to other objects are checked only when the
-// Commit is applied.
+// Put creates an object, or replaces the object with the same key. It fails if the name is already in use. Put
+// cannot create a sequence, but it can replace the definition of one, which then keeps its position. References to
+// other objects are checked only when the Commit is applied.
 func (t *Tx) Put(o Object) error {
 	var expect uint64
 	old := t.Get(o.Key())
@@ -289,8 +292,8 @@ func (t *Tx) PutAll(objects []Object) error {
 	return t.put(writes...)
 }
 
-// Drop removes an object and the objects attached to it, as described for the type Drop. It does nothing if the
-// object does not exist.
+// Drop removes an object together with the objects attached to it, such as its comments (see the type Drop). It
+// does nothing if the object does not exist.
 func (t *Tx) Drop(k Key) error {
 	old := t.Get(k)
 	if old == nil {
@@ -311,7 +314,7 @@ func (t *Tx) Get(k Key) Object {
 	return t.view.Object(t.Database(), k)
 }
 
-// rewrite sets the private position of a sequence to p and starts a new private epoch.
+// rewrite makes p the position that this transaction sees for a sequence, and gives p a new epoch.
 func (t *Tx) rewrite(oid OID, p *PrivatePosition) {
 	epoch := &t.epoch
 	if t.temp != nil {
@@ -357,9 +360,9 @@ func (t *Tx) record(w Write) {
 	}
 }
 
-// fold combines two writes of the same object into one. The result expects the version that the transaction saw
-// before the first write, because the commit must be checked against that version. fold returns nil if the
-// transaction created the object and then dropped it.
+// fold combines two writes of the same object into one. The result keeps the expected version (the field Expect) of
+// the earlier write, because the commit must be checked against the version that the transaction originally saw.
+// The result is nil if the transaction created the object and then dropped it.
 func fold(earlier, next Write) Write {
 	_, before, expect := write(earlier)
 	switch next := next.(type) {

@@ -5,15 +5,16 @@ import (
 	"slices"
 )
 
-// txRows is a transaction's state for a table whose rows it has changed or depends on.
+// txRows is the state that a transaction keeps for one table. It exists for each table whose rows the transaction
+// has changed or depends on.
 type txRows struct {
 	seen *Rows // the committed rows on which the changes are based; nil if there were none
 	now  *Rows // the rows including the transaction's changes
-	// unshared is set if now has not been returned to a caller or saved since it was forked, so that it can be
-	// modified in place.
+	// unshared is set if nothing else refers to the rows in txRows.now, so that they can be modified in place. It
+	// is cleared when those rows are returned to a caller or saved in a savepoint.
 	unshared bool
-	// exclusive is set if the transaction has locked the whole table (see RelyOn). Otherwise Follow updates seen as
-	// other transactions commit.
+	// exclusive is set if the transaction has locked the whole table (see Tx.RelyOn). Otherwise other transactions
+	// can commit changes to the table, and Tx.Follow updates txRows.seen to include them.
 	exclusive bool
 	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
 	rewritten bool
@@ -21,8 +22,9 @@ type txRows struct {
 	dropped bool
 }
 
-// over returns the result of rebasing the transaction's changes from r.seen onto committed. It returns false on a
-// conflict, that is, if both sides changed the same row or used the same row number.
+// over rebases the transaction's changes onto the given committed rows and returns the result. It returns false on
+// a conflict, that is, if the transaction and another, committed transaction changed the same row or used the same
+// row number.
 func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
 		return committed, true
@@ -44,8 +46,8 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	return rows, ok
 }
 
-// Rows returns the rows of a table as the transaction sees them. It returns false if the transaction has neither
-// changed them nor depends on them. The caller must then use the committed rows.
+// Rows returns the rows of a table as the transaction sees them. It returns false if the transaction has not
+// changed the rows and does not depend on them. The caller must then use the committed rows.
 func (t *Tx) Rows(table OID) (*Rows, bool) {
 	if r := t.rows[table]; r != nil {
 		r.unshared = false
@@ -75,8 +77,8 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 	return nil
 }
 
-// RelyOn is like Follow, but for a transaction that has locked the whole table against other writers. In case that
-// lock is lost, the commit is rejected if the table's rows have changed in the meantime.
+// RelyOn is like Tx.Follow, but for a transaction that has locked the whole table against other writers. The lock
+// can be lost, so as a safeguard the commit is rejected if the table's rows have changed in the meantime.
 func (t *Tx) RelyOn(table OID, newest *Rows) error {
 	if IsTemporary(table) {
 		newest, _ = t.temp.Rows(table)
@@ -86,7 +88,8 @@ func (t *Tx) RelyOn(table OID, newest *Rows) error {
 	return err
 }
 
-// Has reports whether Follow or RelyOn was called for a table. exclusive reports whether RelyOn was called.
+// Has reports whether the transaction tracks the rows of a table, that is, whether Tx.Follow or Tx.RelyOn was
+// called for it. The second result is true if Tx.RelyOn was called.
 func (t *Tx) Has(table OID) (has, exclusive bool) {
 	r := t.rows[table]
 	return r != nil, r != nil && r.exclusive
@@ -95,8 +98,8 @@ func (t *Tx) Has(table OID) (has, exclusive bool) {
 // Rewritten reports whether the transaction has truncated or rewritten a table.
 func (t *Tx) Rewritten(table OID) bool { return t.rows[table] != nil && t.rows[table].rewritten }
 
-// Over returns the rows of a table with the transaction's changes applied on top of committed, which holds the
-// table's rows in some snapshot.
+// Over applies the transaction's changes to a table on top of the given committed rows, which can come from any
+// snapshot, and returns the result.
 func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 	r := t.rows[table]
 	if r == nil {
@@ -109,8 +112,8 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 	return rows, nil
 }
 
-// writable returns the table's rows in a form that can be modified in place. Follow or RelyOn must have been called
-// for the table.
+// writable returns the table's rows in a form that can be modified in place. Tx.Follow or Tx.RelyOn must have been
+// called for the table.
 func (t *Tx) writable(table OID) *Rows {
 	r := t.rows[table]
 	if !r.unshared {
@@ -128,8 +131,9 @@ func (t *Tx) Insert(table OID, values string) Row {
 // Add adds a row to a table and returns the stored row. For a new version of an existing row, row.Origin must be
 // the existing row's ID.
 //
-// After Follow, row.Number must have been allocated by the leader, and Add returns false if an older row still uses
-// that number. After RelyOn, Add assigns the next free number itself.
+// If the transaction locks individual rows (Tx.Follow), row.Number must have been allocated by the leader, and Add
+// returns false if an older row still uses that number. If the transaction has locked the whole table (Tx.RelyOn),
+// Add assigns the next free number itself.
 func (t *Tx) Add(table OID, row Row) (Row, bool) {
 	r, x := t.writable(table), t.rows[table]
 	if x.exclusive {
@@ -161,11 +165,11 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 // rows are never compared with committed rows in the old encoding. RelyOn must have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 
-// Made reports whether the transaction itself wrote row. The row must be visible to the transaction, and Follow or
-// RelyOn must have been called for the table.
+// Made reports whether the transaction itself wrote the given row. The row must be visible to the transaction, and
+// Tx.Follow or Tx.RelyOn must have been called for the table.
 func (t *Tx) Made(table OID, row Row) bool { return !t.rows[table].seen.Has(row) }
 
-// Delete removes a row. Follow or RelyOn must have been called for the table.
+// Delete removes a row. Tx.Follow or Tx.RelyOn must have been called for the table.
 func (t *Tx) Delete(table OID, number uint32) { t.writable(table).remove(number) }
 
 // Truncate removes all rows. RelyOn must have been called for the table.
@@ -179,7 +183,8 @@ func (t *Tx) Truncate(table OID) {
 func (t *Tx) rowChanges() (list []ChangeRows) {
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
-		// Changes to a table that another transaction has dropped stay in the list, so that the commit fails.
+		// If another transaction has dropped a table that this transaction changed, keep the changes in the list,
+		// so that the commit fails.
 		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}
@@ -204,8 +209,8 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 	return list
 }
 
-// redefines reports whether the transaction may have changed which rows are valid for a table, by changing its
-// columns, constraints or unique indexes, or by altering a domain.
+// redefines reports whether the transaction may have changed the rules that a table's rows must satisfy. It can do
+// so by changing the table's columns, constraints or unique indexes, or by altering a domain.
 func (t *Tx) redefines(table OID) bool {
 	for _, w := range t.writes {
 		put, ok := w.(*Put)

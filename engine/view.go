@@ -33,8 +33,8 @@ type Binding struct {
 	Kind    BindingKind
 	Written string
 	OID     OID // OID of the relation or type; for a literal, the OID of its type
-	// Value is, for a relation, the name that its schema had when the view was created. For a literal, it is a
-	// canonical text that does not depend on names, settings or the current time.
+	// Value depends on the Kind. For a relation, it is the name that the relation's schema had when the view was
+	// created. For a literal, it is a canonical text that does not depend on names, settings or the current time.
 	Value string
 	// Columns holds the column names that the table or view had when the view was created, in column number order.
 	// Dropped columns are "".
@@ -44,10 +44,10 @@ type Binding struct {
 // Use is a dependency of a view on a relation, column, type, primary key or extension.
 type Use struct {
 	Ref
-	Type OID // for a column, its type, which must not change
+	Type OID // set if the view depends on a column: the column's type, which must not change
 }
 
-// Option returns the value of an option, "" if it is not set.
+// Option returns the value of a view option, such as security_barrier, or "" if the option is not set.
 func (v *View) Option(name string) string {
 	for _, o := range v.Options {
 		if o.Name == name {
@@ -105,8 +105,8 @@ func (d *Database) dependentViews(r Ref) (list []dependent) {
 	return list
 }
 
-// HasAll reports whether all dependencies of a view exist. Only a temporary view can lose a dependency, because it
-// is invisible to the other sessions that might drop one.
+// HasAll reports whether all objects that a view depends on exist. They can be missing only for a temporary view:
+// other sessions cannot see such a view, so nothing stops them from dropping an object that it uses.
 func (d *Database) HasAll(v *View) bool {
 	return !slices.ContainsFunc(v.Uses, func(u Use) bool { return !d.has(u) })
 }
@@ -129,8 +129,8 @@ func (d *Database) has(u Use) (ok bool) {
 	return ok
 }
 
-// viewRefsExist reports whether all dependencies still exist for every view that depends on t, and for t itself if
-// it is a view.
+// viewRefsExist checks the views that depend on t and, if t is a view, t itself. It reports whether all objects
+// that these views depend on still exist.
 func (d *Database) viewRefsExist(t *Table) bool {
 	ok := t.View == nil || d.HasAll(t.View)
 	d.ViewsOn(t.OID, func(above *Table) bool {

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// WorkerID is a number leased from a named pool with seqd.lease. Like an Extension, it has no record type of its
-// own and is stored as a security label, which nodes of every release can store and replicate.
+// WorkerID is a number leased from a named pool with the SQL function seqd.lease. Like an Extension, it is stored
+// as a security label rather than as a record type of its own. This lets nodes that run older seqd releases store
+// and replicate it.
 //
 // The replicated state holds the holder and the duration of the lease, but not its expiry time. Only the leader
 // measures time (see raftfsm/workers).
 type WorkerID struct {
 	Pool   string
-	Number int64 // 0 or greater, except for LastToken
+	Number int64 // 0 or greater, except in the special record described at LastToken
 	Token  int64 // fencing token, greater than all earlier tokens in the database
 	Millis int64 // lease duration in milliseconds
 	Holder Holder
@@ -24,8 +25,9 @@ type WorkerID struct {
 // a stored JSON format.
 type Holder struct{ Role, Application, Address string }
 
-// LastToken is the Number of a special record, in the pool named "", that stores the most recently issued token. It
-// keeps tokens increasing even after all worker IDs have been released.
+// LastToken is the WorkerID.Number of a special record that stores the most recently issued fencing token. The
+// record's pool name is empty. The record ensures that tokens keep increasing even after all worker IDs have been
+// released.
 const LastToken = -1
 
 // WorkerRequest is a worker ID operation that a session sends to the leader.
@@ -100,7 +102,7 @@ func (l *SecurityLabel) Internal() bool {
 }
 
 // Bookkeeping reports whether k is the key of a worker ID or of allocation audit data. seqd writes these objects
-// itself, and they play no part in name resolution.
+// itself, and they never affect what the names in a SQL statement resolve to.
 func (k Key) Bookkeeping() bool {
 	return k.Class == ClassSecurityLabel && (Class(k.Second) == ClassWorkerID || strings.HasPrefix(k.Provider, auditProvider))
 }

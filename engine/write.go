@@ -28,8 +28,8 @@ func ErrExists(class Class, name string) *sqlstate.Error {
 	return ErrRelationExists(name)
 }
 
-// Outdated reports whether o is a modified copy of an object that another transaction has changed or
-// dropped since the copy was made. Putting it would silently undo that transaction.
+// Outdated reports whether o was copied from an object that another transaction has since changed or dropped.
+// Passing such a copy to Tx.Put would silently undo the other transaction's change.
 func (t *Tx) Outdated(o Object) bool {
 	if _, written := t.at[o.Key()]; written || o.version() == 0 {
 		return false
@@ -38,8 +38,8 @@ func (t *Tx) Outdated(o Object) bool {
 	return now == nil || now.version() != o.version()
 }
 
-// write returns the components of a Write. o is the new object, or nil for a drop. expect is the version that the
-// existing object must have, or 0 if the object must not exist.
+// write splits a Write into its components. The result o is the new object, or nil for a drop. The last result is
+// the version that the existing object must have, or 0 if the object must not exist yet.
 func write(w Write) (k Key, o Object, expect uint64) {
 	switch w := w.(type) {
 	case *PutSequence:
@@ -117,8 +117,9 @@ func inSchema(o Object) bool {
 }
 
 // keepsIndexKeys reports whether two objects are versions of a sequence with the same schema, name and owning
-// column. apply then skips updating the lookup indexes, which matters because one statement can change a million
-// sequences. It returns false for an oversized definition, so that checkInsert rejects it.
+// column. In that case draft.apply does not update the lookup indexes, which matters because one statement can
+// change a million sequences. The result is false for an oversized definition, so that the definition reaches
+// checkInsert, which rejects it.
 func keepsIndexKeys(was, is Object) bool {
 	old, ok := was.(*Sequence)
 	if !ok {
@@ -171,7 +172,8 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 
 // checkReferences checks referential integrity after all writes have been applied. It rejects the transaction if a
 // written object refers to a missing object, or if a dropped object is still referenced. Either can happen when a
-// concurrent transaction commits first. before is the result of apply.
+// concurrent transaction commits first. The last argument holds the previous versions of the written objects, as
+// returned by draft.apply.
 func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error {
 	for i, w := range writes {
 		k, o, _ := write(w)
@@ -187,7 +189,8 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 	return nil
 }
 
-// used reports whether any object still refers to the dropped object was, whose key is k.
+// used reports whether anything still refers to a dropped object. The arguments are the dropped object's key and
+// its last version.
 func (v *draft) used(k Key, was Object) (used bool) {
 	if (k.Class == ClassRelation || k.Class == ClassType || k == extensionKey(k.OID)) && v.d.viewed.any(k.OID) {
 		return true
@@ -225,14 +228,16 @@ func (v *draft) checkObject(o Object) *sqlstate.Error {
 	if !v.refsExist(o) {
 		return errConcurrentUpdate()
 	}
-	// Two concurrent transactions can each grant one half of a membership cycle.
+	// Check for a membership cycle again at commit. One transaction may have granted role A to B while a concurrent
+	// one granted B to A.
 	if m, ok := o.(*Membership); ok && (Access{Catalog: v.c}).IsMemberNotSuper(m.Role, m.Member) {
 		return v.c.ErrCircularMembership(m.Role, m.Member)
 	}
 	return nil
 }
 
-// ErrCircularMembership returns the error for granting role to member when role is already a member of member.
+// ErrCircularMembership returns the error for a GRANT that would create a membership cycle, because the granted
+// role already belongs to the grantee.
 func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 	name := func(oid OID) string {
 		r, ok := c.RoleByOID(oid)
@@ -319,8 +324,8 @@ func (v *draft) exists(class Class, oid OID, column int32) bool {
 }
 
 // fits reports whether w is the right kind of write for the existing object o. Sequences require PutSequence or
-// DropSequence, because they have positions. A Put must not change a relation's kind, which is checked here because
-// all relations share one key class.
+// DropSequence, because they have positions. A Put must not change a relation's kind, for example from table to
+// index. The key cannot detect such a change, because all relations have the same Key.Class.
 func fits(w Write, o Object) bool {
 	_, isSequence := o.(*Sequence)
 	switch w := w.(type) {

@@ -1,6 +1,6 @@
 // Package acl implements PostgreSQL's access control lists. It defines the privileges, applies GRANT and REVOKE to
-// a list, and determines which privileges a role holds and can grant. It operates only on lists. The roles and the
-// objects that own the lists are in package engine.
+// a list, and determines which privileges a role holds and can grant. It operates only on lists. Package engine
+// stores the roles and the objects that the lists belong to.
 //
 // A nil ACL means the default privileges for the object's kind (see Default). An empty ACL is different: no role
 // has any privilege, although the owner can still grant them.
@@ -148,7 +148,7 @@ func Default(k Kind, owner OID) ACL {
 	return append(a, Item{Grantee: owner, Grantor: owner, Held: kinds[k].all})
 }
 
-// Or returns the list, or the default if it is nil.
+// Or returns the list itself or, if the list is nil, the default ACL for an object of the given kind and owner.
 func (a ACL) Or(k Kind, owner OID) ACL {
 	if a == nil {
 		return Default(k, owner)
@@ -179,8 +179,8 @@ func (a ACL) Equal(b ACL) bool {
 	return (a == nil) == (b == nil) && slices.Equal(a, b)
 }
 
-// Format formats the item as grantee=privileges/grantor, like PostgreSQL's aclitemout. It calls name to get the
-// name of each role.
+// Format formats the item as grantee=privileges/grantor, like PostgreSQL's aclitemout. It calls the given function
+// to get the name of each role.
 func (i Item) Format(name func(OID) string) string {
 	var b strings.Builder
 	if i.Grantee != Public {

@@ -8,8 +8,8 @@ import (
 
 // Roles provides the role membership information that this package needs. engine.Access implements it.
 type Roles interface {
-	// Inherits reports whether member has the privileges of role. It does if it is the same role, is a superuser,
-	// or is a member of role through a chain of roles that all have INHERIT.
+	// Inherits reports whether member has the privileges of role. The result is true if the two are the same role,
+	// if member is a superuser, or if member belongs to role through a chain of roles that all have INHERIT.
 	Inherits(member, role OID) bool
 	Superuser(role OID) bool
 	// Inherited returns the roles whose privileges member has: member first, then the others
@@ -26,16 +26,16 @@ type Change struct {
 	Privileges       Privileges
 	// Revoke is set for REVOKE and unset for GRANT.
 	Revoke bool
-	// Option is set for GRANT … WITH GRANT OPTION and for REVOKE GRANT OPTION FOR, which keeps the privilege
-	// itself. Revoking a privilege always revokes its grant option too.
+	// Option is set for GRANT … WITH GRANT OPTION. It is also set for REVOKE GRANT OPTION FOR, which revokes only
+	// the grant option and keeps the privilege. A plain REVOKE always revokes both.
 	Option bool
 	// Cascade also revokes the privileges from the roles to which the grantee has granted them. Without Cascade,
 	// such dependent grants make the REVOKE fail.
 	Cascade bool
 }
 
-// Apply returns the list that results from applying c. The receiver must not be nil; use Or to substitute the
-// default.
+// Apply returns the list that results from applying the change c. The receiver must not be nil; call ACL.Or first
+// to replace a nil list with the default ACL.
 func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	item := Item{Grantee: c.Grantee, Grantor: c.Grantor}
 	if !c.Revoke || !c.Option {
@@ -79,8 +79,8 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 	return next.revokeDependent(roles, owner, mod.Grantee, lost, cascade)
 }
 
-// revokeDependent revokes the privileges that a role granted using grant options that it has now lost. It
-// corresponds to PostgreSQL's recursive_revoke.
+// revokeDependent is called when a role has lost grant options. It revokes the privileges that the role granted to
+// others by using those options. It corresponds to PostgreSQL's recursive_revoke.
 func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, cascade bool) (ACL, error) {
 	if grantee == owner {
 		return a, nil // the owner always keeps its grant options
@@ -104,8 +104,8 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 	return a, nil
 }
 
-// checkCircularity rejects granting a grant option back to the role from which the grantor received it. Such a
-// cycle would keep itself alive after the original grant was revoked.
+// checkCircularity rejects granting a grant option back to the role from which the grantor received it. Otherwise
+// the two roles would hold the option from each other, and would keep it even after the original grant was revoked.
 func (a ACL) checkCircularity(roles Roles, owner OID, mod Item) error {
 	if mod.Grantor == owner {
 		return nil

@@ -1,8 +1,8 @@
 package acl
 
-// Has returns the subset of want that the list grants to role, like PostgreSQL's aclmask. It includes privileges
-// granted to PUBLIC and to roles that role inherits from. The caller must handle superusers, who have all
-// privileges.
+// Has returns those of the requested privileges (want) that the list grants to role, like PostgreSQL's aclmask. It
+// includes privileges granted to PUBLIC and privileges inherited from other roles. The caller must handle
+// superusers, who have all privileges.
 func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	for _, i := range a {
 		if i.Grantee == Public || i.Grantee == role {
@@ -17,14 +17,15 @@ func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	return have
 }
 
-// Options returns the subset of want for which role has the grant option.
+// Options returns those of the requested privileges (want) for which role has the grant option.
 func (a ACL) Options(roles Roles, owner, role OID, want Privileges) Privileges {
 	return a.options(roles, owner, role, want)
 }
 
 type inheritance interface{ Inherits(member, role OID) bool }
 
-// direct implements inheritance but ignores memberships, so a role has only its own privileges.
+// direct is an implementation of the interface inheritance that ignores memberships, so a role has only its own
+// privileges.
 type direct struct{}
 
 func (direct) Inherits(member, role OID) bool { return member == role }
@@ -41,10 +42,10 @@ func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have 
 	return have
 }
 
-// BestGrantor returns the role to record as the grantor when role grants privileges, and the subset of want that
-// this grantor can grant. It corresponds to PostgreSQL's select_best_grantor. The grantor is the owner if role has
-// the owner's privileges. Otherwise it is the role with the most matching grant options among role and the roles
-// that it inherits from.
+// BestGrantor chooses the grantor to record when the given role runs GRANT, like PostgreSQL's select_best_grantor.
+// It also returns which of the requested privileges (want) that grantor can grant. The grantor is the object's
+// owner if the role has the owner's privileges. Otherwise the candidates are the role itself and the roles that it
+// inherits from, and the candidate with the most matching grant options is chosen.
 func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor OID, can Privileges) {
 	if role == owner || roles.Superuser(role) {
 		return owner, want

@@ -24,8 +24,8 @@ const (
 	Denied          // the statement fails with 42501 (insufficient_privilege)
 )
 
-// Execute returns an object's ACL after actor runs the GRANT or REVOKE g. The receiver is the object's current ACL
-// and can be nil. The result can be nil only if there is an error or the outcome is Denied.
+// Execute returns an object's ACL after the role actor runs the GRANT or REVOKE statement g. The receiver is the
+// object's current ACL and can be nil. The result can be nil only if there is an error or the outcome is Denied.
 func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	list := a.Or(kind, owner)
 	next, outcome, err := list.execute(roles, kind, list, owner, actor, g)
@@ -39,7 +39,7 @@ func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Ou
 // nil if no grants remain.
 func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	effective := append(append(ACL{}, relation.Or(kind, owner)...), a...)
-	g.All = g.Privileges == All(Column) // as in PostgreSQL, even if the privileges were listed individually
+	g.All = g.Privileges == All(Column) // as in PostgreSQL, listing every column privilege counts as ALL PRIVILEGES
 	next, outcome, err := a.execute(roles, Column, effective, owner, actor, g)
 	if len(next) == 0 {
 		next = nil
@@ -47,8 +47,8 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 	return next, outcome, err
 }
 
-// execute returns the list after a GRANT or REVOKE. The list effective determines which privileges actor is allowed
-// to grant.
+// execute returns the list after a GRANT or REVOKE. The privileges that the role actor is allowed to grant are
+// looked up in the argument effective, not in the receiver.
 func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&
@@ -77,8 +77,8 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 	return list, outcome, nil
 }
 
-// Warning returns PostgreSQL's warning for the outcomes Part and Nothing, and nil for other outcomes. about is the
-// quoted name of the object.
+// Warning returns PostgreSQL's warning for a GRANT or REVOKE that took effect only partly (Part) or not at all
+// (Nothing). For other outcomes it returns nil. The last argument is the quoted name of the object.
 func (o Outcome) Warning(g Grant, about string) *sqlstate.Error {
 	code, verb := sqlstate.PrivilegeNotGranted, "were granted"
 	if g.Revoke {

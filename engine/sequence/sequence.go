@@ -92,8 +92,8 @@ type Block struct {
 	First, Last, Increment int64
 }
 
-// Count returns the number of values in the block, which is at least 1. The result would overflow to 0 for a block
-// of all 2^64 bigint values, but no block can be that long.
+// Count returns the number of values in the block, which is at least 1. The result cannot overflow, because no
+// block contains all 2^64 bigint values.
 func (b Block) Count() uint64 { return distance(b.First, b.Last)/magnitude(b.Increment) + 1 }
 
 // LimitError reports that a sequence without CYCLE is exhausted.
@@ -127,9 +127,9 @@ type Fetch struct {
 // Next computes the next fetch of up to p.Cache values from position s. A fetch stops at the sequence's limit, and
 // only the following fetch wraps around.
 //
-// logVals is the number of values to pre-log. It is normally LogVals, and can be lower to reduce the gap after a
-// crash. force requests a new log record even if an earlier one covers the fetch, as PostgreSQL does after a
-// checkpoint.
+// The argument logVals is the number of values to pre-log. It is normally the constant LogVals, and can be lower to
+// reduce the gap after a crash. If the argument force is true, Next requests a new log record even if an earlier
+// record covers the fetch, as PostgreSQL does after a checkpoint.
 func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 	want := uint64(p.Cache)
 	logged := uint64(s.LogCount)
@@ -169,8 +169,8 @@ func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 }
 
 // Repeat computes up to n consecutive fetches in constant time, with the same result as calling Next repeatedly. It
-// stops early near the sequence's limit, where fewer values are pre-logged. It returns the values of all fetches as
-// one block, the resulting position, and the number of fetches computed, which can be 0.
+// stops early near the sequence's limit, where there is no room to pre-log the full logVals values. It returns the
+// values of all fetches as one block, the resulting position, and the number of fetches computed, which can be 0.
 func Repeat(p Params, s State, logVals, n uint64) (block Block, state State, fetches uint64) {
 	size, logged, left := uint64(p.Cache), uint64(s.LogCount), stepsLeft(p, s.LastValue)
 	covered := logged / size // number of fetches that need no new log record
@@ -230,7 +230,9 @@ func Skip(p Params, s State, n uint64) State {
 	default:
 		n -= left + 1
 		at = lapStart(p)
-		if lap := stepsLeft(p, at) + 1; lap != 0 { // A cycle length of 0 has overflowed from 2^64, which is greater than any n.
+		// If lap is 0, the cycle has 2^64 values and the addition overflowed. No reduction is needed then, because
+		// n is always smaller.
+		if lap := stepsLeft(p, at) + 1; lap != 0 {
 			n %= lap
 		}
 	}
@@ -254,7 +256,8 @@ func Skipped(p Params, from, to State) uint64 {
 	return n
 }
 
-// SkippedBlock returns the block of the n values that follow position from, where n is a result of Skipped.
+// SkippedBlock returns the block of the n values that follow the given position. The count n must be a result of
+// the function Skipped.
 func SkippedBlock(p Params, from State, n uint64) Block {
 	first := from.LastValue
 	if from.IsCalled {
@@ -278,8 +281,8 @@ func Follows(a, b Block) bool {
 // Apart reports whether the difference between a and b is a multiple of increment.
 func Apart(a, b, increment int64) bool { return distance(a, b)%magnitude(increment) == 0 }
 
-// Cut splits b into its first n values and the rest. n must be between 1 and b.Count(). ok is false if the rest is
-// empty.
+// Cut splits b into its first n values and the remaining values. The count n must be between 1 and b.Count(). The
+// last result is false if no values remain.
 func (b Block) Cut(n uint64) (head, rest Block, ok bool) {
 	last := advance(b.First, b.Increment, n-1)
 	head = Block{First: b.First, Last: last, Increment: b.Increment}
