@@ -10,35 +10,36 @@ import (
 // This file implements asynchronous apply.
 //
 // A very large transaction is written to the Raft log in chunks. Applying it synchronously would block the log, and
-// therefore nextval, for seconds. Instead, a background goroutine applies it to a copy of the state, while later
-// commands that only change positions are applied immediately.
+// therefore nextval, for seconds. Instead, a background goroutine applies it to a copy of the state. Meanwhile,
+// later commands that only change sequence positions are applied immediately.
 //
-// Invariant: the final state is the same as if all commands had been applied in log order. To ensure this, later
-// commits and other catalog changes are queued behind the transaction and also applied asynchronously, and a
-// position command waits if it conflicts with a queued command.
+// Invariant: the final state is the same as if all commands had been applied in log order. Two rules ensure this.
+// First, later commits and other catalog changes are queued after the transaction and are also applied
+// asynchronously. Second, a command that changes sequence positions waits if it conflicts with a queued command.
 
-// task is a command that is applied asynchronously.
+// task is a command that a background goroutine applies, so that it does not block Raft's FSM goroutine.
 type task struct {
 	index, term uint64
 	request     codec.Request
 	command     engine.Command
 	writes      map[engine.OID]engine.Write // the writes of a Commit, keyed by relation OID
 	chunked     bool                        // the command was assembled from chunks
-	done        bool                        // the changes have been merged into FSM.store
+	done        bool                        // the command has been applied and its changes have been merged into FSM.store
 	result      chan Response
 }
 
-// tasks is the queue of pending tasks, in Raft log order. It is guarded by FSM.mu.
+// tasks is the queue of commands waiting to be applied in the background, in Raft log order. It is guarded by
+// FSM.mu.
 //
-// Invariant: exactly one runTasks goroutine processes the list while it is not empty.
+// Invariant: while the queue is not empty, exactly one goroutine (runTasks) processes it.
 type tasks struct {
 	list []*task
-	idle chan struct{}               // closed when list becomes empty; nil if there is no waiter
+	idle chan struct{}               // closed when the queue becomes empty; nil if no goroutine is waiting for that
 	next map[engine.OID]engine.Write // the writes in the chunks received so far, keyed by relation OID
 }
 
-// keptEffects is the maximum number of effects of a chunked transaction that are returned to the proposer and
-// stored for retries. See trimResult.
+// keptEffects limits the size of the result of a chunked transaction. At most this many engine.Effect values are
+// returned to the proposer and stored for retries. See trimResult.
 const keptEffects = 10_000
 
 // addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
@@ -66,9 +67,10 @@ func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 	}
 }
 
-// assemble combines the stored chunks of transaction id with its final Commit. It returns the complete Commit and
-// its writes keyed by relation OID. It returns nil if the chunks have been discarded, which happens if the
-// transaction was started in an earlier term. Chunks are always discarded all together.
+// assemble combines the stored chunks of the transaction with the given ID and its final Commit. It returns the
+// complete Commit, and its writes keyed by relation OID. It returns nil if the chunks have been discarded, which
+// happens if the transaction was started in an earlier Raft term. A transaction never loses only some of its
+// chunks.
 func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
 	if len(f.state.Chunks) == 0 || f.state.Chunks[0].ID != id {
 		return nil, nil
@@ -94,9 +96,9 @@ func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.
 	return &whole, writes
 }
 
-// applyAsync queues the entry's command for asynchronous apply if that is necessary, and reports whether it did.
-// Otherwise the caller applies the command itself, unless r.Fenced is set, and applyAsync first waits for the
-// pending tasks if the command must not overtake them.
+// applyAsync decides whether the entry's command must be applied in the background. If so, it queues the command
+// and returns true. Otherwise it returns false, and the caller applies the command itself unless r.Fenced is set.
+// If that command must not overtake the queued commands, applyAsync waits for them before it returns.
 //
 // The caller must hold f.mu, which is released while waiting.
 func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
@@ -141,8 +143,8 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	return true
 }
 
-// conflictsWithTasks reports whether a command that changes positions must wait for a pending task that affects the
-// same sequences.
+// conflictsWithTasks reports whether a command that changes sequence positions must wait, because a command queued
+// for background apply affects the same sequences.
 func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 	var ids []engine.SequenceID
 	switch c := c.(type) {
@@ -167,7 +169,8 @@ func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 	return false
 }
 
-// await waits until no task is pending. The caller must hold f.mu, which is released while waiting.
+// await waits until all commands queued for background apply have been applied. The caller must hold f.mu, which is
+// released while waiting.
 func (f *FSM) await() {
 	for len(f.tasks.list) > 0 {
 		if f.tasks.idle == nil {
@@ -235,9 +238,10 @@ func (f *FSM) finish() bool {
 	return false
 }
 
-// advance records that Raft has delivered all entries up to index.
+// advance records that Raft has delivered all entries up to the given index.
 //
-// Invariant: the applied index never passes a pending task. If tasks are pending, finish advances it later.
+// Invariant: the applied index never moves past a command that is still queued for background apply. If any are
+// queued, FSM.finish advances the index later.
 func (f *FSM) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -248,8 +252,9 @@ func (f *FSM) advance(index uint64) {
 }
 
 // trimResult returns the part of a result that is sent to the proposer and stored for retries. A chunked
-// transaction can have a million effects, so it keeps only resets with IsCalled set, such as for sequences that the
-// transaction created and allocated from.
+// transaction can have a million effects, which is too many to keep. For such a transaction, the result includes
+// only the effects that set a sequence to an already used position (IsCalled). An example is a sequence that the
+// transaction created and then called nextval on.
 func (t *task) trimResult(r engine.Result) engine.Result {
 	if !t.chunked {
 		return r
@@ -263,7 +268,8 @@ func (t *task) trimResult(r engine.Result) engine.Result {
 	return few
 }
 
-// catchUp applies to a copy of the state the tasks that were still pending when the copy was made.
+// catchUp brings a copy of the state up to date. It applies the commands that were still queued for background
+// apply when the copy was made.
 func catchUp(store *engine.Store, state *codec.Cluster, pending []*task) {
 	for _, t := range pending {
 		r := t.trimResult(store.Apply(t.index, t.command))

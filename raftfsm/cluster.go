@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// maxOutcomes is the number of request results stored per gateway. If a gateway has more requests in flight,
-	// the oldest ones can no longer be retried.
+	// maxOutcomes is the number of request results stored for each node that sends requests to the leader (a
+	// gateway). If such a node has more requests in flight than this, the oldest ones can no longer be retried.
 	maxOutcomes = 4096
-	// maxGateways is the number of gateways whose results are stored. A gateway is one lifetime of a node's
-	// process, as a source of requests. The least recently used gateway is evicted, and its process has presumably
-	// exited long ago.
+	// maxGateways is the number of gateways whose request results are stored. A gateway is a node process that
+	// sends requests to the leader; a restarted node counts as a new gateway. At the limit, the least recently used
+	// gateway is evicted. Its process has most likely exited long ago.
 	maxGateways = 1024
 )
 
@@ -74,12 +74,13 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result)
 	acknowledge(g, id.AckBelow)
 }
 
-// updateResult replaces the placeholder result that was stored when an asynchronous request was queued. It modifies
-// a copy of the slice, because a snapshot may share the original.
+// updateResult stores the real result of a request that was applied in the background. It replaces the placeholder
+// that was stored when the request was queued. It modifies a copy of the slice, because a snapshot may share the
+// original.
 func updateResult(c *codec.Cluster, id codec.Request, r engine.Result) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
-		return // the gateway has been evicted in the meantime
+		return // the stored results of the requesting node have been evicted in the meantime
 	}
 	if i, found := outcome(g, id.Counter); found {
 		g.Results = slices.Clone(g.Results)
@@ -87,7 +88,8 @@ func updateResult(c *codec.Cluster, id codec.Request, r engine.Result) {
 	}
 }
 
-// acknowledge discards the results of requests whose counter is less than below. The gateway will not retry them.
+// acknowledge discards the stored results of the requests whose counter is less than the given value. The node that
+// sent them has promised not to retry them.
 func acknowledge(g *codec.Gateway, below uint64) {
 	g.Below = max(g.Below, below)
 	i, _ := outcome(g, g.Below)
@@ -136,8 +138,9 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 	return &fork
 }
 
-// noteReservations tracks the size of the largest reservation. It does nothing until the cluster uses format 2,
-// because members that know only format 1 do not track it and their state would diverge.
+// noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing until
+// the cluster uses log format 2. Nodes that support only format 1 do not record this size, so their state would
+// diverge from that of the other nodes.
 func noteReservations(c *codec.Cluster, r engine.Result) {
 	if c.Format < 2 {
 		return

@@ -18,16 +18,19 @@ import (
 	"seqd/raftfsm/internal/seams"
 )
 
-// Observer is notified of applied Raft log entries. Its methods are called after the state has been updated and
-// published, and must not block.
+// Observer is notified of applied Raft log entries. Its methods are called after the new state has become visible
+// to readers, and must not block.
 //
-// They are normally called on Raft's FSM goroutine, in log order. For a command that is applied asynchronously (see
-// apply_async.go), Applied is called on another goroutine, possibly after later entries have been reported.
+// The methods are normally called on Raft's FSM goroutine, in log order. For a command that is applied
+// asynchronously (see apply_async.go), the method Applied is called on another goroutine, possibly after later
+// entries have been reported.
 type Observer interface {
-	// Leased is called for an entry that carries a leader lease, before Applied is called for the same entry.
+	// Leased is called for an entry that carries a leader lease. The call precedes the call of the method Applied
+	// for the same entry.
 	Leased(index, term uint64, l codec.Lease)
-	// Applied is called for each executed command, even if the engine rejected it. It is not called for fenced
-	// entries or for retries of an already executed request (see Response).
+	// Applied is called for each executed command, even if the engine rejected it. It is not called for an entry
+	// that was logged in a different term than it was proposed in (Response.Fenced), or for a retry of an already
+	// executed request (Response.Repeated).
 	Applied(index, term uint64, c engine.Command, r engine.Result)
 	// Restored is called after the whole state has been replaced by a snapshot.
 	Restored()
@@ -45,13 +48,13 @@ type Response struct {
 	// Async delivers the final response if the command is applied asynchronously (see apply_async.go). If it is not
 	// nil, Index is the only other valid field.
 	Async <-chan Response
-	// Invalidates is set if the command made the catalogs or cached values on other nodes stale. The leader waits
-	// for those nodes before it replies (see visible.go).
+	// Invalidates is set if the command made the catalog or cached sequence values on other nodes stale. Before the
+	// leader replies to the client, it then waits for those nodes to apply the command (see visible.go).
 	Invalidates bool
 }
 
-// FSM implements raft.FSM on top of an engine.Store. Reading a position takes the FSM's lock. Reading the catalog
-// or table rows does not, because they are immutable and published atomically.
+// FSM implements raft.FSM on top of an engine.Store. Reading a sequence's position takes the FSM's lock. Reading
+// the catalog or table rows needs no lock, because they are immutable and are accessed through atomic pointers.
 type FSM struct {
 	cluster string
 
@@ -59,7 +62,7 @@ type FSM struct {
 	store       *engine.Store
 	state       *codec.Cluster
 	index, term uint64 // Raft log index and term of the last command
-	delivered   uint64 // last index delivered by Raft; tasks up to it may still be pending
+	delivered   uint64 // last index delivered by Raft; commands up to it may still be queued for background apply
 	tasks       tasks  // commands being applied asynchronously
 	failed      error  // error from the last failed Restore
 
@@ -176,7 +179,7 @@ type snapshot struct {
 	header  codec.Header
 	store   *engine.Store
 	state   *codec.Cluster
-	pending []*task // tasks that header.Index includes but that store does not reflect yet
+	pending []*task // commands at or below header.Index that have not been applied to the store yet
 }
 
 // Persist implements raft.FSMSnapshot. It runs concurrently with Apply.

@@ -7,7 +7,7 @@ import (
 )
 
 // progress tracks the index of the last applied entry and wakes goroutines that wait for it to advance. Raft's own
-// AppliedIndex is not sufficient, because it counts entries that were passed to the FSM but may not have been
+// AppliedIndex is not sufficient, because it includes entries that were passed to the FSM but may not have been
 // applied yet.
 type progress struct {
 	index   atomic.Uint64
@@ -38,8 +38,8 @@ func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	if p.index.Load() >= index {
 		return nil
 	}
-	// Register as a waiter before reading the index again. Then either advance sees the waiter or the waiter sees
-	// the new index, so no wakeup is lost.
+	// Register as a waiter before reading the index again. Then either progress.advance sees this waiter, or this
+	// goroutine sees the new index, so no wakeup is lost.
 	p.waiting.Add(1)
 	defer p.waiting.Add(-1)
 	for {

@@ -6,12 +6,13 @@ import (
 	"seqd/engine"
 )
 
-// DDL, and changes that invalidate cached values, must be visible on every node before they are acknowledged to the
-// client. The leader waits until each node has applied such a change or its cache lease has expired (see
-// raftfsm/lease).
+// Two kinds of changes must be visible on every node before they are acknowledged to the client: DDL, and changes
+// that invalidate cached sequence values. The leader waits until each node has either applied the change or lost
+// its cache lease, which is its time-limited permission to use cached data (see raftfsm/lease).
 
-// ChangesCatalog reports whether c counts as DDL if it succeeds. Worker IDs and allocation records are also stored
-// in the catalog, but changing them does not count, because sessions read them through the leader.
+// ChangesCatalog reports whether the command c, if it succeeds, counts as DDL that all nodes must see. Changes to
+// worker IDs and allocation records do not count, although they are stored in the catalog. Sessions read them
+// through the leader, so a stale copy on another node does no harm.
 func ChangesCatalog(c engine.Command) bool {
 	switch c := c.(type) {
 	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll:
@@ -23,7 +24,7 @@ func ChangesCatalog(c engine.Command) bool {
 }
 
 // invalidates reports whether the leader must wait for the other nodes to apply a command before acknowledging it.
-// before is the catalog to which the command was applied.
+// The first argument is the catalog as it was before the command.
 func invalidates(before *engine.Catalog, index uint64, c engine.Command, r engine.Result) bool {
 	if r.Err == nil && ChangesCatalog(c) {
 		return true

@@ -55,18 +55,20 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 		return err
 	}
 	c := &Cluster{Format: viewsFormat, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))}
-	// LargeFormat only adds support for longer records. If a dry run shows that none is needed, write the backup in
-	// the previous format, so that release 0.3.0 can verify and restore it.
+	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. The next format,
+	// LargeFormat, differs only in allowing longer records. Use it only if a dry run in format 5 fails.
 	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
 		c.Format = EntryVersion
 	}
 	return WriteSnapshot(out, h, s, c)
 }
 
-// maxTrial limits the dry run of a backup, in bytes, because the client receives nothing until the dry run ends.
+// maxTrial limits the size, in bytes, of the dry run that chooses a backup's format. The limit keeps the dry run
+// short, because the client receives nothing until it ends.
 const maxTrial = 256 << 20
 
-// trialWriter discards up to maxTrial bytes, and then fails.
+// trialWriter is the output of a backup's dry run. It discards the data, and fails once more than maxTrial bytes
+// have been written.
 type trialWriter struct{ written int }
 
 func (w *trialWriter) Write(b []byte) (int, error) {
@@ -102,7 +104,8 @@ func decodeRate(b []byte, r *engine.SequenceRate) error {
 	})
 }
 
-// encodedRates returns the ratesField of a Format record, which eachField skips.
+// encodedRates extracts the encoded sequence rates from a snapshot's Format record. It parses the record itself,
+// because eachField skips that field number.
 func encodedRates(b []byte) string {
 	for {
 		number, typ, n := protowire.ConsumeField(b)

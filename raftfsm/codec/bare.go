@@ -6,8 +6,8 @@ import (
 	"seqd/engine"
 )
 
-// errNotBare means that a cluster at format 1 contains an object that snapshot version 2 cannot represent. This
-// indicates a bug, because a leader never proposes such an object at that format.
+// errNotBare means that a cluster that still uses log format 1 contains an object that snapshot version 2 cannot
+// represent. This indicates a bug, because a leader never creates such an object while the cluster uses format 1.
 var errNotBare = errors.New("the catalog contains objects that snapshot version 2 cannot represent")
 
 // bareCatalog writes the catalog for snapshot version 2, which holds only the sequences of database postgres and

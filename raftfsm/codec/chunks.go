@@ -10,16 +10,18 @@ import (
 // Chunk is a portion of a transaction that is too large for one log entry. A single huge entry would block the Raft
 // log while it is being written and replicated.
 //
-// Chunks have no effect by themselves. The Commit that refers to them in Entry.Join applies their writes first, and
-// then its own. The state machine keeps the chunks until that Commit arrives. It discards them if it sees a chunk
-// of another transaction, or an entry from another term.
+// Chunks have no effect by themselves. They are followed by a Commit whose Entry.Join holds their ID. Applying that
+// Commit applies the writes of the chunks first, and then the Commit's own writes. The state machine keeps the
+// chunks until that Commit arrives. It discards them if it sees a chunk of another transaction, or an entry from
+// another term.
 type Chunk struct {
 	ID     uint64 // shared by all chunks of a transaction; see ChunkID
 	Writes []engine.Write
 	Rows   []engine.ChangeRows
 }
 
-// chunkBits is the number of low bits in a chunk ID that count the chunked transactions within a term.
+// chunkBits is the number of low bits in a chunk ID that hold a counter of chunked transactions. The remaining bits
+// hold the Raft term.
 const chunkBits = 24
 
 // ChunkID returns the chunk ID for the n-th chunked transaction of a term.

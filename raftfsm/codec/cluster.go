@@ -16,10 +16,11 @@ type Cluster struct {
 	Lease    lease.Record
 	Members  []Member  // sorted by ID
 	Gateways []Gateway // sorted by ID
-	// Format is the newest format that all members support (see FormatOf). Zero means that no leader has raised it
-	// yet, and is equivalent to 1.
+	// Format is the newest Raft log format that all members support (see FormatOf). Zero means that no leader has
+	// set it yet, and is equivalent to 1.
 	Format uint64
-	// Largest is the number of values in the largest reservation made since the cluster reached format 2.
+	// Largest is the number of sequence values in the largest reservation so far. It counts only reservations made
+	// since the cluster switched to format 2.
 	Largest uint64
 	// Chunks holds the chunks of a large transaction whose Commit has not been applied yet.
 	Chunks []Chunk
@@ -58,17 +59,19 @@ func (l *loader) format(b []byte) error {
 	return err
 }
 
-// Gateway holds the state used to deduplicate the requests of one gateway (see Request).
+// Gateway holds the stored request results of one gateway, that is, one node process that sends requests to the
+// leader. They are used to detect retries (see Request).
 type Gateway struct {
 	ID    uint64
-	Used  uint64 // Raft log index of the gateway's latest request
-	Below uint64 // results of requests with a lower counter have been discarded
-	// Results holds the outcomes of executed requests, sorted by counter. Invariant: every counter is at least
-	// Below.
+	Used  uint64 // Raft log index of the latest request from this node process
+	Below uint64 // the results of all requests whose counter is less than this value have been discarded
+	// Results holds the outcomes of executed requests, sorted by counter. Invariant: no counter is less than
+	// Gateway.Below.
 	Results []Outcome
 }
 
-// Outcome is the result of one executed request.
+// Outcome is the stored result of one executed request. A retry of the request receives this result instead of
+// being executed again.
 type Outcome struct {
 	Counter uint64
 	Result  engine.Result
@@ -160,7 +163,8 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	return b
 }
 
-// outcome decodes an Outcome record and adds it to its gateway. The records must be sorted by gateway and counter.
+// outcome decodes an Outcome record and adds it to the Gateway (requesting node process) that it belongs to. The
+// records must be sorted by gateway ID and then by counter.
 func (l *loader) outcome(b []byte) error {
 	var gateway uint64
 	var o Outcome

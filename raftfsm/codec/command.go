@@ -142,8 +142,8 @@ func eachItem(b []byte, f func(item []byte) error) error {
 	})
 }
 
-// decodeItem decodes a ReserveItem or ReleaseItem. It stores the sequence's ID and epoch, and calls payload for
-// field 4, whose type depends on the command.
+// decodeItem decodes a ReserveItem or ReleaseItem. It stores the sequence's ID and epoch itself. Field 4 has a
+// different type in the two messages, so it is passed to the given callback.
 func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, payload func(field) error) error {
 	return eachField(b, func(x field) error {
 		switch x.number {
@@ -391,7 +391,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 		return err
 	}
 	if err := checkParams(&put.Sequence.Params); err != nil {
-		return err // the sequence field may be missing, in which case nothing has validated it yet
+		return err // checked again here, because decodeSequence has not run if the message lacks its sequence field
 	}
 	if put.Position != nil && !put.Sequence.Params.InBounds(put.Position.LastValue) {
 		return fmt.Errorf("sequence position %d is outside the sequence's bounds", put.Position.LastValue)
@@ -399,8 +399,8 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 	return nil
 }
 
-// checkMove returns an error if put.Move is unknown, or if put.Position is missing or superfluous for that kind of
-// move.
+// checkMove returns an error if put.Move is unknown. It also returns an error if put.Position is missing although
+// that Move requires it, or is present although that Move does not use it.
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():

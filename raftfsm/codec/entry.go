@@ -22,8 +22,8 @@ const EntryVersion = 6
 // longer than 16 MiB from other nodes. It does not change the encoding of log entries.
 const LargeFormat = 6
 
-// FormatOf returns the oldest format that can represent e. An entry must not be proposed until Cluster.Format has
-// reached that format, because a member that cannot decode an entry has to stop.
+// FormatOf returns the oldest log format that can represent the entry e. The entry must not be proposed until
+// Cluster.Format has reached that format, because a member that cannot decode an entry has to shut down.
 //
 // When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
 // new format here for the entries that need it.
@@ -96,11 +96,11 @@ func formatOfWrite(w engine.Write) uint64 {
 	return 2
 }
 
-// Fit adapts a transaction's changes to the given cluster format, without modifying c.
+// Fit returns a version of the commit c that can be encoded in the given log format. It does not modify c.
 //   - Before format 3, every sequence write must use engine.MoveSeen. From format 3 on, Fit clears the fields that
 //     a write's Move does not use.
 //   - Before format 4, tables have no rows, so Fit drops ChangeRows items that only record a dependency on rows.
-//   - Before format 5, rows have no Origin.
+//   - Before format 5, rows have no Origin field, so Fit clears it.
 func Fit(c *engine.Commit, format uint64) *engine.Commit {
 	var writes []engine.Write // copy of c.Writes, made at the first change
 	for i, w := range c.Writes {
@@ -162,7 +162,7 @@ func (e *VersionError) Error() string {
 	return fmt.Sprintf("%s has format version %d, but this release supports only up to version %d", e.What, e.Have, e.Know)
 }
 
-// ErrOldFormat returns the error for an operation that requires a newer cluster format than f.
+// ErrOldFormat returns the error for an operation that the cluster's current log format, f, is too old to support.
 func ErrOldFormat(f uint64) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported,
 		"this operation requires a newer data format: the cluster keeps using format %d until all nodes support a newer one", f).
@@ -173,8 +173,8 @@ func ErrOldFormat(f uint64) *sqlstate.Error {
 // The ID makes retries idempotent. A request with Counter 0 is never retried.
 type Request struct {
 	Gateway, Counter uint64
-	// AckBelow is the gateway's promise not to retry requests with a lower counter, so their results can be
-	// discarded.
+	// AckBelow is the sender's promise not to retry any request whose counter is less than this value. The stored
+	// results of those requests can be discarded.
 	AckBelow uint64
 }
 
@@ -182,8 +182,8 @@ type Request struct {
 // the entry's term.
 type Lease struct {
 	lease.Record
-	// Asked is the proposer's clock reading, in nanoseconds, from before it proposed the entry. It is meaningless
-	// on other nodes.
+	// Asked is the time at which the leader requested the lease, read from its own clock just before it proposed
+	// the entry, in nanoseconds. The value is meaningless on other nodes.
 	Asked uint64
 }
 
@@ -210,11 +210,11 @@ type Entry struct {
 	Request Request
 	// Lease may accompany any command, or be the entry's only content.
 	Lease *Lease
-	// Join is the ID of the chunks that belong to Command, which must be a Commit. Their writes are applied before
-	// the Commit's own. It is zero if there are no chunks.
+	// Join links a Commit to the chunks of the same transaction that earlier entries contained. It holds their
+	// chunk ID, or zero if there are none. The writes in those chunks are applied before the Commit's own writes.
 	Join uint64
-	// At most one of Command, Member, Format and Chunk is set. If none is set and Lease is nil, the entry has a
-	// skippable type that this release does not recognize.
+	// At most one of the fields Command, Member, Format and Chunk is set. If none is set and there is no Lease
+	// either, the entry is of a type that this release does not recognize but may safely skip.
 	Command engine.Command
 	Member  *PutMember
 	// Format is the cluster format that takes effect with this entry. All members support it.
@@ -252,8 +252,8 @@ func EncodeEntry(e Entry) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), nil
 }
 
-// DecodeEntry decodes an entry. On error, the caller must stop applying the log. Skipping the entry would make its
-// state diverge from that of the other nodes.
+// DecodeEntry decodes an entry. On error, the caller must stop applying the log. Skipping the entry would make this
+// node's state diverge from that of the other nodes.
 func DecodeEntry(b []byte) (Entry, error) {
 	if len(b) < entryHeader+entryTrailer {
 		return Entry{}, ErrDamaged

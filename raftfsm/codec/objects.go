@@ -155,7 +155,7 @@ func decodeSequence(b []byte, s *engine.Sequence) error {
 	if !s.Order.Valid() {
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"order\" option", s.Order)
 	}
-	return checkParams(&s.Params) // the params field may be missing, in which case decodeParams has not checked it
+	return checkParams(&s.Params) // checked again here, because decodeParams has not run if the message lacks its params field
 }
 
 func checkPersistence(p engine.Persistence) error {
@@ -237,7 +237,7 @@ func appendObject(b []byte, o engine.Object) []byte {
 	case *engine.Type:
 		return appendMessage(b, 12, func(b []byte) []byte { return appendType(b, o) })
 	}
-	return b // the type has no field number; TestEveryObjectIsEncoded guards against this
+	return b // reached only for an object type without a field number, which TestEveryObjectIsEncoded would detect
 }
 
 // decodeObject decodes an Object message, which must have exactly one field.

@@ -38,8 +38,8 @@ func Pack(entry []byte, format uint64) []byte {
 	if err != nil || b.Len()+entryTrailer >= len(entry) {
 		return entry
 	}
-	// Copy the result. The Raft log caches entries in memory and accounts for them by length, so the entry must not
-	// keep the larger buffer alive.
+	// Return an exact-size copy. The Raft log's in-memory cache measures entries by their length, so an entry that
+	// kept the oversized compression buffer alive would use more memory than the cache accounts for.
 	return bytes.Clone(binary.LittleEndian.AppendUint32(b.Bytes(), crc32.Checksum(b.Bytes(), castagnoli)))
 }
 

@@ -11,15 +11,15 @@ import (
 )
 
 // The engine stores the contents of a database in trees whose nodes (engine.Part) can be shared between databases.
-// Since snapshot version 4, each tree node is written only once, so a branch of a database takes space only for its
-// differences from the template.
+// Since snapshot version 4, each tree node is written only once. A database that was created from a template
+// therefore takes space only for its differences from the template.
 //
-// Tree nodes are deduplicated by content, not by identity. Equal states therefore produce identical bytes, even if
-// one of them was loaded from an older snapshot, in which nothing is shared.
+// Tree nodes are deduplicated by content, not by pointer identity. Equal states therefore produce identical bytes,
+// even if one of them was loaded from an older snapshot, in which nothing is shared.
 //
-// A node that has entries in common with the most recently written node for the same OID range is written as a
-// delta against that base node. Large nodes are split with the same mechanism: each record adds entries to the node
-// of the previous record.
+// A tree node can also be written as a delta. Its base is the most recently written node for the same OID range,
+// provided that the two have entries in common. Deltas are also used to split a large node into several records:
+// each record adds entries to the node of the previous record.
 
 // partBytes is the size at which a tree node is split into several records. It also limits how many bytes of a
 // node's entries the writer buffers.
@@ -31,17 +31,17 @@ type partWriter struct {
 	numbers map[engine.Part]int // number of each written node, starting at 1
 	written []writtenPart
 	newest  map[partRange]int
-	alike   map[partContent]int // number of the most recent node with each checksum
+	alike   map[partContent]int // for each checksum, the number of the most recently written tree node that has it
 
-	// These fields describe the node being written. entries holds its first entries in encoded form, and ends holds
-	// the end offset of each.
+	// These four fields describe the tree node being written. The last two cache the node's first entries in
+	// encoded form, and the end offset of each entry.
 	kind    engine.PartKind
 	node    engine.Part
 	entries []byte
 	ends    []int
 
-	large, other []byte // scratch buffers for an entry that is not in entries, and for an entry of another node
-	encoded      []byte // output buffer of the object callback
+	large, other []byte // scratch buffers: one for an entry beyond the cached ones, and one for an entry of the node being compared
+	encoded      []byte // buffer to which the callback in the next field appends encoded objects
 	object       func(engine.Object)
 }
 
@@ -92,8 +92,8 @@ const (
 	partPosition = 9
 	partRow      = 10
 	partRowsOf   = 11
-	partOrigin   = 12 // origin of the preceding row
-	firstRoot    = 2  // root for engine.PartKind 0; the other kinds follow in order
+	partOrigin   = 12 // the engine.Row.Origin of the preceding row
+	firstRoot    = 2  // field of the root node for engine.PartKind 0; the other kinds follow in order
 )
 
 // part writes the tree node x and its descendants, unless an equal node has already been written. It returns the
@@ -132,7 +132,8 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 		if fresh = p.write(where, there, fresh, base); fresh == 0 {
 			break
 		}
-		p.written = append(p.written, writtenPart{}) // a partial node, used only as the base of the next record
+		// placeholder for the partially written node, which serves only as the base of the next record
+		p.written = append(p.written, writtenPart{})
 		base = len(p.written)
 	}
 	p.written = append(p.written, writtenPart{x, p.alike[content]})
@@ -141,7 +142,7 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 	return n
 }
 
-// begin makes x the current node and returns the checksum of its entries.
+// begin makes x the tree node being written, and returns the checksum of its entries.
 func (p *partWriter) begin(kind engine.PartKind, x engine.Part) uint32 {
 	p.kind, p.node, p.entries, p.ends = kind, x, p.entries[:0], p.ends[:0]
 	count := bits.OnesCount64(x.Occupied())
@@ -192,8 +193,9 @@ func appendWhere(b []byte, pos engine.Position) []byte {
 	return appendUint(appendUint(b, 2, pos.Epoch), 3, pos.Serial)
 }
 
-// same compares the current node with another node for the same OID range. there is the bitmap of the current
-// node's entries. The result is the bitmap of the entries that are equal in both nodes.
+// same compares the tree node being written with another node for the same OID range. The second argument is the
+// bitmap of occupied slots in the node being written. The result is the bitmap of the slots whose entries are equal
+// in both nodes.
 func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 	theirs := other.Occupied()
 	for rest := there & theirs; rest != 0; rest &= rest - 1 {
@@ -206,12 +208,13 @@ func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 	return same
 }
 
-// rank returns the index of the entry for bit, in a node whose bitmap of entries is there.
+// rank converts a slot's bit to the index of the slot's entry. The first argument is the bitmap of the tree node's
+// occupied slots.
 func rank(there, bit uint64) int { return bits.OnesCount64(there & (bit - 1)) }
 
-// write writes one Part record. fresh is the bitmap of the entries that differ from the base node. The record holds
-// as many of them as fit in partBytes, but always at least one. write returns the bitmap of the fresh entries that
-// did not fit.
+// write writes one Part record. The bitmap in the argument fresh marks the entries that differ from the base node
+// and must be written. The record holds as many of them as fit in partBytes, but always at least one. The result is
+// the bitmap of the entries that did not fit.
 func (p *partWriter) write(where partRange, there, fresh uint64, base int) (remaining uint64) {
 	size := 0
 	for remaining = fresh; remaining != 0; remaining &= remaining - 1 {
@@ -303,7 +306,7 @@ func decodeWhere(b []byte, pos *engine.Position) error {
 	})
 }
 
-// number decodes a small unsigned integer, such as the number of a part.
+// number decodes a small unsigned integer, such as the number of a tree node.
 func number(x field, dst *int) error {
 	var n uint32
 	err := into(x, &n)
@@ -329,7 +332,7 @@ func (l *loader) roots(b []byte) error {
 	return l.pipeline.put(l.restore, decoded{roots: h})
 }
 
-// databaseRoots holds the part numbers of the root nodes of a database's trees.
+// databaseRoots identifies the root node of each of a database's trees by the node's number in the snapshot.
 type databaseRoots struct {
 	database engine.OID
 	roots    [engine.PartKinds]int

@@ -17,7 +17,8 @@ type pipeline struct {
 	done   chan error     // receives the first error, or nil, when the goroutine exits
 }
 
-// decoded is one decoded record: a part, the roots of a database, an object in a database, or a sequence position.
+// decoded is one decoded snapshot record. It holds a tree node, the root nodes of a database, an object in a
+// database, or a sequence position.
 type decoded struct {
 	record   uint64
 	part     *engine.NewPart
@@ -29,15 +30,16 @@ type decoded struct {
 }
 
 const (
-	pipelineBatch   = 256 // passing records one at a time would cost more than restoring them
+	pipelineBatch   = 256 // records per batch; sending each record over the channel separately would cost more than restoring it
 	pipelineBatches = 4
 )
 
-// errRestoreFailed stops decoding after the restoring goroutine has failed. pipeline.end returns the actual error.
+// errRestoreFailed is a placeholder error that stops decoding after the restoring goroutine has failed. The method
+// pipeline.end returns the actual error.
 var errRestoreFailed = errors.New("a snapshot record could not be restored")
 
-// put queues one record for restoring. Between the first call to put and the call to end, only the pipeline may use
-// the Restore.
+// put queues one record for restoring. From the first call of this method until pipeline.end returns, no other code
+// may use the engine.Restore.
 func (f *pipeline) put(to *engine.Restore, x decoded) error {
 	if f.full == nil {
 		f.full, f.empty, f.done = make(chan []decoded, pipelineBatches), make(chan []decoded, pipelineBatches), make(chan error, 1)
@@ -71,8 +73,8 @@ func (f *pipeline) end() error {
 	return <-f.done
 }
 
-// restore runs in its own goroutine and applies the batches. After an error, it discards the remaining batches, and
-// put and end report the failure.
+// restore runs in its own goroutine and applies the batches. After an error, it discards the remaining batches. The
+// methods pipeline.put and pipeline.end then report the failure.
 func (f *pipeline) restore(to *engine.Restore) {
 	var failed error
 	for batch := range f.full {

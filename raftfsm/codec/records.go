@@ -16,8 +16,8 @@ type loader struct {
 	restore  *engine.Restore // nil until the header was read
 	pipeline pipeline
 	cluster  Cluster
-	filling  int  // index of the gateway that the current Outcome records belong to
-	last     int  // index in order of the previous record's tag
+	filling  int  // index in cluster.Gateways of the element that the current Outcome records belong to
+	last     int  // position of the previous record's tag in the required tag order
 	bare     bool // the snapshot version is below 3
 	parts    bool // the snapshot version is 4 or later, so it has Part records
 }
@@ -25,8 +25,8 @@ type loader struct {
 // all reads an entire snapshot.
 func (l *loader) all(in io.Reader) error {
 	err := l.read(in)
-	// Report the earliest error in the snapshot. Any record that failed to restore precedes the record that failed
-	// to decode.
+	// If both restoring and decoding failed, report the restoring error. It concerns an earlier record, because a
+	// record is restored only after it has been decoded.
 	return cmp.Or(l.pipeline.end(), err)
 }
 

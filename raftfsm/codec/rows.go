@@ -74,7 +74,7 @@ func decodeChangeRows(b []byte, c *engine.ChangeRows) error {
 		return errUnknownField
 	})
 	if err == nil && !c.Touch && (c.Clear || len(c.Delete)+len(c.Put) > 0) {
-		err = errMalformed // a change to rows must also update their version
+		err = errMalformed // an item that changes rows must also set Touch, which updates the table's version
 	}
 	return err
 }
@@ -110,8 +110,8 @@ func decodeRow(b []byte, r *engine.Row) error {
 	})
 }
 
-// appendRowsOf encodes an entry of an engine.HeapParts node as a RowsOf message. part is the number of the part
-// that holds the table's rows, or 0 if the table is empty.
+// appendRowsOf encodes the description of one table's rows as a RowsOf message. The last argument is the number of
+// the root node of the tree that holds the rows, or 0 if the table is empty.
 func appendRowsOf(b []byte, r *engine.Rows, part int) []byte {
 	return appendUint(appendUint(appendUint(appendUint(b, 1, r.Version), 2, uint64(r.Next)), 3, uint64(part)), 4, r.Relied)
 }

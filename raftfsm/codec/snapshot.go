@@ -25,14 +25,14 @@ import (
 //   - Version 7 allows records of any length.
 const SnapshotVersion = 7
 
-// oldestSnapshot is the oldest version that any release has written. Release 0.1.0 writes it until the cluster's
-// first leader has raised the format.
+// oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
+// cluster's first leader has switched to a newer log format.
 const oldestSnapshot = 2
 
 const (
 	// formatRecord is the first cluster format whose snapshots contain a Format record.
 	formatRecord = 2
-	// formatParts is the first cluster format whose snapshots can share parts between databases.
+	// formatParts is the first cluster format whose snapshots can share tree nodes (engine.Part) between databases.
 	formatParts = 3
 )
 
@@ -85,8 +85,8 @@ func maxRecord(version int) int {
 	return math.MaxInt
 }
 
-// readAtOnce is the step, in bytes, by which the reader grows its record buffer. It prevents a corrupted length
-// from causing a huge allocation.
+// readAtOnce is the number of bytes by which the snapshot reader grows its buffer at a time. Growing in steps
+// prevents a corrupted record length from causing a huge allocation.
 const readAtOnce = 1 << 20
 
 // Header identifies the cluster and the Raft log position of a snapshot.

@@ -37,11 +37,11 @@ func appendString(b []byte, field protowire.Number, v string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), v)
 }
 
-// appendMessage encodes an embedded message, whose content is appended by write. An empty message is encoded too,
-// because its presence is significant.
+// appendMessage encodes an embedded message, whose content the given callback appends. An empty message is encoded
+// too, because its presence is significant.
 //
 // A snapshot contains millions of messages, so the content is written in place, after a one-byte placeholder for
-// its length. It is moved only if the length needs more bytes.
+// its length. The content is moved only if the length needs more than one byte.
 func appendMessage(b []byte, field protowire.Number, write func([]byte) []byte) []byte {
 	b = append(protowire.AppendTag(b, field, protowire.BytesType), 0)
 	start := len(b)
@@ -56,8 +56,8 @@ func appendMessage(b []byte, field protowire.Number, write func([]byte) []byte) 
 	return b
 }
 
-// field is one decoded protobuf field. Its value is in num for the varint wire type, and in bytes for the
-// length-delimited type.
+// field is one decoded protobuf field. A varint value is stored in field.num, and a length-delimited value in
+// field.bytes.
 type field struct {
 	number protowire.Number
 	typ    protowire.Type
@@ -65,8 +65,8 @@ type field struct {
 	bytes  []byte // aliases the input
 }
 
-// eachField calls f for each field of a message, except skippable ones. f must return errUnknownField for a field
-// that it does not recognize.
+// eachField calls f for each field of a message, except for fields numbered skippableField or higher. The callback
+// must return errUnknownField for a field that it does not recognize.
 func eachField(b []byte, f func(field) error) error {
 	for len(b) > 0 {
 		number, typ, n := protowire.ConsumeTag(b)

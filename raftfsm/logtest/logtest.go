@@ -17,9 +17,9 @@ type Generator struct {
 	index uint64
 	given engine.OID
 
-	// Objects enables commands on objects other than sequences, which require format 2.
+	// Objects enables commands on objects other than sequences. These commands require log format 2.
 	Objects bool
-	// Rows enables commands on table rows, which require format 4.
+	// Rows enables commands on table rows. These commands require log format 4.
 	Rows bool
 }
 
@@ -31,11 +31,11 @@ func New(seed uint64) *Generator {
 // Store returns the state after all commands generated so far.
 func (g *Generator) Store() *engine.Store { return g.store }
 
-// Next returns the next command and applies it to Store.
+// Next generates a random command, applies it to the generator's own Store, and returns it.
 func (g *Generator) Next() engine.Command { return g.NextAt(g.index + 1) }
 
-// NextAt is like Next, but applies the command at the given index, which must be greater than the previous one. It
-// produces logs with gaps.
+// NextAt is like Next, but applies the command at the given Raft log index, which must be greater than the previous
+// index. Use it to produce a log whose indexes have gaps.
 func (g *Generator) NextAt(index uint64) engine.Command {
 	c := g.command()
 	g.index = index

@@ -27,7 +27,7 @@ func (g *Generator) objectCommand() engine.Command {
 			_ = tx.Drop(o.Key())
 			continue
 		}
-		_ = tx.Put(o) // The name may already be taken.
+		_ = tx.Put(o) // Ignore the error, which is expected if the random name is already in use.
 	}
 	if c := tx.Commit(); c != nil {
 		return c

@@ -43,8 +43,8 @@ type Status struct {
 	LeaseHolder string        `json:"lease_holder"`
 	LeaseLeft   time.Duration `json:"lease_left"`
 	Nodes       []NodeStatus  `json:"nodes"`
-	// Version is the newest format that the responding node supports. Format is the format that the cluster
-	// currently writes.
+	// Version is the newest Raft log format that the responding node supports. Format is the Raft log format that
+	// the cluster currently writes.
 	Version int `json:"version"`
 	Format  int `json:"format"`
 	// DiskFull is true if the responding node has no space to write its Raft log.
@@ -62,7 +62,7 @@ type NodeStatus struct {
 	Voter   bool   `json:"voter"`
 	Lag     *int64 `json:"lag"` // Number of entries by which the node lags the leader; nil if unknown.
 	Version int    `json:"version"`
-	// DiskFull, Release and Started are set only if Lag is not nil.
+	// The next three fields are known only for a node whose lag is known (Lag is not nil).
 	DiskFull bool      `json:"disk_full"`
 	Release  string    `json:"release,omitempty"`
 	Started  time.Time `json:"started,omitzero"`
@@ -87,12 +87,14 @@ type SkipRequest struct {
 	Steps *uint64 `json:"steps"`
 }
 
-// SkipReply is the result of a SkipRequest.
+// SkipReply reports by how many values the leader advanced the sequences, how many sequences there are, and which
+// of them are exhausted.
 type SkipReply struct {
-	Steps     uint64   `json:"steps"`
-	Sequences int      `json:"sequences"`
-	AtLimit   []string `json:"at_limit"` // Names of some of the exhausted sequences; AtLimits is their total number.
-	AtLimits  int      `json:"at_limits"`
+	Steps     uint64 `json:"steps"`
+	Sequences int    `json:"sequences"`
+	// Names of some of the exhausted sequences. The next field holds the total number of exhausted sequences.
+	AtLimit  []string `json:"at_limit"`
+	AtLimits int      `json:"at_limits"`
 }
 
 // BackupRequest starts a backup, or requests the next part of a backup in progress.
@@ -106,8 +108,8 @@ type BackupPart struct {
 	Data  []byte `json:"data"`
 }
 
-// Announcement reports a member's current address and version, when they differ from those that the cluster has
-// recorded.
+// Announcement tells the leader a member's current address and supported format version. A member sends it when the
+// cluster's records of them are out of date.
 type Announcement struct {
 	ID      string `json:"id"`
 	Addr    string `json:"addr"` // The advertised cluster address.
@@ -160,8 +162,8 @@ type Admin interface {
 	Enter(ctx context.Context, r EnterRequest) (EnterReply, error)
 	// UnavailableReason returns the reason why the node cannot serve clients, or "" if it is healthy.
 	UnavailableReason(ctx context.Context) (string, error)
-	// Leave asks the leader for permission to stop a node. It returns nil once stopping the node will not cause
-	// values to be skipped.
+	// Leave asks the leader for permission to stop a node. It returns nil once the node can stop without causing a
+	// gap in any sequence.
 	Leave(ctx context.Context, id string) error
 }
 
@@ -176,13 +178,15 @@ func (e *NotLeader) Error() string {
 	return "the leader is at " + e.LeaderAddr
 }
 
-// answer is the body of every reply on StreamAdmin.
+// answer is the JSON body of every reply to an administrative request. It holds either a redirect to the leader or
+// the result.
 type answer struct {
 	NotLeader *NotLeader      `json:"not_leader,omitempty"`
 	Result    json.RawMessage `json:"result,omitempty"`
 }
 
-// AdminHandler returns a Handler for StreamAdmin that dispatches calls to a.
+// AdminHandler returns a Handler for StreamAdmin that dispatches each call to the matching method of the given
+// Admin.
 func AdminHandler(a Admin) Handler {
 	return func(ctx context.Context, _ Identity, kind byte, body []byte) ([]byte, error) {
 		result, err := administer(ctx, a, kind, body)
@@ -310,7 +314,7 @@ func (c *AdminClient) Remove(ctx context.Context, id string) error {
 	return c.call(ctx, AdminRemove, RemoveRequest{id}, nil)
 }
 
-// Transfer transfers leadership to the named node. If to is empty, the leader picks one.
+// Transfer transfers leadership to the named node. If the name is empty, the leader picks a node.
 func (c *AdminClient) Transfer(ctx context.Context, to string) error {
 	return c.call(ctx, AdminTransfer, TransferRequest{to}, nil)
 }

@@ -27,7 +27,7 @@ type Client struct {
 	attempt *attempt // The dial in progress, or nil.
 }
 
-// attempt is a dial in progress. All callers that need the connection wait for the same attempt.
+// attempt is a connection attempt in progress. All callers that need the connection wait for the same attempt.
 type attempt struct {
 	done chan struct{}
 	conn *clientConn
@@ -168,8 +168,8 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	return reply, err
 }
 
-// abandon cancels a call whose context is done, and returns the call's error. It returns nil if the reply has
-// already arrived.
+// abandon cancels a call whose context is done, and returns the error to report for that call. It returns nil if it
+// is too late to cancel because the reply has already arrived.
 func (c *clientConn) abandon(id uint64, k *call, cause error) error {
 	c.mu.Lock()
 	if c.calls[id] != k {
@@ -179,7 +179,8 @@ func (c *clientConn) abandon(id uint64, k *call, cause error) error {
 	delete(c.calls, id)
 	back := c.retract(k.offset)
 	if !back {
-		// Ignore the queue limit, because the frame is small and must not block.
+		// Queue the cancel frame even if the send queue is full. The frame is small, and cancellation must not
+		// block.
 		c.put(frameCancel, 0, id, nil)
 	}
 	c.mu.Unlock()

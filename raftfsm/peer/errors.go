@@ -7,8 +7,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// appendError encodes an error as position[4] followed by six strings, each as len[4] and bytes. The error's
-// wrapped cause is not sent.
+// appendError encodes an error as a 4-byte position followed by six strings, each preceded by its 4-byte length.
+// The error's wrapped cause is not sent.
 func appendError(b []byte, err error) []byte {
 	e := sqlstate.From(err)
 	b = binary.BigEndian.AppendUint32(b, uint32(e.Position))

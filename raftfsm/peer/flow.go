@@ -11,8 +11,9 @@ import (
 // This file implements flow control for large messages. On a slow link, a large message may take any amount of
 // time, as long as it keeps making progress. It is written in chunks, and the amount of data in flight is limited.
 //
-// Heartbeats, votes and requests for values use separate connections but share the same network link. If they were
-// queued behind an entire large message, the cluster would lose its leader.
+// The limit is needed because heartbeats, votes and requests for sequence values share the same network link,
+// although they use separate connections. If they had to wait for an entire large message, they would time out and
+// the cluster would lose its leader.
 
 const (
 	// writeChunkSize is the number of bytes written at a time. Smaller messages bypass flow control.
@@ -21,8 +22,8 @@ const (
 	maxQueueDelay = 100 * time.Millisecond
 	// minWindow is the number of bytes that may always be in flight, even before the link's bandwidth is known.
 	minWindow = 64 << 10
-	// slowestLink is the lowest supported bandwidth, in bytes per second. A proxy between two nodes may accept a
-	// message immediately and then forward it at this rate.
+	// slowestLink is the lowest supported bandwidth, in bytes per second. Timeouts allow for it, because a proxy
+	// between two nodes may accept a whole message immediately and then forward it this slowly.
 	slowestLink = 64 << 10
 	// flowPoll is the interval at which the amount of data in flight is polled.
 	flowPoll = 2 * time.Millisecond
@@ -49,17 +50,17 @@ func newFlow(conn net.Conn) flow {
 		conn = t.NetConn()
 	}
 	if s, ok := conn.(syscall.Conn); ok {
-		f.raw, _ = s.SyscallConn() // On error, raw stays nil, which is allowed.
+		f.raw, _ = s.SyscallConn() // On error, f.raw stays nil, and the data in flight is simply not measured.
 	}
 	return f
 }
 
-// write writes b in chunks. It fails if there is no progress for the duration of timeout; 0 means no timeout. On
-// each sign of progress it calls moved with the number of bytes written since the previous call.
+// write writes b in chunks. It fails if there is no progress within the timeout; 0 means no timeout. On each sign
+// of progress it calls the given callback with the number of bytes written since the previous call.
 func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
 		if timeout > 0 {
-			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout)) // Write reports any problem with the connection.
+			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout)) // If this fails, the following Write reports the problem.
 		}
 		written, err := f.conn.Write(b[:min(len(b), writeChunkSize)])
 		n += written
@@ -77,7 +78,8 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 	return n, nil
 }
 
-// awaitWindow waits until the data in flight fits in the window.
+// awaitWindow waits until the amount of unacknowledged data is within the flow control limit (see the function
+// window).
 func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 	least, at := -1, time.Now()
 	for {

@@ -8,22 +8,24 @@ import (
 	"io"
 )
 
-// headerSize is the size of a frame header: len[4] type[1] kind[1] id[8]. A body of len bytes follows it.
+// headerSize is the size of a frame header in bytes. The header consists of the body length (4 bytes), the frame
+// type (1), the kind of call (1) and the call ID (8). The body follows it.
 const headerSize = 14
 
 type frameType byte
 
 const (
-	frameCall      frameType = 1 // A request. The caller chooses kind and id.
-	frameCancel    frameType = 2 // The caller has abandoned call id.
+	frameCall      frameType = 1 // A request. The caller chooses the kind of call and the call ID.
+	frameCancel    frameType = 2 // The caller has abandoned the call with this ID.
 	frameReply     frameType = 3
 	frameError     frameType = 4 // The body is an encoded sqlstate.Error.
 	framePing      frameType = 5
 	framePong      frameType = 6
-	frameRetracted frameType = 7 // A call that was retracted while queued. The receiver ignores it.
+	frameRetracted frameType = 7 // A call that was canceled while still in the send queue. The receiver ignores it.
 )
 
-// typeOffset is the offset of the type in a frame header. retract overwrites the type of a queued frame.
+// typeOffset is the offset of the frame type in a frame header. It lets link.retract overwrite the type of a queued
+// frame.
 const typeOffset = 4
 
 var errFrame = errors.New("malformed frame")
@@ -94,7 +96,8 @@ func (f *frameReader) body(n int) ([]byte, error) {
 		f.chunk = f.chunk[n:]
 		return b, fill(f.r, b)
 	}
-	// The length in the header is not trusted, so the buffer grows as the body arrives.
+	// The length in the header could be forged to force a huge allocation, so grow the buffer only as the body
+	// arrives.
 	b := make([]byte, min(n, growStep))
 	for read := 0; ; {
 		if err := fill(f.r, b[read:]); err != nil {

@@ -27,31 +27,33 @@ type raftLayer struct {
 	accepted chan net.Conn
 	closed   chan struct{}
 
-	sending atomic.Int64 // The result of SendingUntil, in Unix nanoseconds.
+	sending atomic.Int64 // The time that Transport.SendingUntil returns, in Unix nanoseconds.
 	spares  spares
 
 	mu    sync.Mutex
 	done  bool
-	conns map[*raftConn]struct{} // Tracked for Close, because raft does not close accepted connections when it stops.
+	conns map[*raftConn]struct{} // Open connections. The layer's Close method closes them, because hashicorp/raft does not.
 }
 
 type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	flow  flow
-	// timeout and sent describe the current message: how long raft is willing to wait for the response (0 means
-	// forever), and how many bytes have been written. They need no lock, because only one goroutine uses a
+	// These two fields describe the message being sent: how long hashicorp/raft is willing to wait for the response
+	// (0 means forever), and how many bytes have been written. They need no lock, because only one goroutine uses a
 	// connection at a time.
 	timeout time.Duration
 	sent    int
 }
 
-// maxStall is the longest that writing a message may make no progress. raft's own timeout for a snapshot is many
-// times longer, because it includes the time that the receiver needs to restore it.
+// maxStall is how long writing a message may make no progress before it fails. The timeout that hashicorp/raft sets
+// for a snapshot is too long for this purpose, because it includes the time that the receiver needs to restore the
+// snapshot.
 const maxStall = 10 * time.Second
 
-// SetDeadline implements net.Conn. raft sets a single deadline for a request and its response, regardless of their
-// size. raftConn instead restarts the timeout after each chunk that is written.
+// SetDeadline implements net.Conn. hashicorp/raft sets a single deadline for a request and its response, regardless
+// of their size. A large message on a slow link would miss that deadline, so raftConn restarts the timeout after
+// each chunk that it writes.
 func (c *raftConn) SetDeadline(t time.Time) error {
 	c.timeout, c.sent = 0, 0
 	if !t.IsZero() {
@@ -73,8 +75,8 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// moved records the progress of a large message. The first bytes are ignored, because the socket buffer accepts
-// them even if the peer is unreachable.
+// moved records that the given number of bytes of a large message were written. The first bytes of a message do not
+// count as progress, because the socket buffer accepts them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
 	if c.sent += bytes; c.sent > 2*minWindow {
 		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + MaxTransitTime(c.sent)).UnixNano())
@@ -99,8 +101,8 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read implements net.Conn. It returns io.EOF if the connection was closed locally, because raft logs every other
-// error.
+// Read implements net.Conn. If the connection was closed locally, it returns io.EOF. This keeps a normal close out
+// of the server log, because hashicorp/raft logs every error except io.EOF.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if errors.Is(err, net.ErrClosed) {

@@ -10,7 +10,7 @@ import (
 )
 
 // link is a connection that carries frames. Both the client and the server side use it. Only one goroutine writes
-// at a time, and each write sends all the frames that were queued during the previous one.
+// at a time. Frames that are queued during a write are sent together in the next write.
 type link struct {
 	conn net.Conn
 	flow flow
@@ -20,22 +20,22 @@ type link struct {
 	mu     sync.Mutex
 	out    []byte // Frames waiting to be written.
 	spare  []byte
-	taken  uint64        // Total bytes taken from out for writing. Frames below this offset may have been sent.
-	space  chan struct{} // Closed when out is emptied; nil if no goroutine is waiting.
+	taken  uint64        // Total bytes removed from the send queue for writing. Frames below this stream offset may have been sent.
+	space  chan struct{} // Closed when the send queue is emptied; nil if no goroutine is waiting for room.
 	broken error
 	busy   bool // A write is in progress.
-	last   bool // No more frames will be queued, so the link closes once out is written.
+	last   bool // No more frames will be queued, so the link closes once the send queue has been written.
 
 	heard atomic.Bool               // The peer has shown activity since the last heartbeat check.
-	ends  atomic.Pointer[time.Time] // Hard deadline of drain; nil until drain is called.
+	ends  atomic.Pointer[time.Time] // Hard deadline for sending the remaining frames; nil until link.drain is called.
 }
 
 func newLink(conn net.Conn) *link {
 	return &link{conn: conn, flow: newFlow(conn), wake: make(chan struct{}, 1), gone: make(chan struct{})}
 }
 
-// reserve waits until the queue has room, or until done is closed. On success it returns with mu held. On error, mu
-// is not held.
+// reserve waits until the send queue has room, or until the given channel is closed. On success it returns with
+// l.mu held. On error, l.mu is not held.
 func (l *link) reserve(done <-chan struct{}) error {
 	for {
 		l.mu.Lock()
@@ -69,7 +69,7 @@ func (l *link) put(typ frameType, kind byte, id uint64, body []byte) (offset uin
 	return offset
 }
 
-// wakeWriter wakes the writer goroutine. It must be called after put.
+// wakeWriter wakes the writer goroutine. It must be called after queuing a frame with link.put.
 func (l *link) wakeWriter() {
 	select {
 	case l.wake <- struct{}{}:
@@ -98,8 +98,8 @@ func (l *link) send(typ frameType, kind byte, id uint64, body []byte) error {
 	return nil
 }
 
-// write is the loop of the writer goroutine. It returns when the link is broken or drained, or when a write fails.
-// The caller must then call fail.
+// write is the loop of the writer goroutine. It returns when the link breaks, when a write fails, or when the last
+// frame has been sent during shutdown. The caller must then call link.fail.
 func (l *link) write() error {
 	for {
 		out, last := l.take()
@@ -124,8 +124,8 @@ func (l *link) write() error {
 	}
 }
 
-// transmit writes out to the connection. Progress on a large message counts as activity of the peer, because pings
-// are queued behind the message and cannot be answered until it ends.
+// transmit writes the given frames to the connection. Progress on a large message counts as a sign that the peer is
+// alive. Pings cannot serve that purpose in the meantime, because they are queued after the message.
 func (l *link) transmit(out []byte) error {
 	if len(out) <= writeChunkSize {
 		_, err := l.conn.Write(out)
@@ -140,7 +140,8 @@ func (l *link) transmit(out []byte) error {
 	return err
 }
 
-// Read implements io.Reader. Any received byte counts as activity of the peer, even in the middle of a frame.
+// Read implements io.Reader. Any received byte counts as a sign that the peer is alive, even in the middle of a
+// frame.
 func (l *link) Read(b []byte) (int, error) {
 	n, err := l.conn.Read(b)
 	if n > 0 {
@@ -164,7 +165,8 @@ func (l *link) writeNow() {
 	}
 }
 
-// wrote must be called after writing the result of take. It reports whether the writer goroutine has more work.
+// wrote must be called after writing the frames that link.take returned. It reports whether the writer goroutine
+// has more work.
 func (l *link) wrote() (more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,12 +178,12 @@ func (l *link) wrote() (more bool) {
 const keepBuffer = 1 << 20
 
 // take removes and returns the queued frames. It returns nil if the queue is empty or another goroutine is writing.
-// last is true if no more frames will be queued.
+// The second result is true if no more frames will be queued.
 func (l *link) take() (_ []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.busy {
-		return nil, false // The current writer wakes the writer goroutine when it is done.
+		return nil, false // The goroutine that is writing now will wake the writer goroutine when it is done.
 	}
 	if len(l.out) == 0 || l.broken != nil {
 		return nil, l.last
@@ -192,7 +194,7 @@ func (l *link) take() (_ []byte, last bool) {
 	l.out = l.spare[:0]
 	l.spare = nil
 	if cap(out) <= keepBuffer {
-		l.spare = out // Safe: the buffer is not reused until the next take, which follows this write.
+		l.spare = out // This is safe: only the next call to this method reuses the buffer, and only after the write has finished.
 	}
 	if l.space != nil {
 		close(l.space)
@@ -201,8 +203,8 @@ func (l *link) take() (_ []byte, last bool) {
 	return out, l.last
 }
 
-// drain waits until all queued frames are written and the link is closed. It gives up after drainIdleLimit without
-// progress, or after drainTotalLimit.
+// drain waits until all queued frames are written and the link is closed. It gives up if there is no progress for
+// drainIdleLimit, or if the total time exceeds drainTotalLimit.
 func (l *link) drain() {
 	end := time.Now().Add(drainTotalLimit)
 	l.ends.Store(&end)
@@ -248,9 +250,10 @@ func (l *link) err() error {
 
 var errSilent = errors.New("heartbeat timeout: no data received from the peer")
 
-// heartbeat checks for activity at the interval every, and breaks the link if the peer has been silent for the
-// duration dead. The client side also sends a ping at each check, because a healthy connection is otherwise silent
-// while it is idle or a handler is slow.
+// heartbeat periodically checks for activity, and breaks the link if the peer has been silent for too long. The two
+// durations are the interval between checks and the longest silence allowed. On the client side, it also sends a
+// ping at each check. Without pings, a healthy connection would be silent while it is idle or while a handler is
+// slow.
 func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -1,10 +1,11 @@
 // Package peer implements the cluster port, the single listener on which the nodes of a cluster communicate. Raft
-// traffic, RPCs between nodes, and administrative commands share the port. Each connection starts with a handshake,
-// the preface, which selects the type of traffic and lets the port refuse nodes of other clusters.
+// traffic, RPCs between nodes, and administrative commands share the port. Each connection starts with a handshake
+// message, called the preface. It selects the type of traffic and lets the port refuse nodes of other clusters.
 //
 // RPCs use a custom framing. A connection multiplexes any number of concurrent calls, and queued frames are batched
 // into one write. A failed call reports whether the peer may have received it (ErrLost) or certainly has not
-// (ErrNotSent). The correctness of sequences depends on this distinction.
+// (ErrNotSent). The correctness of sequences depends on this distinction, because a call that was not received is
+// always safe to retry.
 package peer
 
 import (
@@ -18,7 +19,7 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// Identity identifies one side of a connection in the preface.
+// Identity names the cluster and the node at one end of a connection. Both ends exchange it during the handshake.
 type Identity struct {
 	ClusterID string // Empty until the node has joined a cluster.
 	NodeID    string // Empty for a command-line tool.
@@ -37,16 +38,17 @@ type Config struct {
 	// the node joins a cluster.
 	Identity func() Identity
 	// NodeAt, if set, returns the ID of the node expected at an address, or "" if there is none. The Transport
-	// refuses a Raft connection if a different node responds. raft counts votes by the address that it dialed, so a
-	// node reachable at two members' addresses could otherwise vote twice.
+	// refuses a Raft connection if a different node responds. This check is needed because hashicorp/raft counts
+	// votes by the address that it dialed. A node that is reachable at the addresses of two members could otherwise
+	// vote twice.
 	NodeAt func(addr string) string
 	Logger *slog.Logger // If nil, nothing is logged.
 	// OnRefusedUser is called whenever a connection from another OS user is refused. If it is nil, the refusal is
 	// logged.
 	OnRefusedUser func(from string, why error)
-	// OnOtherUser is set only by command-line tools. It allows a tool that runs as root to connect to a node of any
-	// OS user, and it is called with that user. A node must not set it, because it could then send its Raft log to
-	// another user's process.
+	// OnOtherUser is set only by command-line tools. Setting it allows a tool that runs as root to connect to a
+	// node that runs as any OS user. The function is then called with that user. A node must not set this field,
+	// because the node could then send its Raft log to another user's process.
 	OnOtherUser func(loopback.User)
 	// Network, if set, replaces TCP. Its connections are trusted without TLS.
 	Network Network
@@ -80,14 +82,16 @@ func (s StreamType) String() string {
 	return "unknown"
 }
 
-// Handler serves a call. It may block, and it runs concurrently with other calls. ctx is canceled when the caller
-// abandons the call, the connection breaks, or the Transport is closed, and the handler must then return promptly.
-// An error reaches the caller as *sqlstate.Error. The handler may retain body, and the caller may retain reply.
+// Handler serves a call. It may block, and it runs concurrently with other calls. Its context is canceled when the
+// caller abandons the call, the connection breaks, or the Transport is closed. The handler must then return
+// promptly. An error reaches the caller as *sqlstate.Error. The handler may retain the request body, and the caller
+// may retain the reply.
 type Handler func(ctx context.Context, from Identity, kind byte, body []byte) (reply []byte, err error)
 
 // FastHandler serves a call if it can do so without blocking. It runs on the connection's reader goroutine and
-// delays all other calls, so it may wait only for briefly held mutexes. It appends the reply to b. If ok is false,
-// the call is passed to the Handler. A FastHandler must not retain body or b.
+// delays all other calls, so it may wait only for briefly held mutexes. It appends the reply to the buffer b. If it
+// returns false, the call is passed to the regular Handler. A FastHandler must not retain the request body or the
+// buffer.
 type FastHandler func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool)
 
 // handlers holds the functions that serve the calls of one stream type.
@@ -96,8 +100,8 @@ type handlers struct {
 	fast FastHandler // May be nil.
 }
 
-// If a call fails in transit, or because its context is done, the error matches exactly one of ErrNotSent and
-// ErrLost under errors.Is.
+// These errors describe failed calls. If a call fails in transit, or because its context is done, errors.Is matches
+// its error with exactly one of ErrNotSent and ErrLost.
 var (
 	// ErrNoNode means that the peer closed the connection during the handshake, so it is probably not a seqd
 	// cluster port.
@@ -118,12 +122,12 @@ const MaxBody = 1<<31 - 1
 const OldMaxBody = 16 << 20
 
 const (
-	handshakeTimeout = 1500 * time.Millisecond // Total for dialing, the TLS handshake and the preface.
+	handshakeTimeout = 1500 * time.Millisecond // Total time for dialing, the TLS handshake and seqd's own handshake.
 	pingEvery        = time.Second             // Interval between pings from the client side.
 	deadAfter        = 4 * time.Second         // A connection is closed after this much silence.
-	drainIdleLimit   = time.Second             // Timeout without progress when sending the last replies.
-	drainTotalLimit  = 5 * time.Second         // Total timeout for sending the last replies.
+	drainIdleLimit   = time.Second             // During shutdown, how long sending the last replies may make no progress.
+	drainTotalLimit  = 5 * time.Second         // During shutdown, the total time allowed for sending the last replies.
 	handshakesMax    = 256                     // Maximum number of concurrent incoming handshakes.
 	callsMax         = 1 << 16                 // Maximum number of concurrent calls per connection.
-	queuedMax        = 4 << 20                 // Bytes in the send queue at which callers block.
+	queuedMax        = 4 << 20                 // Callers block while the send queue holds at least this many bytes.
 )

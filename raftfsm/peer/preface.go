@@ -22,9 +22,10 @@ const (
 	statusNo    = 1
 	prefaceHead = len(magic) + 2
 
-	// prefaceVersion is sent in every preface, but this release ignores it on receipt. Releases 95b8e21 and da950c7
-	// send 2 and 3, and refuse a peer whose version differs from theirs by more than one. Format compatibility is
-	// checked separately, before the cluster's format is raised.
+	// prefaceVersion is sent in every handshake, but this release ignores the version that it receives. The value
+	// matters only to the old builds 95b8e21 and da950c7. They send 2 and 3 respectively, and refuse a peer whose
+	// version differs from theirs by more than one. Compatibility of Raft log formats is checked separately, before
+	// the cluster switches to a newer format.
 	prefaceVersion = 3
 )
 
@@ -87,7 +88,8 @@ func appendPreface(b []byte, s StreamType, id Identity) ([]byte, error) {
 	return appendIdentity(append(append(b, magic...), protocol, byte(s)), id)
 }
 
-// readPreface reads the preface. It never reads ahead, because the following bytes belong to the stream.
+// readPreface reads the handshake message that starts a connection. It never reads ahead, because the following
+// bytes belong to Raft or to the RPC protocol.
 func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 	var b [prefaceHead]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
@@ -117,7 +119,8 @@ func appendRefusal(b []byte, reason string) []byte {
 	return append(b, reason...)
 }
 
-// readAnswer reads the response to a preface. It returns the accepting side's identity, or a *Refused error.
+// readAnswer reads the response to the handshake message. It returns the accepting side's identity, or a *Refused
+// error.
 func readAnswer(r io.Reader) (id Identity, err error) {
 	var b [2]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {

@@ -18,8 +18,8 @@ import (
 // heartbeats.
 const sparesKept = 2
 
-// KeepReady opens idle connections to the given addresses, and closes spare connections to any other address. It
-// must be called periodically.
+// KeepReady opens idle connections to the given addresses in advance, so that a failover does not have to wait for
+// new connections. It closes idle Raft connections to any other address. It must be called periodically.
 func (t *Transport) KeepReady(addrs []string) {
 	t.mu.Lock()
 	layer := t.raft
@@ -62,13 +62,14 @@ type spare struct {
 	err   error         // The read error that ended awaitClose.
 }
 
-// awaitClose blocks until the peer closes the connection or take interrupts the read.
+// awaitClose blocks until the peer closes the idle connection, or until spare.take interrupts it in order to use
+// the connection.
 func (s *spare) awaitClose() {
 	_, s.err = s.conn.Read(make([]byte, 1))
 	close(s.woken)
 }
 
-// take interrupts awaitClose and returns the connection, or nil if it is no longer usable.
+// take stops watching the idle connection (see awaitClose) and returns it, or nil if it is no longer usable.
 func (s *spare) take() net.Conn {
 	_ = s.conn.SetReadDeadline(time.Unix(1, 0))
 	<-s.woken
@@ -96,7 +97,8 @@ type spares struct {
 	due   map[string]int // Number of dials in progress, by address.
 }
 
-// keepOnly closes the connections whose address is not in addrs, and those that the peer has closed.
+// keepOnly closes the idle connections to addresses that are not in the given list. It also discards the
+// connections that the peer has closed.
 func (s *spares) keepOnly(addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,8 +113,8 @@ func (s *spares) keepOnly(addrs []string) {
 	}
 }
 
-// missing returns the number of connections that the caller must open to addr. The caller must call put once for
-// each.
+// missing returns the number of idle connections that the caller must open to addr to fill the pool. The caller
+// must report the result of each attempt by calling spares.put.
 func (s *spares) missing(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,7 +128,8 @@ func (s *spares) missing(addr string) int {
 	return max(0, n)
 }
 
-// put adds a connection that missing asked for. x is nil if the dial failed.
+// put reports the result of a connection attempt that spares.missing requested. It adds the connection x to the
+// pool; x is nil if the attempt failed.
 func (s *spares) put(addr string, x *spare) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

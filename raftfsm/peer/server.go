@@ -26,8 +26,8 @@ type serverConn struct {
 	running map[uint64]*worker // The worker of each running call, by call ID. Guarded by link.mu.
 }
 
-// worker runs calls one at a time. It reuses its context until that is canceled, so that a typical call does not
-// allocate.
+// worker is the state of a goroutine that runs calls one at a time. It uses the same context for successive calls
+// until that context is canceled, so that a typical call does not allocate.
 type worker struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -69,9 +69,9 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 	return s.err()
 }
 
-// linger half-closes the connection and waits up to limit for the peer to close it too. Closing a socket with
-// unread input makes the kernel reset the connection, which would discard replies still in transit. No other
-// goroutine may read from conn.
+// linger half-closes the connection and waits, for at most the given duration, until the peer closes it too.
+// Closing a socket with unread input makes the kernel reset the connection, which would discard replies still in
+// transit. No other goroutine may read from conn.
 func linger(conn net.Conn, limit time.Duration) {
 	if c, ok := conn.(*tracked); ok {
 		conn = c.raw()
@@ -112,8 +112,9 @@ func (s *serverConn) read() error {
 	}
 }
 
-// answerNow tries to serve a call on the reader goroutine, and reports whether it did. The overhead of an RPC
-// exceeds the work of most calls, and half of that overhead is the handoff between goroutines.
+// answerNow tries to serve a call directly on the reader goroutine, and reports whether it did. This avoids the
+// handoff to a worker goroutine. The handoff is half of an RPC's overhead, and for most calls that overhead exceeds
+// the actual work.
 func (s *serverConn) answerNow(f frame, last bool) bool {
 	reply, ok := s.fast(s.from, f.kind, f.body, s.reply[:0])
 	if !ok {
@@ -138,14 +139,15 @@ func (s *serverConn) answerNow(f frame, last bool) bool {
 // keepReply is the maximum size of a reply buffer that a connection keeps for reuse.
 const keepReply = 64 << 10
 
-// Sentinel values in serverConn.running for calls that no worker has started: waiting marks a queued call, and
-// withdrawn marks one that the caller has abandoned.
+// These sentinel values in serverConn.running stand for calls that no worker has started yet. The first marks a
+// queued call, and the second marks a queued call that the caller has abandoned.
 var (
 	waiting   = &worker{}
 	withdrawn = &worker{}
 )
 
-// start passes a call to a worker. It registers the call first, so that a subsequent cancel frame finds it.
+// start passes a call to a worker goroutine. It registers the call's ID first, so that a cancel frame that arrives
+// right afterward finds the call.
 func (s *serverConn) start(f frame) error {
 	s.mu.Lock()
 	n, taken := len(s.running), s.running[f.id] != nil

@@ -28,7 +28,8 @@ type Transport struct {
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
 
-	refusing chan struct{}                   // Semaphore that limits how many refusals are sent to other OS users at once.
+	// Semaphore that limits how many processes of other OS users are being sent a refusal message at once.
+	refusing chan struct{}
 	refusals logthrottle.Throttle[[2]string] // Throttles log messages by remote host and reason.
 
 	mu         sync.Mutex
@@ -100,8 +101,8 @@ func (t *Transport) listenOn(n Network) (err error) {
 // Dialer returns a Transport that dials but does not listen. Command-line tools use it.
 func Dialer(c Config) (*Transport, error) { return newTransport(c) }
 
-// Anonymous returns a dial-only Transport with an empty identity, like that of a command-line tool. It can
-// therefore send admin requests to nodes of other clusters. The caller must close it.
+// Anonymous returns a dial-only Transport that has no cluster ID or node ID, like a command-line tool. Nodes of
+// other clusters therefore accept its administrative requests. The caller must close it.
 func (t *Transport) Anonymous() (*Transport, error) {
 	c := t.config
 	c.Identity, c.NodeAt = func() Identity { return Identity{} }, nil
@@ -123,7 +124,8 @@ func newTransport(c Config) (*Transport, error) {
 	t.refusing = make(chan struct{}, maxRefusals)
 	if c.TLS != nil {
 		if c.TLS.RootCAs == nil || c.TLS.ClientCAs == nil || (len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil) {
-			// Falling back to the system's CAs would admit any publicly issued certificate.
+			// Without an explicit CA, crypto/tls would use the system's CAs and accept any publicly issued
+			// certificate.
 			return nil, errors.New("cluster TLS requires both a node certificate and a CA certificate")
 		}
 		t.tls = c.TLS.Clone()
@@ -261,7 +263,7 @@ func (t *Transport) track(conn net.Conn) (net.Conn, error) {
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
-// dial connects to a peer and performs the handshake. If it returns an error, nothing except the preface has been
+// dial connects to a peer and performs the handshake. If it returns an error, nothing except the handshake has been
 // sent.
 func (t *Transport) dial(addr string, s StreamType, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
@@ -319,7 +321,7 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 	return c
 }
 
-// sendPreface sends this node's preface and validates the response.
+// sendPreface sends this node's handshake message and validates the response.
 func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) error {
 	own := t.config.Identity()
 	b, err := appendPreface(nil, s, own)
@@ -398,7 +400,8 @@ func (t *Transport) handshakeDone() {
 	t.handshakes--
 }
 
-// serve handles an accepted connection until it closes or is passed to raft. raw is the connection underneath TLS.
+// serve handles an accepted connection until it closes or is passed to hashicorp/raft. The second argument is the
+// same connection without the TLS layer.
 func (t *Transport) serve(conn, raw net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err := t.checkCaller(raw); err != nil {
@@ -447,7 +450,7 @@ func (t *Transport) logRefusal(from string, why error) {
 	}
 }
 
-// receive reads the preface of an incoming connection and responds to it.
+// receive reads the handshake message of an incoming connection and responds to it.
 func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handlers, err error) {
 	own := t.config.Identity()
 	s, from, err = readPreface(conn)

@@ -11,10 +11,11 @@ import (
 
 // Without TLS, the cluster port accepts only local connections, and only from root and from the OS user that runs
 // this process. The dialing side also checks the owner of the listening socket, because another user could have
-// bound the port first. A node or tool that connected to it would leak the Raft log or a backup, or trust forged
-// responses.
+// bound the port first. A node or tool that connected to such an impostor could leak the Raft log or a backup to
+// it, or could trust its forged responses.
 
-// maxRefusals is the maximum number of connections from other OS users that are being sent a refusal at once.
+// maxRefusals limits how many refused connections from other OS users are kept open at once in order to send them
+// the reason.
 const maxRefusals = 16
 
 // certificateAdvice is appended to errors about a connection between different OS users.
@@ -35,9 +36,9 @@ func (t *Transport) checkCaller(raw net.Conn) error {
 	return loopback.Trust(ctx, raw)
 }
 
-// refuseUser sends the reason for a refusal to another OS user's process and closes the connection. These
-// connections have their own limit, maxRefusals, so that idle ones cannot use up the handshake slots that nodes
-// need.
+// refuseUser sends the reason for a refusal to another OS user's process and closes the connection. Such
+// connections are limited separately, by maxRefusals. Otherwise another user could open idle connections until the
+// limit on concurrent handshakes locked out the real nodes.
 func (t *Transport) refuseUser(conn net.Conn, why error) {
 	defer conn.Close()
 	if errors.Is(why, loopback.ErrClosed) {

@@ -3,14 +3,13 @@
 // testing/synctest. Only their environment is simulated: the network, the disks, the clocks and the client
 // sessions. The package contains only tests.
 //
-// Each run is derived from a seed, which determines the timing, the sizes, and the drift of each machine's lease
-// clock (up to 10%). The run injects overlapping faults for 5 to 15 s, heals all of them, and checks that every
-// node serves every sequence again. The faults are:
+// Each run is derived from a seed, which determines timing and size parameters, and the drift (up to 10%) of the
+// clock that each machine uses for leases. The run injects overlapping faults for 5 to 15 s, heals all of them, and
+// checks that every node serves every sequence again. The faults are:
 //   - partitions of a node, of one link, of one direction, or between two groups
 //   - slow links, packet loss and connection resets
-//   - a process pause that outlasts the leader lease, with or without its sessions. In the latter case, called a
-//     zombie, the sessions keep allocating from memory while Raft is frozen, which models a pause at the worst
-//     possible moment.
+//   - a process pause that outlasts the leader lease. In one variant, called a zombie, only Raft is frozen and the
+//     node's sessions keep allocating values from memory. This models a pause at the worst possible moment.
 //   - disks that hang, fill up or fail
 //   - process and machine crashes, including all nodes at once
 //   - clean shutdowns, leadership transfers and snapshots
@@ -25,8 +24,8 @@
 // checked:
 //   - Values are unique within an epoch, within bounds, and were reserved in the Raft log. With CACHE 1, all
 //     operations, including setval and reads, respect real-time order.
-//   - Each sequence's history is linearizable according to porcupine, which knows nothing about epochs. An
-//     operation without a result (SQLSTATE 40003, or a crash) may have taken effect at any time or not at all.
+//   - Each sequence's history is linearizable according to the checker Porcupine, which knows nothing about epochs.
+//     An operation without a result (SQLSTATE 40003, or a crash) may have taken effect at any time or not at all.
 //   - No value is returned from a session cache after a change that invalidates the cache was acknowledged.
 //   - All nodes apply the same entries and have the same state at the same index. Every snapshot is compared with a
 //     replay of the log from the beginning.
@@ -38,8 +37,9 @@
 //   - The number of skipped values stays within the declared budget.
 //   - After the last fault, all requests succeed again within a bounded virtual time.
 //
-// The checks are validated by injecting bugs: removing the leader lease, the wait for the previous lease, the term
-// fence, the cache leases, or a row lock must cause a violation, or the test fails.
+// The checks themselves are tested by disabling one safety mechanism at a time, which must cause a violation. The
+// mechanisms are the leader lease, a new leader's wait for the previous lease to expire, the rejection of entries
+// proposed in another term, the cache leases, and row locks.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes
 // its election timeouts from Go's global random source. Most failures recur within a few runs of the same seed. A

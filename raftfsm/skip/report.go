@@ -12,13 +12,14 @@ import (
 	"seqd/engine"
 )
 
-// shown is the maximum number of sequences or tables in each printed list.
+// shown is the maximum number of sequences or tables that each list in the printed report shows.
 const shown = 20
 
-// Report describes what Plan.Apply did. Its size does not depend on the number of sequences.
+// Report describes how far Plan.Apply advanced the sequences and what the operator must check. It lists only a few
+// sequences, so its size does not depend on their total number.
 type Report struct {
 	Sequences   int
-	Least, Most uint64 // smallest and largest skip
+	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 
 	plan   Plan
 	before *engine.Store
@@ -26,13 +27,15 @@ type Report struct {
 	lists  [noConcern + 1]list
 }
 
-// list counts the sequences that have the same concern, and keeps the ones with the largest estimates for printing.
+// list counts the sequences that the operator must check for the same reason. For printing, it keeps the few
+// sequences that are estimated to have lost the most values.
 type list struct {
 	count int
 	top   []choice
 }
 
-// concerns holds, for each concern, its keyword in the checklist and its heading in the printed report.
+// concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
+// in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or past the limit of a column's type; use setval or ALTER SEQUENCE"},
 	capped:        {"capped", "CHECK: these sequences are close to their limits, so they were advanced by less than the estimate, which may not be enough"},
@@ -121,8 +124,9 @@ func printList(b *strings.Builder, heading string, count int, lines []string) {
 	}
 }
 
-// tables yields all tables, starting with the non-empty ones. Any table might hold an application's counter,
-// because a number can be stored as text and an empty table may have received rows after the data was written.
+// tables yields all tables, starting with the non-empty ones. The operator must check them, because a table might
+// hold an application's counter. No table can be ruled out: a counter can be stored as text, and an empty table may
+// have received rows after the restored data was written.
 func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
 	contents := r.before.Contents()
 	for _, empty := range []bool{false, true} {
@@ -165,8 +169,8 @@ func (r *Report) WriteChecklist(out io.Writer) error {
 	return w.Flush()
 }
 
-// Name returns the name of a relation as "database: schema.name". The result has only printable
-// characters, so a name cannot control the terminal or forge a line of the report.
+// Name returns the name of a relation as "database: schema.name". Unprintable characters are escaped, so that a
+// malicious name cannot send control codes to the terminal or forge a line of the report.
 func Name(db *engine.Database, schema engine.OID, name string) string {
 	return quote(db.Name) + ": " + qualified(db, schema, name)
 }

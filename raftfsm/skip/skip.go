@@ -3,8 +3,8 @@
 //
 // The old cluster may have allocated more values after the restored data was written. Their number is unknown, so
 // it is estimated from each sequence's rate and the age of the data. An estimate that is too low causes duplicates,
-// whereas one that is too high only causes a gap, so the estimates err on the high side. The only exception is that
-// an estimate never exhausts a sequence.
+// whereas one that is too high only causes a gap, so the estimates err on the high side. However, the skip is
+// capped so that an estimate alone never exhausts a sequence.
 package skip
 
 import (
@@ -21,16 +21,18 @@ const (
 	minSkip = 4096
 	// margin is a safety factor, in case a sequence was used faster than its recorded rate.
 	margin = 2
-	// reservations is the number of reservations that are assumed to be missing from a surviving node's Raft log.
+	// reservations is a safety assumption for recovery: up to this many reservations of sequence values may be
+	// missing from the surviving node's Raft log.
 	reservations = 4
-	// usualReservation is the largest reservation that nextval makes with the default settings.
+	// usualReservation is the largest number of values that the leader reserves at once for nextval with the
+	// default settings.
 	usualReservation = 1 << 17
 
 	day = 24 * time.Hour
 )
 
-// ByReservation returns the number of values to skip, based only on the size of the cluster's largest reservation.
-// Pass 0 if that size is unknown.
+// ByReservation returns the number of values to skip when no usage rate is known. The argument is the number of
+// values in the cluster's largest reservation, or 0 if that is unknown.
 func ByReservation(largest uint64) uint64 {
 	if largest == 0 {
 		largest = usualReservation
@@ -58,7 +60,7 @@ func (p Plan) age() (age time.Duration, known bool) {
 	return p.Now.Sub(p.Written), true
 }
 
-// Apply advances all sequences in s and records index as the Raft log index of the change.
+// Apply advances all sequences in s. The second argument is stored as the Raft log index of the change.
 func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	r := &Report{plan: p, before: s.Snapshot(), rates: make(map[engine.SequenceID]engine.SequenceRate, len(p.Rates))}
 	for _, rate := range p.Rates {
@@ -99,13 +101,14 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	c := choice{db: db, seq: seq, concern: noConcern}
 	rate, recorded := r.rates[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]
 	if recorded {
-		// Burst covers a periodic job whose average rate is low, but which ran just after the data was written.
+		// Adding rate.Burst allows for a periodic job that has a low average rate but may have run just after the
+		// data was written.
 		age, _ := r.plan.age()
 		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
 		c.estimate = max(minSkip, uint64(min(math.Ceil(values), 1<<63)))
 	} else {
-		// Limit the estimate by how far this sequence has advanced, because the cluster's largest reservation
-		// cannot have belonged to a sequence that has used fewer values.
+		// No rate is known, so estimate from the cluster's largest reservation. A sequence that has used fewer
+		// values than that in total cannot have made such a large reservation, so its own usage caps the estimate.
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
@@ -139,12 +142,13 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 }
 
 // room returns how many values a sequence has left before it reaches its own limit or the limit of a column that
-// uses it. For a sequence that cycles, it returns the length of one cycle, and ends is false.
+// uses it. For a sequence with CYCLE, it returns the length of one cycle and false.
 func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left uint64, ends bool) {
 	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
 		return r.Left, true
 	}
-	// Ignore column limits here, because a sequence that is already past one can still serve other clients.
+	// Use only the sequence's own limit from here on. A sequence that has passed the limit of one column can still
+	// return values to other clients.
 	p := seq.Params
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false

@@ -7,13 +7,13 @@ import (
 	"seqd/engine"
 )
 
-// Copy holds changed rows of the statistics, for replication to another node. It is sent as JSON, so that nodes of
-// other releases can ignore unknown fields.
+// Copy is a batch of changed statistics that the leader sends to another node. It is sent as JSON, so that nodes
+// that run other seqd releases can ignore unknown fields.
 type Copy struct {
 	Cluster string
 	Life    uint64 // random ID of the source Table, which changes on every restart
-	Serial  uint64 // the copy includes all changes up to this Table.serial
-	More    bool   // further changes did not fit in this copy
+	Serial  uint64 // the batch includes all changes up to this value of the source table's change counter
+	More    bool   // there are further changes that did not fit in this batch
 	Rows    []*row
 	// Queued holds the allocation records that a leader could not commit before its leadership ended.
 	Queued []Taken `json:",omitempty"`
@@ -22,8 +22,9 @@ type Copy struct {
 // maxCopyRows is the maximum number of rows in one Copy.
 const maxCopyRows = 2000
 
-// Since returns the rows that have changed since the Copy with the given Life and Serial. If that Copy came from a
-// different Table, it starts from the beginning.
+// Since returns the rows that have changed since an earlier Copy. The arguments are the fields Life and Serial of
+// that Copy. If that Copy came from a different Table, such as that of the previous leader, all rows count as
+// changed.
 func (t *Table) Since(life, serial uint64) Copy {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,7 +55,7 @@ func (t *Table) Merge(c Copy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leads || c.Life == t.life {
-		return // the copy is stale or came from this table
+		return // the batch is outdated because this node is now the leader, or it came from this table itself
 	}
 	if t.cluster != "" && t.cluster != c.Cluster {
 		t.reset()
@@ -77,20 +78,22 @@ func (t *Table) put(r *row) {
 // Report holds the statistics that a node sends to the leader about its own sessions. It is sent as JSON.
 type Report struct {
 	Number uint64 // increases with each report, so that the leader can detect retries
-	// Names describes the sessions that the leader has asked about, keyed by process ID.
+	// Names holds the role, application and address of each session that the leader has asked about, keyed by the
+	// session's process ID.
 	Names map[uint32]engine.Holder `json:",omitempty"`
 	// Skips counts values that were allocated to the node or its sessions and then discarded.
 	Skips []Skip `json:",omitempty"`
 	// Held counts the unused values in the node cache, per sequence.
 	Held []Skip `json:",omitempty"`
-	// Taken holds the allocation records of audited sequences.
+	// Taken holds the records of which sessions allocated which values, for sequences with the allocation audit
+	// enabled.
 	Taken []Taken `json:",omitempty"`
-	// Life and Serial identify the last Copy that the node received.
+	// Life and Serial identify the last batch of statistics (a Copy) that the node received from the leader.
 	Life, Serial uint64
 	Last         bool `json:",omitempty"` // requests an immediate reply, because the node is stopping or has more to report
 }
 
-// Taken holds allocation records of one sequence.
+// Taken holds allocation audit records of one sequence, which describe who allocated or skipped which values.
 type Taken struct {
 	ID      engine.SequenceID
 	Records []engine.AllocationRecord `json:"Runs"`
@@ -103,8 +106,8 @@ type Skip struct {
 	Reason engine.SkipReason
 }
 
-// HasReport reports whether AcceptReport has accepted a report with this number or a later one from the gateway (a
-// node's process).
+// HasReport reports whether the leader has already accepted the report with the given number, or a later one, from
+// a node. The argument gateway is the ID of that node's process.
 func (t *Table) HasReport(gateway, number uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,24 +11,24 @@ import (
 	"time"
 )
 
-// FileName is the name of the statistics file in the data directory. Deleting the file resets the statistics and
-// loses any allocation records that the node could not deliver before it stopped.
+// FileName is the name of the statistics file in the data directory. Deleting the file resets the statistics. It
+// also loses any allocation audit records that the node could not get into the Raft log before it stopped.
 const FileName = "usage"
 
 // fileFormat is the format version of the statistics file. A file that cannot be read is ignored.
 const fileFormat = 1
 
-// file holds the state of the statistics file.
+// file tracks where and when the statistics were last saved to disk.
 type file struct {
 	path  string        // empty if the table is not saved
-	saved uint64        // Table.serial at the last save
+	saved uint64        // value of the table's change counter at the last save
 	delay time.Duration // minimum delay between the last save and the next
 	at    time.Time     // time of the last save
 	open  *os.File
 }
 
-// saveDelayFactor limits the time spent saving to about 1%. After each save, the next is delayed by this multiple
-// of the time that the save took.
+// saveDelayFactor limits the time spent on saving statistics to about 1%. If a save takes time t, the next one is
+// delayed by saveDelayFactor × t.
 const saveDelayFactor = 100
 
 // content is the JSON body of the statistics file. It follows a header line with the format version, length and
@@ -36,12 +36,12 @@ const saveDelayFactor = 100
 type content struct {
 	Cluster  string
 	Rows     []*row
-	Queued   []Taken `json:",omitempty"` // contents of the outbox
+	Queued   []Taken `json:",omitempty"` // allocation audit records that are not yet in the Raft log
 	Deferred []Skip  `json:",omitempty"`
 }
 
-// Open loads the statistics file at path, if it is valid, and makes Save write to that path. It must be called
-// before any other method.
+// Open loads the statistics file at the given path, if the file is valid. Later calls to Save write to the same
+// path. Open must be called before any other method.
 func (t *Table) Open(path string) {
 	t.file.path = path
 	all, err := os.ReadFile(path)
@@ -72,7 +72,7 @@ func (t *Table) Open(path string) {
 
 const headLine = "seqd usage %d %d %d"
 
-// Save writes the statistics file if the table has changed. Saves are rate limited unless now is set.
+// Save writes the statistics file if the table has changed. Saves are rate limited, unless the argument is true.
 //
 // The file is overwritten in place, without fsync. It needs to survive a process crash but not a machine crash, and
 // saving must not slow down writes to the Raft log.

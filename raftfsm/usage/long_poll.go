@@ -13,28 +13,28 @@ import (
 const (
 	// pollInterval is how long the leader delays its reply to a report.
 	pollInterval = time.Second
-	// Gather does not wait for a node that has not reported for silentAfter. It waits for the other nodes for at
-	// most gatherTimeout.
+	// These constants limit how long Table.Gather waits for reports. It ignores a node whose last report is older
+	// than silentAfter, and waits at most gatherTimeout for the other nodes.
 	silentAfter   = 3 * pollInterval
 	gatherTimeout = 300 * time.Millisecond
 )
 
 type longPolls struct {
 	mu      sync.Mutex
-	asked   uint64              // number of calls to Gather so far
-	wake    chan struct{}       // closed by the next call to Gather; nil if there is no waiter
+	asked   uint64              // number of calls to Table.Gather so far
+	wake    chan struct{}       // closed by the next call to Table.Gather; nil if no poll is waiting
 	arrived chan struct{}       // closed when the next report arrives; nil if there is no waiter
-	last    map[uint64]longPoll // most recent poll of each gateway
+	last    map[uint64]longPoll // most recent poll of each node, keyed by the ID of the node's process
 }
 
 type longPoll struct {
-	asked    uint64 // number of Gather calls that preceded the creation of the report
-	answered uint64 // value of longPolls.asked when the leader replied
+	asked    uint64 // number of calls to Table.Gather that were made before the node created the report
+	answered uint64 // number of calls to Table.Gather that had been made when the leader replied
 	at       time.Time
 }
 
-// LongPoll delays the reply to a gateway's report. It returns when Gather is called, over is closed, ctx is done,
-// or pollInterval has passed.
+// LongPoll delays the leader's reply to a node's report. It returns when pollInterval has passed, when Table.Gather
+// is called, when the channel in the last argument is closed, or when ctx is done.
 func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct{}) {
 	v := &t.polls
 	v.mu.Lock()
@@ -47,7 +47,9 @@ func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct
 	}
 	v.last[gateway] = longPoll{built, built, time.Now()}
 	defer v.answer(gateway)
-	if built < v.asked { // The report may predate the last Gather, so reply immediately to get a new one.
+	// The node may have created this report before the last call to Gather. Reply immediately, so that it sends a
+	// fresh one.
+	if built < v.asked {
 		v.mu.Unlock()
 		return
 	}
@@ -70,8 +72,8 @@ func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct
 	}
 }
 
-// answer records that the leader is replying to a gateway. The gateway's next report will therefore be newer than
-// all calls to Gather so far.
+// answer records that the leader is replying to a node's report. The node creates its next report only after this
+// reply, so that report is fresh enough for all calls to Table.Gather made so far.
 func (v *longPolls) answer(gateway uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -117,8 +119,8 @@ func (t *Table) Gather(ctx context.Context) bool {
 	return true
 }
 
-// SkipPoll is called instead of LongPoll for a report that needs an immediate reply. Gather does not wait for the
-// gateway until it polls again.
+// SkipPoll is called instead of LongPoll for a report that needs an immediate reply. Table.Gather then does not
+// wait for that node until the node polls again.
 func (t *Table) SkipPoll(gateway uint64) {
 	v := &t.polls
 	v.mu.Lock()
@@ -146,7 +148,7 @@ func (v *longPolls) reset() {
 	clear(v.last)
 }
 
-// late removes and returns the gateways that have not reported for silentAfter.
+// late returns the IDs of the node processes whose last report is older than silentAfter, and stops tracking them.
 func (v *longPolls) late() (list []uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

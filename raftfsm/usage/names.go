@@ -6,11 +6,12 @@ import (
 	"seqd/engine"
 )
 
-// The allocator identifies a session only by a number, called its owner. The session's role, application and
-// address are known only to its own node, so the leader has to ask for them.
+// The allocator identifies a session only by a number, called the owner ID. Only the node that hosts the session
+// knows its role, application name and address, so the leader has to ask that node for them.
 
-// Unnamed returns, in ascending order, the owners that have allocated values but have not been identified with
-// Name. It includes only owners for which ask returns true.
+// Unnamed returns, in ascending order, the IDs of the sessions that have allocated values but whose role,
+// application and address are not known yet (see Table.Name). The result includes only the IDs for which the given
+// filter returns true.
 func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -24,7 +25,8 @@ func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	return list
 }
 
-// Name records the identity of an owner. A zero Holder means that the identity is unknown.
+// Name records the role, application and address of the session with the given ID. A zero Holder means that they
+// are unknown.
 func (t *Table) Name(owner uint64, h engine.Holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

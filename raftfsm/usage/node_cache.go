@@ -7,16 +7,16 @@ import (
 )
 
 // nodeCache is the number of unused values of an order=node sequence in one node's cache. The allocator has counted
-// these values as allocated, but no client has received them yet. The count is stored in the row so that it is
-// copied to the next leader. The field names are part of a JSON format.
+// these values as allocated, but no client has received them yet. The count is stored with the sequence's other
+// statistics, so that it is copied to the next leader. The field names are part of a JSON format.
 type nodeCache struct {
 	Gateway uint64
 	Count   int64
 	Lost    bool `json:",omitempty"` // the node has stopped reporting; the values count as skipped until it reports again
 }
 
-// maxLostCaches is the maximum number of lost node caches that a row keeps. Most of them belong to processes that
-// have exited.
+// maxLostCaches limits, per sequence, how many cache counts are kept for nodes that have stopped reporting. Most
+// such counts belong to processes that have exited.
 const maxLostCaches = 8
 
 // held returns the total number of unused values in the caches of nodes that are still reporting.
@@ -49,7 +49,7 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	if before == now {
 		return
 	}
-	if before.Lost { // The node was only unreachable, so its values were not skipped after all.
+	if before.Lost { // The node had stopped reporting, so its cached values were counted as skipped. It is back, so undo that.
 		t.unused(id, -before.Count, engine.SkippedByNode)
 	}
 	if now.Lost {
@@ -66,8 +66,8 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	t.changed(e)
 }
 
-// inherit marks the node caches recorded by the previous leader as lost, because no node has reported to this
-// leader yet. The caller must hold t.mu.
+// inherit is called when this node becomes the leader. No node has reported to it yet, so it marks all node cache
+// counts from the previous leader as lost (see nodeCache.Lost). The caller must hold t.mu.
 func (t *Table) inherit(r *row) {
 	for _, s := range r.NodeCaches {
 		t.cached[s.Gateway] = append(t.cached[s.Gateway], r.ID)
@@ -77,7 +77,8 @@ func (t *Table) inherit(r *row) {
 	}
 }
 
-// setNodeCaches replaces all cached value counts of one node with list. The caller must hold t.mu.
+// setNodeCaches replaces all of one node's counts of cached values with the given counts. The caller must hold
+// t.mu.
 func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	if !t.leads {
 		return
@@ -103,9 +104,9 @@ func (t *Table) SetOwnCaches(gateway uint64, list []Skip) {
 	t.mu.Unlock()
 }
 
-// ExpireSilentNodes counts the cached values of nodes that have stopped reporting as skipped. Such a node may also
-// have discarded cached values without reporting it, so the counts of all sequences that use caching are marked as
-// estimated.
+// ExpireSilentNodes handles nodes that have stopped reporting. It counts the values in their caches as skipped.
+// Such a node may also have discarded cached values without reporting it, so the statistics of all sequences that
+// use caching are marked as estimated.
 func (t *Table) ExpireSilentNodes() {
 	late := t.polls.late()
 	t.mu.Lock()

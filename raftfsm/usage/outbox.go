@@ -14,27 +14,27 @@ import (
 // the duplicate.
 type outbox struct {
 	list    []Taken
-	first   uint64 // total number of entries removed so far, which is the absolute position of list[0]
-	records int    // total number of records in list
+	first   uint64 // total number of entries removed from the queue so far, which is also the absolute position of its first entry
+	records int    // total number of allocation records in all queued entries
 }
 
 const (
 	// maxQueuedRecords limits the size of the outbox. Further records are dropped, and the audit reports their
 	// values as unknown.
 	maxQueuedRecords = 100_000
-	// maxBatchRecords limits the number of records in one report or commit. The last entry of a batch can exceed
-	// the limit.
+	// maxBatchRecords limits the number of allocation records in one report or commit. It is a soft limit: a queue
+	// entry is never split, so the last entry can take a batch over the limit.
 	maxBatchRecords = 20_000
 )
 
-// Queue adds allocation records to the outbox.
+// Queue adds allocation audit records to the queue of records that must be written to the Raft log.
 func (t *Table) Queue(list ...Taken) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queue(list...)
 }
 
-// queue is like Queue, but the caller must hold t.mu.
+// queue is like Table.Queue, but the caller must hold t.mu.
 func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
@@ -53,8 +53,9 @@ func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) 
 	}
 }
 
-// Queued returns a batch of the oldest records in the outbox, and reports whether there are more. Pass end to
-// Dequeue once the records are in the Raft log.
+// Queued returns a batch of the oldest allocation records that are not yet in the Raft log, the queue position
+// after that batch, and whether more records remain. Once the batch is in the Raft log, pass that position to
+// Dequeue.
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +71,8 @@ func (o *outbox) batch() []Taken {
 	return slices.Clone(o.list[:n])
 }
 
-// Dequeue removes the records that Queued returned together with end. It is idempotent.
+// Dequeue removes the allocation records before the given queue position, which must come from Table.Queued. It is
+// idempotent.
 func (t *Table) Dequeue(end uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -82,8 +84,8 @@ func (t *Table) Dequeue(end uint64) {
 	}
 }
 
-// Defer stores skipped-value counts that a stopping node could not report to the leader. They are saved in the
-// statistics file for the next start.
+// Defer stores counts of skipped values that this node could not report to the leader because it is stopping. They
+// are saved in the statistics file, so that the node can report them after its next start.
 func (t *Table) Defer(skips []Skip) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,7 +93,8 @@ func (t *Table) Defer(skips []Skip) {
 	t.serial++
 }
 
-// TakeDeferred returns and removes the counts that were passed to Defer before the last restart.
+// TakeDeferred returns and removes the counts of skipped values that the node could not report before its last
+// restart (see Table.Defer).
 func (t *Table) TakeDeferred() []Skip {
 	t.mu.Lock()
 	defer t.mu.Unlock()

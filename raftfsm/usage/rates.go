@@ -8,11 +8,11 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Rates returns the allocation rates that the sequences in state had at the given time, for a backup or a recovery.
-// It omits sequences with no recorded use, and returns nil if the statistics belong to another cluster.
+// Rates returns the allocation rates that the sequences had at the given time, for a backup or a recovery. It omits
+// sequences with no recorded use, and returns nil if the statistics belong to another cluster.
 //
-// List underestimates the rate of a sequence that has only recently come into use. Rates errs on the high side
-// instead, because an estimate that is too low leads to duplicates.
+// For a sequence that has only recently come into use, the rate is higher than the one that Table.List reports. The
+// rates determine how many values a restore skips, so a rate that is too low would lead to duplicates.
 func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engine.SequenceRate) {
 	var rows []row
 	t.mu.Lock()
@@ -26,13 +26,14 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 		if !ok || r.Sums[day] <= 0 {
 			continue
 		}
-		burst := r.Sums[day] // read before decay, so it is the sum at the time of the last use
+		burst := r.Sums[day] // read before calling r.decay, to get the one-day sum as of the sequence's last use
 		if pos.Epoch == r.Position.Epoch {
 			// The statistics lag behind the Raft log, so add the values that are reserved but not yet counted.
 			burst += float64(sequence.Skipped(seq.Params, r.Position.State, pos.State))
 		}
 		r.decay(at.UnixMicro())
-		observed := max(1, float64(r.At-r.Since)/1e6) // the first sample covers up to one second
+		// at least one second, because the first count already covers up to a second of use
+		observed := max(1, float64(r.At-r.Since)/1e6)
 		var perSecond float64
 		for i, span := range spans {
 			perSecond = max(perSecond, r.Sums[i]/(span*-math.Expm1(-observed/span)))

@@ -3,12 +3,12 @@
 //
 // The leader collects the statistics, because it allocates the values. Every second it polls the sequences that
 // were used since the last poll (allocator.Uses), so an idle sequence costs nothing. The other nodes copy the
-// changes (see raftfsm/forward), and a new leader continues from its copy. Each node saves its table to a file, so
-// that the statistics survive a restart. The statistics are not part of the replicated state.
+// changes (see raftfsm/forward), and a new leader continues from its copy. Each node saves its statistics to a
+// file, so that they survive a restart. The statistics are not part of the replicated state.
 //
-// A leader that stops or transfers leadership sends its final table to the nodes that are waiting for a copy. If a
-// new leader finds that a replicated position differs from the one in its table, it cannot know what happened in
-// between, and marks the counts of that sequence as estimated.
+// A leader that stops or transfers leadership sends its final statistics to the nodes that are waiting for an
+// update. A new leader may find that a sequence's replicated position differs from the position in its statistics.
+// It cannot know what happened to the values in between, so it marks the counts of that sequence as estimated.
 //
 // In this package, a gateway is the ID of one node's process. It changes when the node restarts.
 package usage
@@ -34,22 +34,25 @@ type Table struct {
 	date func() time.Time
 	life uint64 // random ID that distinguishes this table from those of other processes
 
-	counting sync.Mutex // serializes calls to Count; acquired before mu
+	counting sync.Mutex // serializes calls to Table.Count; acquired before mu
 
-	mu         sync.Mutex
-	leads      bool
-	cluster    string
-	rows       map[engine.SequenceID]*list.Element // the elements of order, each holding a *row
-	order      list.List                           // all rows, most recently changed first
-	serial     uint64                              // change counter, incremented on every change
-	unnamed    map[uint64][]*row                   // rows whose last user has not been identified yet, keyed by session (owner)
-	reports    map[uint64]uint64                   // Report.Number of the last report from each gateway
-	file       file
-	outbox     outbox
-	handedOver []Taken                        // the previous leader's outbox, from its final Copy
-	deferred   []Skip                         // see Defer
-	cached     map[uint64][]engine.SequenceID // the sequences for which each gateway has a node cache
-	state      Source                         // the replicated state; set by Begin
+	mu      sync.Mutex
+	leads   bool
+	cluster string
+	rows    map[engine.SequenceID]*list.Element // index into the linked list below; each element holds a *row
+	order   list.List                           // all rows, most recently changed first
+	serial  uint64                              // change counter, incremented on every change
+	// rows whose most recent session has no known role and address yet, keyed by that session's ID
+	unnamed map[uint64][]*row
+	// Report.Number of the last report from each node, keyed by the ID of the node's process
+	reports map[uint64]uint64
+	file    file
+	outbox  outbox
+	// allocation records that the previous leader could not commit and passed on in its final Copy
+	handedOver []Taken
+	deferred   []Skip                         // counts of skipped values that were not reported before a shutdown; see Table.Defer
+	cached     map[uint64][]engine.SequenceID // for each node process, the sequences of which it has cached values
+	state      Source                         // the replicated state; set by Table.Begin
 
 	polls longPolls
 }
@@ -57,11 +60,11 @@ type Table struct {
 // row holds the statistics of one sequence. The exported fields are part of a JSON format.
 type row struct {
 	engine.SequenceUse
-	At         int64               // time to which Sums has been decayed, in Unix microseconds
-	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, one per span
-	Serial     uint64              // Table.serial at the row's last change
+	At         int64               // time at which decay was last applied to the field Sums, in Unix microseconds
+	Sums       [len(spans)]float64 // exponentially decaying counts of allocated values, for a minute, an hour and a day
+	Serial     uint64              // value of the table's change counter at the row's last change
 	NodeCaches []nodeCache         `json:"Stocks,omitempty"` // most recently changed first
-	owner      uint64              // the session that allocated the last value
+	owner      uint64              // ID of the session that allocated the last value
 	stored     bool                // the row was loaded from the file and has not been updated since
 }
 
@@ -81,8 +84,9 @@ type Source interface {
 }
 
 // Begin must be called when this node becomes the leader, before it allocates any values. All sequences then resume
-// from their replicated positions, and Begin accounts for the difference (see reconcile). released reports whether
-// the previous leader committed its exact positions.
+// from their replicated positions, which can be ahead of the positions in the statistics. Begin accounts for the
+// values in between (see Table.reconcile). The last argument is true if the previous leader gave back its unused
+// reserved values before it stepped down.
 func (t *Table) Begin(cluster string, state Source, released bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,10 +116,10 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 	}
 }
 
-// reconcile accounts for the values between the position in r and the replicated position pos, and reports whether
-// the two differ. If the previous leader committed its exact positions, these values count as allocated. Otherwise
-// they were reserved and count as skipped, although some may have been allocated in that leader's last second. The
-// caller must hold t.mu.
+// reconcile accounts for the values between the position in the statistics (r) and the replicated position (pos),
+// and reports whether the two positions differ. If the previous leader gave back its unused reserved values, the
+// values in between count as allocated. Otherwise they count as skipped, although that leader may have allocated
+// some of them in its last second. The caller must hold t.mu.
 func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool) bool {
 	known := r.Position
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
@@ -139,16 +143,17 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 	return true
 }
 
-// reset discards all rows and queued records. It is called when they turn out to belong to another cluster.
+// reset discards all statistics and queued allocation records. It is called when they turn out to belong to another
+// cluster.
 func (t *Table) reset() {
 	t.outbox = outbox{first: t.outbox.first + uint64(len(t.outbox.list))}
 	clear(t.rows)
 	t.order.Init()
 }
 
-// Count calls uses to get the allocator's counts since the previous call, and adds them to the table.
+// Count calls the given function to get the allocator's counts since the previous call, and adds them to the table.
 func (t *Table) Count(uses func() []allocator.Use) {
-	t.counting.Lock() // otherwise an older position could overwrite a newer one
+	t.counting.Lock() // without this lock, a concurrent call could overwrite a sequence's position with an older one
 	defer t.counting.Unlock()
 	t.count(uses())
 }
@@ -211,9 +216,9 @@ func (t *Table) Track(id engine.SequenceID, at engine.Position) bool {
 	return true
 }
 
-// catchUp updates the rows of sequences whose position was reset without the allocator reporting it. The allocator
-// reports only sequences used under the current leader, but `seqd cluster skip` moves all sequences. The caller
-// must hold t.mu.
+// catchUp updates the statistics of sequences whose position was reset without the allocator reporting it. This
+// happens because `seqd cluster skip` moves all sequences, whereas the allocator reports only those used under the
+// current leader. The caller must hold t.mu.
 func (t *Table) catchUp(database engine.OID) {
 	for id, e := range t.rows {
 		if database != 0 && id.Database != database {
@@ -227,7 +232,7 @@ func (t *Table) catchUp(database engine.OID) {
 	}
 }
 
-// End must be called when this node stops being the leader, after the last call to Count.
+// End must be called when this node stops being the leader, after the last call to Table.Count.
 func (t *Table) End() {
 	t.mu.Lock()
 	t.leads = false
@@ -290,7 +295,8 @@ func (t *Table) Warned(id engine.SequenceID, left uint64) {
 	}
 }
 
-// decay applies exponential decay to r.Sums for the time between r.At and now.
+// decay applies exponential decay to r.Sums for the time that has passed since r.At. The argument is the current
+// time in Unix microseconds.
 func (r *row) decay(now int64) {
 	if passed := float64(now-r.At) / 1e6; passed > 0 {
 		for i, span := range spans {
@@ -306,8 +312,8 @@ func (r *row) rates(now int64) {
 	known := float64(now-r.Since) / 1e6
 	rate := func(i int) float64 { return r.Sums[i] / (spans[i] * -math.Expm1(-known/spans[i])) }
 	all := float64(max(r.Values, 0))
-	// A sequence that has only just come into use may not keep its pace. Until a full span has passed, divide by
-	// the whole span rather than extrapolating.
+	// A sequence that has only just come into use may not keep its current rate. So until a full minute (or hour)
+	// has passed, divide the count by that full period instead of extrapolating.
 	r.Minute = all / spans[0]
 	if known >= spans[0] {
 		r.Minute = rate(0)

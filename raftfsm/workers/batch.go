@@ -17,7 +17,7 @@ import (
 // MaxLeases is the maximum number of worker IDs that can be leased in one database at the same time.
 const MaxLeases = 10_000
 
-// change is a queued request that modifies the replicated state.
+// change is a queued request to lease or release a worker ID, which must be committed to the Raft log.
 type change struct {
 	database engine.OID
 	request  engine.WorkerRequest
@@ -46,7 +46,8 @@ func (p *Pools) change(ctx context.Context, database engine.OID, q engine.Worker
 	return []engine.LeasedID{{WorkerID: *c.leased, Remaining: c.leased.Millis}}, nil
 }
 
-// withdraw removes a change from the queue. It reports false if a batch has already taken the change.
+// withdraw removes a request from the queue. It returns false if the request is no longer queued because it is
+// already being committed.
 func (p *Pools) withdraw(c *change) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +58,8 @@ func (p *Pools) withdraw(c *change) bool {
 	return i >= 0
 }
 
-// enqueue appends a change to the queue, and starts the work goroutine if necessary. p.mu must be held.
+// enqueue appends a request to the queue, and starts the goroutine that commits the requests if it is not running.
+// p.mu must be held.
 func (p *Pools) enqueue(c *change) {
 	p.queue = append(p.queue, c)
 	if !p.busy {
@@ -81,13 +83,15 @@ func (p *Pools) work() {
 		if writes := b.list(); len(writes) > 0 {
 			err = p.config.Commit(context.Background(), &engine.Commit{Database: b.database, Writes: writes})
 		} else if len(b.changes) > 0 {
-			err = p.config.Confirm(context.Background()) // Only the leader can know that there is nothing to change.
+			// There is nothing to commit. That conclusion is reliable only if this node is still the leader, so
+			// confirm it.
+			err = p.config.Confirm(context.Background())
 		}
 		p.finish(b, err)
 	}
 }
 
-// batch combines several requests for one database into one commit.
+// batch combines several worker ID requests for one database into one commit.
 type batch struct {
 	database engine.OID
 	begun    time.Duration
@@ -100,7 +104,7 @@ type batch struct {
 	count    int
 }
 
-// number is a worker ID that is leased or has expired.
+// number is a worker ID as a batch sees it. Its lease may be active or expired.
 type number struct {
 	engine.WorkerID
 	version uint64
@@ -108,7 +112,8 @@ type number struct {
 	expired bool // The lease has expired.
 }
 
-// next builds a batch from all queued changes that are for the same database as the first one. p.mu must be held.
+// next builds the next batch. It takes the first queued request and all other queued requests for the same
+// database. p.mu must be held.
 func (p *Pools) next() *batch {
 	b := &batch{database: p.queue[0].database, begun: p.config.Now(), writes: map[engine.Key]engine.Write{},
 		ended: map[lease]bool{}, pools: map[string]map[int64]*number{}, lowest: map[string]int64{}}
@@ -158,7 +163,7 @@ func (p *Pools) read(b *batch, db *engine.Database) {
 	}
 }
 
-// add applies a request to the batch. date is the current Unix time in milliseconds.
+// add applies a request to the batch. The last argument is the current Unix time in milliseconds.
 func (b *batch) add(c *change, date int64) error {
 	id := c.request.ID
 	pool := b.pools[id.Pool]
@@ -172,7 +177,7 @@ func (b *batch) add(c *change, date int64) error {
 			c.leased = &n.WorkerID
 		}
 		return nil
-	default: // An empty request from Sweep, which only triggers a batch.
+	default: // Pools.Sweep queues an empty request only to start a batch, which removes the expired leases.
 		return nil
 	}
 	if pool == nil {

@@ -4,12 +4,12 @@
 //
 // The assignment of IDs is replicated (engine.WorkerID), so it survives failovers and restarts. Only the leader
 // measures time, and it uses a monotonic clock. Renewals are kept in the leader's memory and need no Raft log
-// entry, so a new leader does not know them. It restarts every lease at the moment it begins to serve, which is
-// later than any renewal that its predecessor acknowledged. In a database that was copied from a template, leases
-// start when the leader first sees them.
+// entry, so a new leader does not know about them. Instead, a new leader treats every lease as renewed at the
+// moment it begins to serve. This is safe, because that moment is later than any renewal that the previous leader
+// acknowledged. In a database that was copied from a template, leases start when the leader first sees them.
 //
-// Expired leases are removed from the replicated state promptly, because a new leader would otherwise restart them
-// too.
+// Expired leases are removed from the replicated state promptly, because a new leader would otherwise treat them as
+// renewed too.
 //
 // A client measures its lease from just before it sent the request, so the lease expires for the client before it
 // expires on the leader. To allow for clock drift, the leader waits an additional 10% of the duration before it
@@ -33,12 +33,13 @@ import (
 type Config struct {
 	// Now reads a monotonic clock that keeps running while the machine is suspended.
 	Now func() time.Duration
-	// Date returns the wall-clock time. It is only used as a lower bound for tokens, so that they keep increasing
-	// even if the replicated state is lost.
+	// Date returns the wall-clock time. It is used only as a lower bound for new fencing tokens, so that tokens
+	// keep increasing even if the replicated state is lost.
 	Date func() time.Time
 	// Catalog returns the latest catalog. On a serving leader it includes every committed change.
 	Catalog func() *engine.Catalog
-	// Commit returns once the change is visible in Catalog. It fails if this node is not the leader.
+	// Commit replicates a change and returns once the function Catalog reflects it. It fails if this node is not
+	// the leader.
 	Commit func(context.Context, *engine.Commit) error
 	// Confirm returns nil if this node was the leader at some moment during the call.
 	Confirm func(context.Context) error
@@ -53,9 +54,9 @@ type Pools struct {
 	used      map[engine.OID]bool     // Databases that may have leases.
 	renewed   map[lease]time.Duration // Time of each lease's last renewal under this leader.
 	queue     []*change               // Lease and release requests that wait for a commit.
-	busy      bool                    // The work goroutine is running.
-	removing  map[lease]bool          // Leases that the batch in flight removes.
-	batchDone chan struct{}           // Closed when the batch in flight has finished.
+	busy      bool                    // The goroutine that commits the queued requests is running.
+	removing  map[lease]bool          // Leases that the commit in progress is removing.
+	batchDone chan struct{}           // Closed when the commit in progress has finished.
 }
 
 // lease identifies a worker ID lease. Tokens are unique within a database.
@@ -71,8 +72,8 @@ const revoked = time.Duration(math.MinInt64 / 2)
 // New returns a Pools. Call Start before using it.
 func New(c Config) *Pools { return &Pools{config: c} }
 
-// Start is called each time this node begins to serve as leader. It restarts all leases. No other method may be
-// called before the first Start.
+// Start is called each time this node begins to serve as leader. It treats all leases as renewed at this moment. No
+// other method may be called before the first call to Start.
 func (p *Pools) Start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,8 +123,8 @@ func (p *Pools) Do(ctx context.Context, database engine.OID, q engine.WorkerRequ
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported worker ID action %d", q.Do)
 }
 
-// renew extends a lease. If the batch in flight is removing the lease, renew first waits for the outcome of that
-// batch.
+// renew extends a lease. If the commit in progress is removing that lease, the method first waits for the outcome
+// of the commit.
 func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.WorkerID) error {
 	name := lease{database, id.Token}
 	for {
@@ -148,7 +149,8 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 		p.renewed[name] = p.config.Now()
 	}
 	p.mu.Unlock()
-	// Confirm leadership in both cases: only the leader has the latest state, and only its renewals count.
+	// Confirm leadership whether or not the lease was found. A deposed leader could have stale data, and a renewal
+	// recorded only in its memory would have no effect.
 	if err := p.config.Confirm(ctx); err != nil || held {
 		return err
 	}
@@ -177,8 +179,9 @@ func (p *Pools) list(database engine.OID) []engine.LeasedID {
 	return all
 }
 
-// track must be called before a database's leases are examined. If the database was created under this leader, its
-// leases were copied from the template, and track starts them now. p.mu must be held.
+// track must be called before a database's leases are examined. If the database was created while this node was the
+// leader, its leases were copied from its template and have no renewal time yet. In that case, the method treats
+// them as renewed now. p.mu must be held.
 func (p *Pools) track(db *engine.Database) {
 	if p.used[db.OID] {
 		return
@@ -198,8 +201,8 @@ func (p *Pools) remaining(database engine.OID, id *engine.WorkerID) time.Duratio
 	return since + time.Duration(id.Millis)*time.Millisecond - p.config.Now()
 }
 
-// reusable reports whether a worker ID may be reassigned, which requires that its lease expired more than 10% of
-// the duration ago.
+// reusable reports whether a worker ID may be given to another client. Its lease must have expired, and a safety
+// margin of 10% of the lease duration must have passed since then.
 func (p *Pools) reusable(database engine.OID, id *engine.WorkerID) bool {
 	return p.remaining(database, id) < -time.Duration(id.Millis)*time.Millisecond/10
 }

@@ -17,22 +17,22 @@ type Node struct {
 	Boot string
 	// Disk, if set, replaces the data directory.
 	Disk Disk
-	// Proposing is called after an entry's term has been read and before the entry is passed to Raft. A node that
-	// is paused here may resume in a different term.
+	// Proposing is called after the node has read the current term for a new entry, and before it passes the entry
+	// to Raft. The simulation can pause the node here, so that the entry reaches Raft in a later term.
 	Proposing func()
 	// Applying is called for every entry that the state machine applies.
 	Applying func(*raft.Log)
 	Mistakes Mistakes
 }
 
-// Propose calls Proposing if it is set.
+// Propose calls the hook n.Proposing if it is set.
 func (n *Node) Propose() {
 	if n.Proposing != nil {
 		n.Proposing()
 	}
 }
 
-// Apply calls Applying if it is set.
+// Apply calls the hook n.Applying if it is set.
 func (n *Node) Apply(l *raft.Log) {
 	if n.Applying != nil {
 		n.Applying(l)
@@ -44,13 +44,14 @@ type Mistakes struct {
 	NoLease bool // A leader serves without a lease, for as long as it considers itself the leader.
 	NoWait  bool // A new leader does not wait for the previous leader's lease to expire.
 	NoFence bool // An entry is applied even if it was logged in a different term than it was proposed in.
-	// NoCacheLeases acknowledges a change while other nodes may still return cached values that the change
-	// invalidates.
+	// NoCacheLeases makes the leader acknowledge a change without waiting for the other nodes. They may then still
+	// return cached values that the change has invalidated.
 	NoCacheLeases bool
-	// OldMoves makes a transaction commit the position that it read under its lock, even if it has since lost the
-	// lock and other sessions have allocated values.
+	// OldMoves makes a transaction commit the sequence position that it read while it held the sequence's lock,
+	// even if it has since lost the lock and other sessions have allocated values.
 	OldMoves bool
-	// NoRecheck locks a sequence while other nodes may still return its cached values.
+	// NoRecheck lets a transaction lock a sequence while other nodes may still return cached values of that
+	// sequence.
 	NoRecheck bool
 	// NoPin lets a transaction commit although it has lost its row locks.
 	NoPin bool
