@@ -52,13 +52,15 @@ func (s *Server) Serve(ln net.Listener) error {
 		case <-s.ctx.Done():
 		}
 		if accept.Exhausted(err) {
-			s.pending.makeRoom() // The delay gave the newest client time to send its startup packet.
+			// Close idle unauthenticated connections to free resources. Doing this after the delay gives a client
+			// that has just connected time to send its startup packet.
+			s.pending.makeRoom()
 		}
 	}
 }
 
-// checkSocketLimit returns an error that wraps EMFILE if MaxSockets connections are open. Serve handles it as if
-// the process had run out of file descriptors.
+// checkSocketLimit returns an error that wraps EMFILE if the number of open connections has reached
+// Config.MaxSockets. Serve handles that error as if the process had run out of file descriptors.
 func (s *Server) checkSocketLimit() error {
 	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
 		return fmt.Errorf("%w: the limit of %d client sockets has been reached", syscall.EMFILE, most)
@@ -74,7 +76,7 @@ func (s *Server) ServeConn(conn net.Conn) {
 }
 
 // start arranges for conn to be served when the client sends its first bytes. It does not block. It returns false
-// if the server is closing. Otherwise ended, if non-nil, is closed when the connection ends.
+// if the server is closing. Otherwise the given channel, if non-nil, is closed when the connection ends.
 func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
 	if !s.trackConn() {

@@ -15,7 +15,7 @@ func origin(conn *wire.Conn) any {
 	return conn.RemoteAddr()
 }
 
-// Address returns the IP address in a, or the zero Addr for a Unix socket.
+// Address returns the IP address of a TCP endpoint, or the zero Addr for a Unix socket.
 func Address(a net.Addr) netip.Addr {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -24,8 +24,8 @@ func Address(a net.Addr) netip.Addr {
 	return tcp.AddrPort().Addr().Unmap()
 }
 
-// Network returns the prefix that login rate limits treat as a single client. For IPv4, it is the address itself.
-// For IPv6, it is the /64, because an ISP assigns at least that much to each customer.
+// Network returns the address range that login rate limits treat as a single client. For IPv4, it is the address
+// itself. For IPv6, it is the enclosing /64, because an ISP assigns at least a /64 to each customer.
 func Network(addr netip.Addr) netip.Prefix {
 	bits := addr.BitLen()
 	if addr.Is6() {

@@ -14,14 +14,15 @@ import (
 // errQueueFull means that a client was refused because too many clients are already waiting.
 var errQueueFull = errors.New("too many clients are waiting to log in")
 
-// slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently. Computing a
-// SCRAM proof takes a client several milliseconds of CPU time, possibly on this machine. Without a limit, a burst
-// of clients would compete for the CPU and all finish late. The limit must still be high, because a distant client
-// holds its slot mostly while it waits for the network.
+// slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently.
+//
+// A limit is needed because a client spends several milliseconds of CPU time on a SCRAM proof, and the client may
+// run on this machine. Without a limit, a burst of clients would compete for the CPU and all finish late. The limit
+// is high because a distant client spends most of the step waiting for the network and not computing.
 const slotsPerCPU = 32
 
-// answerTime is the expected response time of a nearby client during a burst of logins, excluding the CPU time that
-// it needs to compute the response.
+// answerTime is how long a nearby client is expected to take to answer a login message when many clients are
+// logging in at once. It excludes the CPU time that the client needs to compute its answer.
 const answerTime = 100 * time.Millisecond
 
 // authQueue is a fair semaphore for the login steps that are expensive for both client and server: the TLS
@@ -29,29 +30,29 @@ const answerTime = 100 * time.Millisecond
 // network, so a flood from one network delays only that network.
 //
 // A client that holds its slot for too long is marked late. It may continue, but it no longer counts against the
-// capacity, so the next client is admitted. The allowed time grows with the number of late clients, because many
-// late clients suggest that the machine itself is slow.
+// capacity, so the next client is admitted. The more clients are late, the longer a new client may hold its slot,
+// because many late clients suggest that the machine itself is slow.
 type authQueue struct {
-	capacity int // maximum number of active slots, excluding late ones
+	capacity int // maximum number of slots held at once, not counting clients that have held theirs too long
 	waitMax  int // maximum number of waiting clients
 
 	mu      sync.Mutex
-	busy    int // number of active slots that are not late
-	late    int // number of active slots that are late
+	busy    int // number of slots held by clients that are still within their time limit
+	late    int // number of slots held by clients that have exceeded their time limit
 	waiting int // number of clients waiting for a slot
 	lanes   map[netip.Prefix]*lane
-	next    *list.List // round-robin list of *lane; the front lane gets the next slot
+	next    *list.List // the per-network queues (*lane) in round-robin order; the first one gets the next slot
 }
 
 // lane is the FIFO queue of the waiting clients from one network.
 type lane struct {
 	from    netip.Prefix
 	slots   []*slot
-	element *list.Element // this lane's element in authQueue.next
+	element *list.Element // this queue's element in the round-robin list authQueue.next
 }
 
-// slot is one client's request to an authQueue. It is waiting until it is granted, and then active until it is
-// released.
+// slot is one client's request for a place in an authQueue. The request waits until it is granted, and then counts
+// against the queue's capacity until it is released or marked late.
 type slot struct {
 	queue     *authQueue
 	lateAfter time.Duration
@@ -72,7 +73,7 @@ func newAuthQueue(waitMax int) *authQueue {
 }
 
 // acquire waits for a slot, which the caller must release. If the caller holds the slot for longer than about
-// lateAfter, the slot is marked late and the next client is admitted.
+// lateAfter, the slot stops counting against the capacity, and the next client is admitted.
 func (q *authQueue) acquire(ctx context.Context, from netip.Prefix, lateAfter time.Duration) (*slot, error) {
 	s := &slot{queue: q, lateAfter: lateAfter, decided: make(chan struct{})}
 	q.mu.Lock()
@@ -91,8 +92,9 @@ func (q *authQueue) acquire(ctx context.Context, from netip.Prefix, lateAfter ti
 	return s, nil
 }
 
-// enqueue appends a request to the lane of its network. If that exceeds waitMax, it refuses the newest request in
-// the longest lane. The caller must hold q.mu.
+// enqueue adds a request to the queue for the client's network. If more than waitMax clients are then waiting in
+// total, it refuses the newest request from the network that has the most waiting clients. The caller must hold
+// q.mu.
 func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 	own := q.lanes[from]
 	if own == nil {
@@ -116,8 +118,8 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 	close(last.decided)
 }
 
-// shorten records that one request has left lane n, and deletes the lane if it is now empty. rest holds the
-// remaining requests.
+// shorten records that one request has left a network's queue, given the requests that remain. It deletes that
+// queue if it is now empty.
 func (q *authQueue) shorten(n *lane, rest []*slot) {
 	q.waiting--
 	n.slots = rest

@@ -18,7 +18,7 @@ type Client struct {
 	PID    uint32
 	Secret []byte
 
-	// acquireSlot and displaced implement AcquireSlot and Displaced. They are non-nil only during authentication.
+	// These functions implement the methods AcquireSlot and Displaced. They are non-nil only during authentication.
 	acquireSlot func(cost time.Duration) (func(), error)
 	displaced   func() bool
 
@@ -34,13 +34,13 @@ func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 	return &Client{Conn: conn, Startup: startup, user: startup.User, Secret: secret}
 }
 
-// AcquireSlot waits until the client may compute its authentication proof, which only a limited number of clients
-// may do concurrently (see slotsPerCPU). cost is an estimate of the CPU time that the client needs for the proof.
-// The caller must call done once the proof has arrived.
+// AcquireSlot waits until the client may compute its authentication proof. Only a limited number of clients may do
+// so concurrently (see slotsPerCPU). The argument is an estimate of the CPU time that the client needs for the
+// proof. The caller must call the returned function once the proof has arrived.
 func (c *Client) AcquireSlot(cost time.Duration) (done func(), err error) { return c.acquireSlot(cost) }
 
-// Displaced reports whether the server closed this connection during authentication to make room for others. The
-// server has already logged this, so the Authenticator does not need to.
+// Displaced reports whether the server closed this connection during authentication because too many clients were
+// logging in. The server has already logged that, so the Authenticator does not need to.
 func (c *Client) Displaced() bool { return c.displaced != nil && c.displaced() }
 
 // OnCancel sets the function to call when a CancelRequest arrives for this client. f runs on another goroutine,

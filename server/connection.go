@@ -21,7 +21,7 @@ type connection struct {
 	client  *Client       // nil until the client is authenticated
 	session Session       // nil until the session has started
 	ended   chan struct{} // closed when the connection ends; may be nil
-	again   func()        // cached method value c.serve, which would otherwise be allocated for each request
+	again   func()        // the method value c.serve, cached to avoid allocating a closure for each request
 }
 
 // open authenticates the client, starts its session and serves its first requests.
@@ -36,8 +36,8 @@ func (c *connection) open(l *login) {
 	}
 }
 
-// readBurst is the number of consecutive reads from one client after which its connection leaves the poller and
-// continues on its own goroutine. This prevents a client that never stops sending from starving others.
+// readBurst limits the consecutive reads from one client on the event loop's goroutine. After that many reads, the
+// connection continues on its own goroutine, so that a client that never stops sending cannot starve other clients.
 const readBurst = 8
 
 // serve runs the session until it has no more input or has ended.
@@ -108,7 +108,8 @@ func (s *Server) recoverPanic(conn *wire.Conn, err *error) {
 	}
 }
 
-// refusal wraps an error that has been logged already.
+// refusal wraps the reason for refusing a client. It marks the error as already logged, so that closeConn logs it
+// only at debug level.
 type refusal struct{ error }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -121,8 +122,8 @@ func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
 	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(conn), "pid", request.ProcessID)
 }
 
-// closeConn logs err and closes the connection. It first sends a *sqlstate.Error to the client as FATAL, unless the
-// session has already sent a FATAL error or err wraps wire.ErrHangup.
+// closeConn logs err and closes the connection. If err is a *sqlstate.Error, it is first sent to the client as
+// FATAL. It is not sent if the session has already sent a FATAL error, or if err wraps wire.ErrHangup.
 func (s *Server) closeConn(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {

@@ -71,12 +71,13 @@ func (s *Server) authenticate(l *login, client *Client) error {
 	return nil
 }
 
-// handoffContext is the context passed to Authenticate. A call to Done implies that the caller is about to block,
-// so the first call hands off the event loop (see wire.Conn.HandOff).
+// handoffContext is the context passed to Authenticate. A caller of its Done method is about to block, which would
+// stall the event loop. The first call of Done therefore moves the event loop to another goroutine (see
+// wire.Conn.HandOff).
 type handoffContext struct {
 	context.Context
 	client *Client
-	once   sync.Once // derived contexts call Done again later, from other goroutines
+	once   sync.Once // only the first call may hand off, because derived contexts call Done later from other goroutines
 }
 
 // Done implements context.Context.
@@ -86,16 +87,17 @@ func (p *handoffContext) Done() <-chan struct{} {
 }
 
 const (
-	// maxProofTime caps the extra time that a client is allowed for computing its proof before its slot is marked
-	// late.
+	// maxProofTime caps the time that a client is given to compute its SCRAM proof before the next waiting client
+	// is admitted.
 	maxProofTime = 10 * time.Second
 	// crowdedDelay is how long the server waits before it refuses a client because the queue is full. The delay
 	// stops clients from retrying in a tight loop.
 	crowdedDelay = time.Second
 )
 
-// acquireSlot waits for a slot in a queue, and then resets the read deadline to a full AuthTimeout. A connection
-// that is waiting for a slot or holding one is never closed to make room for others.
+// acquireSlot waits until the client may perform an expensive login step, and then resets the read deadline to a
+// full AuthTimeout. While the client is waiting here or performing the step, its connection is never closed to make
+// room for new connections.
 func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration) (done func(), err error) {
 	l.conn.HandOff()
 	s.pending.markBusy(l)

@@ -6,23 +6,25 @@ import (
 	"time"
 )
 
-// A burst of new connections leaves much unused memory: garbage from startup and the first statements, and
-// goroutine stacks that grew briefly. Idle sessions free more when they trim their caches. Only a garbage
-// collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may be
-// minutes away.
+// Settings for forcing a garbage collection when the server goes idle.
+//
+// A burst of new connections leaves behind a lot of unused memory: garbage from startup and the first statements,
+// and goroutine stacks that grew briefly. Sessions add to it when they become idle and release their caches. Only a
+// garbage collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may
+// be minutes away.
 const (
-	idleGCMinSessions = 100                    // minimum number of started or trimmed sessions that justifies a collection
-	idleGCDelay       = 500 * time.Millisecond // time that must pass with no further such session before collecting
+	idleGCMinSessions = 100                    // collect only after this many sessions have started or released their caches
+	idleGCDelay       = 500 * time.Millisecond // wait until no session has done either for this long
 )
 
-// idleGC runs a garbage collection and returns memory to the OS after many sessions have started or trimmed their
+// idleGC runs a garbage collection and returns memory to the OS after many sessions have started or released their
 // caches. It waits until the burst is over, because allocations during the burst trigger collections anyway.
 type idleGC struct {
 	quiet   time.Duration
 	collect func()
 
 	mu      sync.Mutex
-	counted int // number of sessions started or trimmed since the last collection
+	counted int // number of sessions that have started or released their caches since the last collection
 	timer   *time.Timer
 }
 
@@ -33,7 +35,8 @@ func newIdleGC() *idleGC {
 	}}
 }
 
-// count records that the given number of sessions have started or trimmed their caches.
+// count records that the given number of sessions have started or released their caches. Once there are enough of
+// them, it schedules a collection.
 func (s *idleGC) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

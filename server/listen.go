@@ -51,8 +51,8 @@ func (ls Listeners) open(address string) (Listeners, error) {
 	return Listeners{l}, nil
 }
 
-// TCPNetwork returns the network name to pass to net.Listen for host. It is "tcp4" for an IPv4 address, because
-// with "tcp" Go would make 0.0.0.0 accept IPv6 too, which the firewall may not cover.
+// TCPNetwork returns the network name to pass to net.Listen for a host. It is "tcp4" for an IPv4 address. With
+// "tcp", listening on 0.0.0.0 would also accept IPv6 connections, which the user's firewall rules may not block.
 func TCPNetwork(host string) string {
 	if net.ParseIP(host).To4() != nil {
 		return "tcp4"
@@ -109,8 +109,8 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	return nil, missing
 }
 
-// have reports whether ls already covers an address, either because it was listed twice or through a wildcard.
-// 0.0.0.0 covers all IPv4 addresses, and [::] or an empty host covers all addresses.
+// have reports whether one of the listeners already accepts connections for an address, either directly or through
+// a wildcard address. 0.0.0.0 covers all IPv4 addresses, and [::] or an empty host covers all addresses.
 func (ls Listeners) have(host, port string) bool {
 	ip := net.ParseIP(host)
 	if host == "" {

@@ -19,11 +19,11 @@ type pending struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
-	max    int // maximum length of each list in silent
+	max    int // maximum length of each of the two lists below
 	closed bool
 	all    map[*login]struct{}
-	// silent lists the connections that are waiting for client input, oldest first. silent[0] holds the clients
-	// that have sent nothing yet, and silent[1] holds the others.
+	// These two lists hold the connections that are waiting for client input, oldest first. The first list holds
+	// clients that have sent nothing yet, and the second holds clients that have started to log in.
 	silent [2]*list.List  // elements are *login
 	closes map[string]int // number of connections closed in the current log interval, by reason
 }
@@ -33,7 +33,7 @@ type login struct {
 	conn     *wire.Conn
 	deadline time.Time // deadline for receiving the startup packet
 	// These fields are guarded by pending.mu.
-	spoke  int             // index into pending.silent: 0 until the client has sent something, then 1
+	spoke  int             // which list in pending.silent applies: 0 until the client has sent something, then 1
 	silent *list.Element   // element in pending.silent; nil if the connection is not waiting for client input
 	cause  *sqlstate.Error // reason for closing the connection; nil if it is not being closed
 }
@@ -77,7 +77,7 @@ func (p *pending) markBusy(l *login) {
 	p.unlist(l)
 }
 
-// unlist removes a connection from p.silent. The caller must hold p.mu.
+// unlist removes a connection from the lists of connections that can be evicted. The caller must hold p.mu.
 func (p *pending) unlist(l *login) {
 	if l.silent != nil {
 		p.silent[l.spoke].Remove(l.silent)
@@ -85,13 +85,13 @@ func (p *pending) unlist(l *login) {
 	}
 }
 
-// candidates is the number of old connections that enlist examines to find one to evict. It skips connections that
-// have unread input. If all candidates do, the server is merely slow to read and the list will soon shrink, so none
-// is evicted.
+// candidates is the maximum number of connections that are examined when one must be evicted. A connection with
+// unread input is skipped. If all examined connections have unread input, none is evicted: the server is merely
+// slow to read, and the list will soon shrink.
 const candidates = 8
 
-// enlist appends a connection to p.silent, and evicts an old one if the list is then too long. The caller must hold
-// p.mu.
+// enlist records that a connection is waiting for client input. If too many connections are then waiting, it evicts
+// an old one. The caller must hold p.mu.
 func (p *pending) enlist(l *login) {
 	if l.cause != nil {
 		return
@@ -109,7 +109,8 @@ func (p *pending) enlist(l *login) {
 }
 
 // evictOldest closes the first connection in a list and reports whether it did. If that connection has unread
-// input, the delay is the server's fault, so it is moved to the end of the list instead.
+// input, the client is not idle but is waiting for the server, so the connection is moved to the end of the list
+// instead.
 func (p *pending) evictOldest(silent *list.List, why string) bool {
 	oldest := silent.Front().Value.(*login)
 	if oldest.conn.PeerHasInput() {
@@ -146,14 +147,14 @@ func (p *pending) makeRoom() {
 	}
 }
 
-// evicted reports whether the connection was closed to make room for others.
+// evicted reports whether the connection was closed because there were too many unauthenticated connections.
 func (p *pending) evicted(l *login) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return l.cause != nil
 }
 
-// refuse closes a connection because the authQueue is full.
+// refuse closes a connection because too many clients are already waiting for a TLS handshake or a SCRAM exchange.
 func (p *pending) refuse(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -200,7 +201,8 @@ func (p *pending) logEvictions() {
 	clear(p.closes)
 }
 
-// closeAll closes all pending connections without sending an error, and makes add refuse new ones.
+// closeAll closes all unauthenticated connections without sending an error. Later calls of the add method refuse
+// new connections.
 func (p *pending) closeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -87,7 +87,7 @@ func (r *registry) authorize(pid uint32, key []byte) *Client {
 	return c
 }
 
-// close makes add refuse all further clients, and returns the registered clients.
+// close returns the registered clients, and prevents further clients from being registered.
 func (r *registry) close() []*Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()

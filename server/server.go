@@ -29,8 +29,8 @@ type Handler interface {
 
 // Session serves one client.
 type Session interface {
-	// Run serves the client until the session ends or all received input has been processed. In the second case,
-	// waits is true, and the server calls Run again when more input arrives (see wire.Conn.Next).
+	// Run serves the client until the session ends or all received input has been processed. In the second case, it
+	// returns true, and the server calls Run again when more input arrives (see wire.Conn.Next).
 	//
 	// Before the first call, the server has added AuthenticationOk to the output. The session sends everything
 	// after that, starting with ParameterStatus, BackendKeyData and ReadyForQuery.
@@ -50,8 +50,8 @@ type Authenticator interface {
 	// than the client or ctx.
 	Authenticate(ctx context.Context, c *Client) error
 	// Admit may refuse a client that Authenticate has accepted, for example because of a per-user connection limit.
-	// sessions is the number of sessions that the user has, including this one. AuthenticationOk has already been
-	// added to the output.
+	// The second argument is the number of sessions that the user has, including this one. AuthenticationOk has
+	// already been added to the output.
 	Admit(c *Client, sessions int) error
 }
 
@@ -79,12 +79,15 @@ type Config struct {
 	// (too_many_connections).
 	MaxConnections int
 	// MaxPending limits unauthenticated connections, which do not count toward MaxConnections. The limit applies
-	// separately to clients that have sent nothing, clients that have started to log in and must send their next
-	// message, and clients waiting in each authQueue.
+	// separately to each of these groups:
+	//   - clients that have sent nothing yet
+	//   - clients that have started to log in and must send their next message
+	//   - clients that are queued for a TLS handshake
+	//   - clients that are queued for a SCRAM exchange
 	//
 	// When one of the first two groups is full, the server closes its oldest connection, so a flood of silent
-	// connections cannot lock out other clients. A full authQueue refuses the newest client of the network with the
-	// most waiting clients.
+	// connections cannot lock out other clients. When a queue is full, the server refuses the newest client from
+	// the network that has the most queued clients.
 	MaxPending int
 	// MaxSockets limits the total number of connections, so that the process keeps enough file descriptors for its
 	// own files. Further clients wait in the listen backlog. Zero means no limit.
@@ -126,8 +129,9 @@ type Server struct {
 	idleGC             *idleGC
 	accepted           atomic.Uint64
 	sockets            atomic.Int64 // number of open connections
-	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. For
-	// example, a node that tries to join the cluster through the client port retries indefinitely.
+	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. Such
+	// clients can flood the log. For example, a node that mistakenly tries to join the cluster through the SQL port
+	// retries indefinitely.
 	badStartups logthrottle.Throttle[[2]string]
 	ctx         context.Context // canceled when the server starts to close
 	end         context.CancelFunc
@@ -155,8 +159,8 @@ func New(cfg Config) *Server {
 	}
 }
 
-// SessionsTrimmed notifies the server that the given number of idle sessions have trimmed their caches. Once enough
-// have done so, the server returns the freed memory to the OS.
+// SessionsTrimmed notifies the server that the given number of idle sessions have released their caches. Once
+// enough sessions have done so, the server returns the freed memory to the OS.
 func (s *Server) SessionsTrimmed(sessions int) { s.idleGC.count(sessions) }
 
 // Stats holds connection counts.
@@ -177,8 +181,8 @@ func adminShutdown() *sqlstate.Error {
 }
 
 // Shutdown stops accepting connections, terminates every session with SQLSTATE 57P01 (admin_shutdown), and waits
-// for them to end. If ctx is done first, it closes the remaining connections and returns ctx.Err(). Their sessions
-// may still run briefly after that.
+// for the sessions to end. If ctx is done first, it closes the remaining connections and returns ctx.Err(). The
+// sessions of those connections may still run briefly after that.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopAccepting()
 	s.pending.closeAll()

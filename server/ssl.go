@@ -59,7 +59,7 @@ var shortNames = map[string]string{
 }
 
 // formatDN formats a distinguished name in OpenSSL's legacy style, "/O=example/CN=joe", like PostgreSQL's
-// X509_NAME_to_cstring. The result is truncated to 63 bytes, the limit of the SQL type name.
+// X509_NAME_to_cstring. The result is truncated to 63 bytes, the limit of PostgreSQL's "name" data type.
 func formatDN(raw []byte) string {
 	var rdns pkix.RDNSequence
 	if _, err := asn1.Unmarshal(raw, &rdns); err != nil {

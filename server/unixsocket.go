@@ -29,8 +29,8 @@ func (u *unixSocket) Close() error {
 }
 
 // ListenUnix listens on the Unix socket .s.PGSQL.<port> in dir, where PostgreSQL clients expect it. It also creates
-// the lock file that marks the socket as in use. Files left by a dead server are replaced. If alone is true, no
-// other server can use dir, so any existing lock file is treated as stale.
+// the lock file that marks the socket as in use. Files left by a dead server are replaced. Pass true as the last
+// argument if no other server can use the directory; any existing lock file is then treated as stale.
 func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	path := filepath.Join(dir, ".s.PGSQL."+strconv.Itoa(port))
 	lock := path + ".lock"
@@ -47,8 +47,9 @@ func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	return &unixSocket{l, lock}, nil
 }
 
-// listenForAll creates a socket that any user may connect to. It sets the mode through the umask, because a later
-// chmod would be unsafe: in a world-writable directory, another user could replace the path in between.
+// listenForAll creates a socket that any user may connect to. It sets the permissions through the umask, because a
+// later chmod would be unsafe. In a world-writable directory, another user could replace the socket before the
+// chmod runs.
 func listenForAll(path string) (*net.UnixListener, error) {
 	if err := checkUnused(path); err != nil {
 		return nil, err
@@ -92,15 +93,17 @@ func takeLock(lock, socket string) error {
 	return fmt.Errorf("cannot create lock file %q: another server is creating it at the same time", lock)
 }
 
-// A server creates its lock file shortly before it starts listening. startupGrace is the time allowed for that, and
-// probeInterval is how often the socket is probed in the meantime.
+// A server creates its lock file shortly before it starts listening, so a socket that refuses connections may
+// belong to a server that is still starting. startupGrace is how long to wait for such a server, and probeInterval
+// is how often its socket is tried in the meantime.
 const (
 	startupGrace  = 500 * time.Millisecond
 	probeInterval = 50 * time.Millisecond
 )
 
-// abandoned reports whether the socket exists but refuses connections for longer than startupGrace. The PID in the
-// lock file is not enough to decide this, because after a reboot it may belong to an unrelated process.
+// abandoned reports whether the socket exists but has no server, which means that it refuses connections for longer
+// than startupGrace. Checking the PID in the lock file is not enough, because after a reboot that PID may belong to
+// an unrelated process.
 func abandoned(socket string) bool {
 	for begun := time.Now(); ; time.Sleep(probeInterval) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
@@ -131,8 +134,8 @@ func checkUnused(socket string) error {
 	return fmt.Errorf("another server is already listening on socket %q", socket)
 }
 
-// checkStale returns an error unless the process that created the lock file has exited. PIDs are reused, so a lock
-// file that names this process or its parent also counts as stale.
+// checkStale returns an error unless the process that created the lock file has exited. If the lock file holds the
+// PID of this process or its parent, the PID must have been reused, so the file also counts as stale.
 func checkStale(lock string) error {
 	text, err := os.ReadFile(lock)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -25,8 +25,9 @@ const (
 
 // Actor identifies the user and the connection that caused an event.
 type Actor struct {
-	// Role is the role whose privileges applied, which SET ROLE changes. SessionRole is session_user, which only a
-	// superuser can change, with SET SESSION AUTHORIZATION. Login is the role that authenticated.
+	// Role is the role whose privileges applied (current_user), which SET ROLE changes. SessionRole is
+	// session_user, which only a superuser can change, with SET SESSION AUTHORIZATION. Login is the role that
+	// authenticated.
 	Role, SessionRole, Login string
 	Database                 string
 	Address                  string // client address without the port; "[local]" for a Unix socket

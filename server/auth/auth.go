@@ -36,11 +36,11 @@ type Role struct {
 
 // Roles looks up roles. Implementations must be safe for concurrent use.
 type Roles interface {
-	// Role returns the named role and reports whether it exists. now is used to check whether its password has
-	// expired.
+	// Role returns the named role and reports whether it exists. The time argument is used to check whether the
+	// role's password has expired.
 	Role(name string, now time.Time) (Role, bool)
-	// Member reports whether user is role, or is a direct or indirect member of role. Superusers are not implicitly
-	// members of every role.
+	// Member reports whether the given user is the given role, or is a direct or indirect member of it. Superusers
+	// are not implicitly members of every role.
 	Member(user, role string) bool
 }
 
@@ -59,14 +59,14 @@ type Config struct {
 	Logger     *slog.Logger
 }
 
-// Authenticator implements server.Authenticator.
+// Authenticator implements server.Authenticator by applying the rules in pg_hba.conf and pg_ident.conf.
 type Authenticator struct {
 	cfg      Config
 	log      *slog.Logger
 	rules    atomic.Pointer[rules]
 	throttle *throttle
-	// computing is a semaphore that limits concurrent checks of plaintext passwords. Each check takes milliseconds
-	// of CPU time, which would otherwise be available for queries.
+	// This semaphore limits concurrent checks of plaintext passwords. Each check takes milliseconds of CPU time, so
+	// without a limit they could starve queries.
 	computing chan struct{}
 }
 
@@ -182,8 +182,8 @@ func (c *conversation) refuse(code sqlstate.Code, format string, args ...any) er
 	return sqlstate.Fatalf(code, format, args...)
 }
 
-// failed returns the error for a failed authentication, like PostgreSQL's auth_failed. The error reveals only the
-// method; reason is kept for the audit log.
+// failed returns the error for a failed authentication, like PostgreSQL's auth_failed. The error tells the client
+// only which method failed. The given reason is saved for the audit log.
 func (c *conversation) failed(reason string) error {
 	c.reason = reason
 	user := c.client.Startup.User

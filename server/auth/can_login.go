@@ -8,8 +8,8 @@ import (
 	"seqd/server/hba"
 )
 
-// CanLogIn reports whether any rule could admit the named role if the server's OS user tried to log in as it. The
-// result is an estimate, and is used only for a warning.
+// CanLogIn reports whether the OS user that runs the server could log in as the named role under any of the rules.
+// The result is an estimate, and is used only to decide whether to print a warning.
 func (a *Authenticator) CanLogIn(name string) bool {
 	r := a.rules.Load()
 	if r.hba == nil {
@@ -40,8 +40,8 @@ func (a *Authenticator) CanLogIn(name string) bool {
 	return false
 }
 
-// peerAllows reports whether the server's OS user could log in as role with peer authentication. It assumes that
-// root can become any OS user.
+// peerAllows reports whether the OS user that runs the server could log in as the given role with peer
+// authentication. It assumes that root can become any OS user.
 func peerAllows(mapName, role string, maps *hba.Mappings) bool {
 	self := loopback.Self()
 	if ok, _ := maps.Allows(mapName, role, self.String()); ok || self != loopback.Root {

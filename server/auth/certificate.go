@@ -26,7 +26,8 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 }
 
 // subject returns a certificate's common name or, if dn is true, its full distinguished name in RFC 2253 format. It
-// returns "" if the name contains a NUL, which is a known way to spoof programs that use C strings.
+// returns "" if the name contains a NUL byte, because attackers use such names to impersonate others in programs
+// that use C strings.
 func subject(raw []byte, dn bool) string {
 	var rdns pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(raw, &rdns); err != nil || len(rest) > 0 {

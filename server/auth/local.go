@@ -13,8 +13,9 @@ import (
 )
 
 // withoutRules authenticates a client when there is no pg_hba.conf. TCP clients are always accepted, because the
-// listen addresses already restrict who can connect. A Unix socket client is accepted only if it could also have
-// connected over loopback or, if that cannot be determined, if it runs as root or as the server's user.
+// listen addresses already restrict who can connect. A Unix socket client is accepted only if it is in the server's
+// network namespace, so that it could also have connected over loopback. If its namespace cannot be determined, it
+// must run as root or as the server's user.
 func (c *conversation) withoutRules(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {

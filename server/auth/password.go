@@ -20,9 +20,9 @@ func (c *conversation) password(ctx context.Context) error {
 	return c.sasl(ctx, verifier)
 }
 
-// verifier returns the verifier to check the client's password against, like PostgreSQL's get_role_password. If the
-// user has no usable password, it sets c.reason, and returns a mock verifier if there is no real one. The exchange
-// then looks normal to the client and fails only at the end.
+// verifier returns the SCRAM verifier to check the client's password against, like PostgreSQL's get_role_password.
+// If the user has no usable password, it sets c.reason, which makes the login fail later. If the user has no
+// verifier at all, it returns a fake one. The exchange then looks normal to the client and fails only at the end.
 func (c *conversation) verifier() scram.Verifier {
 	user := c.client.Startup.User
 	role, ok := c.role(user)
@@ -50,8 +50,8 @@ func (c *conversation) role(user string) (Role, bool) {
 	return c.cfg.Roles.Role(user, time.Now())
 }
 
-// checkThrottled calls check, which reports whether the password is correct, under the rate limit on password
-// guessing. If c.reason is already set, every password is treated as wrong.
+// checkThrottled runs the given password check under the rate limit on password guessing. If a reason for refusing
+// the client has already been recorded in c.reason, even a correct password is treated as wrong.
 func (c *conversation) checkThrottled(ctx context.Context, check func() (bool, error)) error {
 	doomed := c.reason != ""
 	var broken error
@@ -118,8 +118,8 @@ func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error 
 // iterationCost is the approximate time that a client needs for one PBKDF2 iteration.
 const iterationCost = time.Microsecond
 
-// proof runs the SCRAM exchange until it receives the client-final-message, which contains the proof, and returns
-// that message.
+// proof runs the SCRAM exchange up to the client-final-message, and returns that message. The message contains the
+// client's proof that it knows the password.
 func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *scram.Exchange, error) {
 	answer, err := c.ask(&pgproto3.AuthenticationSASL{AuthMechanisms: scram.Mechanisms(binding)}, pgproto3.AuthTypeSASL)
 	if err != nil {

@@ -21,16 +21,17 @@ type limits struct {
 	free   int           // number of failures that are reported without a delay
 	step   time.Duration // additional delay for each further failure
 	max    time.Duration // maximum delay
-	forget time.Duration // time after which the failure count decreases by one
+	forget time.Duration // interval at which the failure count decreases by one
 	slots  int           // maximum number of attempts being checked or delayed at once
-	queue  int           // maximum number of attempts waiting for a slot, once the free failures are used up
+	queue  int           // maximum number of attempts that may wait; applies only once failures are being delayed
 }
 
 var (
-	// pairLimits applies to one user at one address. It limits sustained guessing to one attempt per second.
+	// pairLimits applies to each combination of user name and client address. It limits sustained guessing to one
+	// attempt per second.
 	pairLimits = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
-	// addressLimits is shared by all users who have never logged in from a given address. It prevents an attacker
-	// from trying thousands of user names.
+	// addressLimits applies to each client address, across all user names that have never logged in from that
+	// address. It prevents an attacker from trying thousands of user names.
 	addressLimits = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
 )
 
@@ -59,27 +60,27 @@ type pair struct {
 func newThrottle() *throttle {
 	t := &throttle{}
 	t.pairs, _ = simplelru.NewLRU[pair, *bucket](pairsMax, nil)                 // fails only if the size is less than 1
-	t.addresses, _ = simplelru.NewLRU[netip.Prefix, *bucket](addressesMax, nil) // likewise
+	t.addresses, _ = simplelru.NewLRU[netip.Prefix, *bucket](addressesMax, nil) // fails only if the size is less than 1
 	return t
 }
 
-// bucket counts the failed attempts of one pair or one address.
+// bucket counts the failed login attempts of one (user, address) pair or of one address.
 type bucket struct {
 	limits
 	slot chan struct{} // semaphore that limits concurrent attempts
 
 	mu      sync.Mutex
 	wrong   int       // number of recent failures; decays over time
-	counted time.Time // time up to which the decay has been applied
+	counted time.Time // time when the failure count last decayed
 	waiting int       // number of attempts waiting for a slot
-	known   bool      // the pair has logged in successfully before
+	known   bool      // this user has logged in successfully from this address before
 }
 
 func newBucket(l limits) *bucket { return &bucket{limits: l, slot: make(chan struct{}, l.slots)} }
 
-// attempt calls check, which reports whether a password is correct, as soon as the limits allow. If the password is
-// correct, attempt returns nil immediately. Otherwise it returns errWrong after a delay that grows with each
-// failure. Any other error means that check was not called.
+// attempt runs the given password check as soon as the rate limits allow. If the password is correct, it returns
+// nil immediately. Otherwise it returns errWrong after a delay that grows with each failure. Any other error means
+// that the check was not run.
 func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, check func() bool) error {
 	own, others := t.buckets(addr, user)
 	if err := own.acquire(ctx); err != nil {
@@ -104,8 +105,9 @@ func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, ch
 	return errWrong
 }
 
-// pause sleeps for delay, even if the client has disconnected or its authentication has timed out. Otherwise an
-// attacker could avoid the delay by guessing just before the timeout. Only a server shutdown ends the sleep early.
+// pause sleeps for the given delay, even if the client has disconnected or its authentication has timed out.
+// Otherwise an attacker could avoid the delay by guessing just before the timeout. Only a server shutdown ends the
+// sleep early.
 func pause(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
@@ -118,8 +120,8 @@ func pause(ctx context.Context, delay time.Duration) {
 	}
 }
 
-// buckets returns the buckets that an attempt counts against. others is nil if the user has previously logged in
-// from this address.
+// buckets returns the two failure counters that apply to a login attempt: one for this user at this address, and
+// one for the address as a whole. The second is nil if the user has previously logged in from this address.
 func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	from := server.Network(addr)
 	t.mu.Lock()
@@ -141,8 +143,8 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	return own, others
 }
 
-// acquire takes a slot, waiting for one if necessary. To keep attempts from piling up, it fails immediately if
-// there have been many failures and the queue is full.
+// acquire waits until another login attempt may run concurrently. To keep attempts from piling up, it fails
+// immediately if there have been many failures and too many attempts are already waiting.
 func (b *bucket) acquire(ctx context.Context) error {
 	select {
 	case b.slot <- struct{}{}:
@@ -176,7 +178,8 @@ func (b *bucket) acquire(ctx context.Context) error {
 
 func (b *bucket) release() { <-b.slot }
 
-// age decreases the failure count by one for each b.forget that has elapsed. The caller must hold b.mu.
+// age decreases the failure count by one for each interval of length b.forget that has elapsed. The caller must
+// hold b.mu.
 func (b *bucket) age() {
 	now := time.Now()
 	if b.wrong == 0 {
@@ -193,7 +196,8 @@ func (b *bucket) failed() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.age()
-	// Cap the count where the delay reaches its maximum. A higher count would only take longer to decay.
+	// Stop counting once the delay has reached its maximum. A higher count would not increase the delay, and would
+	// only take longer to decay.
 	b.wrong = min(b.wrong+1, b.free+int(b.max/b.step))
 	return min(b.max, time.Duration(max(0, b.wrong-b.free))*b.step)
 }

@@ -46,8 +46,8 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.Certificate{}, fmt.Errorf("%s, %s: %w", certFile, keyFile, err)
 }
 
-// Swapped reports whether certFile contains a key but no certificate, and keyFile contains a certificate but no
-// key.
+// Swapped reports whether the two files were given in the wrong order: certFile contains a key but no certificate,
+// and keyFile contains a certificate but no key.
 func Swapped(certFile, keyFile string) bool {
 	cert, err1 := readPEMFile(certFile)
 	key, err2 := readPEMFile(keyFile)

@@ -110,7 +110,8 @@ func (s *Set) Server(hosts []string) (*x509.Certificate, error) {
 // Node issues a certificate for a cluster node with the given host names and IP addresses. It is valid for both
 // client and server authentication, because nodes connect to each other. The files are named after the first host.
 func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile string, err error) {
-	name := strings.ReplaceAll(hosts[0], ":", "_") // scp would parse the text before a colon as a host name
+	// avoid colons in file names, because scp would parse the text before one as a host name
+	name := strings.ReplaceAll(hosts[0], ":", "_")
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
 		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA; list another host name or the node's address first", hosts[0], certFile)
@@ -189,8 +190,8 @@ func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*
 	return x509.ParseCertificate(der)
 }
 
-// write writes a key and then its certificate. A server that reads the files between the two writes sees a mismatch
-// and retries later (see Store.Config).
+// write writes a key and then its certificate. A server that reloads between the two writes sees a key that does
+// not match the certificate, and retries later (see Store.Config).
 func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa.PrivateKey) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -227,6 +228,6 @@ func replace(path string, content []byte, mode fs.FileMode) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// newKey generates an ECDSA P-256 key. Every client supports this type and, unlike Ed25519, its signature algorithm
-// specifies a hash function, which channel binding requires.
+// newKey generates an ECDSA P-256 key, a type that every client supports. Ed25519 is not used because SCRAM channel
+// binding needs a signature algorithm that specifies a hash function.
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }

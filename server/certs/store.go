@@ -28,7 +28,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	config  *tls.Config
-	seen    [3]stamp  // stamps of the files when they were last read
+	seen    [3]stamp  // modification time, size and inode of each file when it was last read
 	checked time.Time // time of the last check for changes
 }
 
@@ -39,7 +39,7 @@ type stamp struct {
 	inode    uint64
 }
 
-// NewStore loads the files and returns a Store. alpn is the protocol name to negotiate with ALPN.
+// NewStore loads the files and returns a Store. The alpn argument is the protocol name to negotiate with ALPN.
 func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 	s := &Store{files: files, alpn: alpn, log: log, seen: files.stamps(), checked: time.Now()}
 	config, err := s.load()
@@ -137,7 +137,7 @@ func (f Files) stamps() (s [3]stamp) {
 	for i, name := range []string{f.Cert, f.Key, f.ClientCA} {
 		info, err := os.Stat(name)
 		if name == "" || err != nil {
-			continue // a missing file has the zero stamp
+			continue // leave the zero value for a missing file
 		}
 		s[i] = stamp{modified: info.ModTime(), size: info.Size()}
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {

@@ -8,8 +8,8 @@ import (
 	"seqd/server/textfile"
 )
 
-// Mapping is one line of pg_ident.conf. It belongs to the map called Name, and allows the system user System to log
-// in as the role User.
+// Mapping is one line of pg_ident.conf. It allows an operating system user (System) to log in as a role (User), and
+// belongs to a named map (Name).
 type Mapping struct {
 	Line               int
 	Name, System, User string
@@ -83,9 +83,9 @@ func describeRegexp(err error) string {
 	return strings.TrimPrefix(err.Error(), "error parsing regexp: ")
 }
 
-// Allows reports whether the map called mapName permits the given system user to log in as the role user, like
-// PostgreSQL's check_usermap. If mapName is empty, the two names must be equal. On failure, Allows also returns a
-// reason for the log.
+// Allows reports whether the named map permits a system user to log in as a database user, like PostgreSQL's
+// check_usermap. If mapName is empty, the two user names must be equal. On failure, Allows also returns a reason
+// for the log.
 func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
 	if mapName == "" {
 		if user == system {

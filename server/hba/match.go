@@ -8,8 +8,8 @@ type Conn struct {
 	Addr           netip.Addr // the client's IP address, unless Local is true
 	TLS            bool
 	User, Database string
-	// Member reports whether User is role, or is a direct or indirect member of role. It gives superusers no
-	// special treatment, and returns false if role does not exist.
+	// Member reports whether the connecting user is the given role, or is a direct or indirect member of it. It
+	// gives superusers no special treatment, and returns false if the role does not exist.
 	Member func(role string) bool
 	// Interfaces returns the addresses and prefix lengths of this machine's network interfaces.
 	Interfaces func() []netip.Prefix
@@ -27,7 +27,7 @@ func (f *Rules) Match(c Conn) *Rule {
 	return nil
 }
 
-// ForUser reports whether the rule's user field matches name. The address and database are ignored.
+// ForUser reports whether the rule applies to the named user. The address and database are ignored.
 func (r *Rule) ForUser(name string, member func(role string) bool) bool {
 	return r.matchesUser(Conn{User: name, Member: member})
 }
@@ -98,7 +98,7 @@ func (r *Rule) matchesDatabase(c Conn) bool {
 			if c.Member(c.Database) {
 				return true
 			}
-		case t.keyword("replication"): // never matches: wire refuses replication connections
+		case t.keyword("replication"): // never matches, because package wire refuses replication connections
 		case t.Text == c.Database:
 			return true
 		}

@@ -3,7 +3,7 @@ package hba
 import "strings"
 
 // optionsOf lists the options of the authentication methods that seqd does not support. It maps each option to the
-// method names that appear in the error message.
+// methods that the option is valid for, which the error message names.
 var optionsOf = map[string]string{
 	"pamservice": "pam", "pam_use_hostname": "pam",
 	"ldapurl": "ldap", "ldaptls": "ldap", "ldapscheme": "ldap", "ldapserver": "ldap", "ldapport": "ldap",

@@ -33,10 +33,10 @@ const (
 	SCRAM    Method = "scram-sha-256"
 	Password Method = "password"
 	Cert     Method = "cert"
-	Peer     Method = "peer" // Unix sockets only; the OS user must match the role, directly or through Map
+	Peer     Method = "peer" // Unix sockets only; the OS user must match the role, directly or through a user name map
 )
 
-// ident is a legacy synonym for peer in "local" rules. The ident protocol over TCP is not supported.
+// In "local" rules, "ident" is a legacy synonym for "peer". The ident protocol over TCP is not supported.
 const ident Method = "ident"
 
 // unsupported is the set of PostgreSQL authentication methods that seqd does not implement.
@@ -116,7 +116,7 @@ type Rules struct {
 }
 
 // ParseRules reads and parses a pg_hba.conf file. It continues after an error, so that every invalid line is
-// reported. tls specifies whether the server offers TLS.
+// reported. The last argument specifies whether the server offers TLS.
 func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	f := &Rules{}
 	content, err := read(name)
@@ -207,7 +207,7 @@ func (p *ruleParser) fail(format string, args ...any) *LineError {
 	return p.err
 }
 
-// take consumes and returns the next field. If there is none, it records an error with the text in missing.
+// take consumes and returns the next field. If there is none, it records an error with the given message.
 func (p *ruleParser) take(missing string) field {
 	if p.err != nil {
 		return nil

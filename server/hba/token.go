@@ -145,9 +145,9 @@ type scanner struct {
 	err  string
 }
 
-// next returns the next token. ok reports whether there was one, and comma reports whether a comma follows it and
-// continues the list. An unquoted # starts a comment. Quotes may appear inside a token, but the token counts as
-// quoted only if it starts with one.
+// next returns the next token, whether there was one, and whether a comma follows it and continues the list. An
+// unquoted # starts a comment. Quotes may appear inside a token, but the token counts as quoted only if it starts
+// with a quote.
 func (s *scanner) next() (t Token, ok, comma bool) {
 	s.rest = strings.TrimLeft(s.rest, " \t\r,")
 	var b strings.Builder

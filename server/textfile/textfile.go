@@ -15,7 +15,7 @@ import (
 func Decode(content []byte) []byte {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
 	if err != nil {
-		return content // the last character is truncated; leave it to the parser to report an error
+		return content // the file ends in the middle of a character; let the parser report an error
 	}
 	if utf8.Valid(text) {
 		return text
