@@ -156,14 +156,15 @@ func NoConversion(from, to *Encoding) error {
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support conversion from %s to %s", from.Name, to.Name)
 }
 
-// untranslatable returns the error of PostgreSQL's report_untranslatable_char.
+// untranslatable returns the error for a character that has no equivalent in the target encoding, like PostgreSQL's
+// report_untranslatable_char.
 func untranslatable(from, to *Encoding, char []byte) error {
 	return sqlstate.Errorf(sqlstate.UntranslatableCharacter,
 		`character with byte sequence %s in encoding "%s" has no equivalent in encoding "%s"`, formatBytes(char), from.Name, to.Name)
 }
 
-// invalid returns the error of PostgreSQL's report_invalid_encoding. The message shows as many bytes as the
-// character's lead byte implies.
+// invalid returns the "invalid byte sequence" error, like PostgreSQL's report_invalid_encoding. The message shows
+// the bytes of one character, whose length is inferred from its first byte.
 func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {

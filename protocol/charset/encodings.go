@@ -69,7 +69,8 @@ func single(name string, text encoding.Encoding) Encoding {
 	return Encoding{Name: name, MaxLength: 1, text: text, length: singleLength}
 }
 
-// aliases maps an encoding's name to its alternative names, which are already normalized by clean.
+// aliases maps an encoding's name to its alternative names. These are written in normalized form: lowercase letters
+// and digits only.
 var aliases = map[string][]string{
 	"BIG5": {"win950", "windows950"}, "GBK": {"win936", "windows936"},
 	"KOI8R":  {"koi8"},

@@ -1,8 +1,8 @@
 package charset
 
-// lengthFunc returns the length in bytes of the first character of text, or 0 if that character is invalid. text
-// must not be empty. The implementations correspond to PostgreSQL's verifychar functions: they check only validity,
-// not whether the character has a Unicode equivalent.
+// lengthFunc returns the length in bytes of the first character of its non-empty argument, or 0 if that character
+// is invalid. The implementations correspond to PostgreSQL's verifychar functions: they check only validity, not
+// whether the character has a Unicode equivalent.
 type lengthFunc func(text []byte) int
 
 func singleLength(text []byte) int {

@@ -8,15 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// tables maps the non-ASCII characters of an encoding to and from Unicode. A code is a character's bytes
-// interpreted as a big-endian integer.
+// tables maps the non-ASCII characters of an encoding to and from Unicode. A character is identified by its code,
+// which is its bytes interpreted as a big-endian integer.
 type tables struct {
 	toRune   map[uint32]rune
 	fromRune map[rune]uint32
 }
 
-// makeTables builds the tables by decoding every possible code with x/text and then applying PostgreSQL's
-// differences.
+// makeTables builds an encoding's conversion tables. It decodes every possible character with golang.org/x/text,
+// and then corrects the mappings in which PostgreSQL differs.
 func makeTables(e *Encoding, differences []difference) *tables {
 	t := &tables{toRune: map[uint32]rune{}, fromRune: map[rune]uint32{}}
 	candidates := e.candidates()
@@ -154,8 +154,8 @@ func differencesOf(name string) (list []difference) {
 	return list
 }
 
-// correct applies PostgreSQL's differences to toRune. Within a range, consecutive characters are assigned to valid
-// codes only, skipping the numbers between them.
+// correct changes the decoding table where PostgreSQL differs from golang.org/x/text. For a range of codes, it
+// assigns consecutive Unicode characters to the valid codes in the range; invalid codes do not use up a character.
 func (t *tables) correct(differences []difference, candidates []uint32) {
 	for _, d := range differences {
 		if d.backOnly {

@@ -2,11 +2,11 @@ package eventloop
 
 import "net"
 
-// Acceptor is a listener whose connections are accepted by the pollers, so that no goroutine has to be woken for a
-// new client.
+// Acceptor is a listener whose connections are accepted directly on the event loop's goroutines, so that no other
+// goroutine has to be woken for a new client.
 type Acceptor interface {
-	// AcceptAll calls accepted for each new connection. The callback must not block. AcceptAll returns the first
-	// error from the listener or from the callback.
+	// AcceptAll passes each new connection to the callback, which must not block. It returns the first error from
+	// the listener or from the callback.
 	AcceptAll(accepted func(net.Conn) error) error
 }
 

@@ -1,25 +1,31 @@
 package eventloop
 
-// A poller serves all connections of a round (one batch of epoll events) before it sends their responses. A write
-// executes enough kernel code to evict the session code from the CPU caches, and with batching only the first
-// session of a round pays for those cache misses. With io_uring, all responses are sent in one system call, so the
-// first client to wake up cannot preempt the poller while the other responses are still unsent.
+// Responses are sent in batches. A poller (a goroutine of the event loop) first serves all connections in one batch
+// of epoll events, called a round, and only then sends their responses. This has two benefits.
+//
+// First, a write executes enough kernel code to evict the session code from the CPU caches. With batching, only the
+// first session of a round suffers those cache misses.
+//
+// Second, with io_uring, all responses are sent in one system call. The first client to wake up then cannot preempt
+// the poller while the other responses are still unsent.
 
-// batchMax is the maximum number of response bytes that a poller buffers in one round.
+// batchMax is the maximum number of response bytes that are buffered while one batch of epoll events is served.
 const batchMax = 64 << 10
 
-// response is output that a poller will send at the end of its round, after which it parks the connection.
+// response is output that the event loop sends after it has served the current batch of events. The connection then
+// goes back to waiting for input.
 type response struct {
 	to    *Conn
 	bytes []byte // a slice of poller.output
 }
 
-// SendAndPark asks the poller to call Send and then Park at the end of its round. If it returns false, neither
-// happens and the caller still owns the connection. If it returns true, serve must call Unsent before it writes
-// anything.
+// SendAndPark asks the event loop to send b after the current batch of events, and then to park the connection (see
+// Park). If it returns false, neither happens and the caller must continue to serve the connection. If it returns
+// true, the next call of the serve callback must call Unsent before it writes anything.
 func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
-	// the swap prevents the poller from being replaced while it is modified below
+	// The compare-and-swap prevents the watchdog from moving the poller to another goroutine while its fields are
+	// modified below.
 	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
@@ -34,7 +40,7 @@ func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	return taken
 }
 
-// Unsent returns and clears the bytes from the last SendAndPark that the socket did not accept. The owner must
+// Unsent returns and clears the bytes from the last SendAndPark that the socket did not accept. The caller must
 // write them before any other output.
 func (c *Conn) Unsent() []byte {
 	if c.unsent == "" {
@@ -45,8 +51,8 @@ func (c *Conn) Unsent() []byte {
 	return b
 }
 
-// send sends the batched responses and parks their connections. A connection that has unsent output or new input is
-// served in a new goroutine instead.
+// send sends the batched responses, and returns their connections to waiting for input. If a connection still has
+// unsent output, or already has new input, it is served in a new goroutine instead.
 func (p *poller) send() {
 	together := p.ring != nil && len(p.responses) > 1
 	if together {
@@ -57,7 +63,7 @@ func (p *poller) send() {
 		if !together {
 			rest, _ = c.Send(rest)
 		}
-		if len(rest) > 0 { // after a send error, the owner retries and gets the error itself
+		if len(rest) > 0 { // This includes send errors: the connection's next write fails again and reports the error.
 			c.unsent = string(rest)
 		} else if c.Park(c.serve) {
 			continue

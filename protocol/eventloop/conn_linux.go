@@ -13,24 +13,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn is a socket whose events are delivered to the pollers. It implements net.Conn with two differences: only its
-// owner may read and write, and the file descriptor stays open until the owner calls Release.
+// Conn is a socket that is registered with the event loop. At any time, at most one goroutine is serving it; that
+// goroutine is called its owner.
+//
+// Conn implements net.Conn with two differences: only the owner may read and write, and the file descriptor stays
+// open until the owner calls Release.
 type Conn struct {
 	fd            int
 	local, remote net.Addr
 
 	state atomic.Int32
-	// peerClosed is set when the client has closed its side. A short read then no longer means that the socket is
-	// drained, because EOF must still be read.
+	// peerClosed is set when the client has closed its side. Normally a read that does not fill the buffer means
+	// that there is nothing more to read. After the client has closed, one more read is needed to get EOF.
 	peerClosed        atomic.Bool
 	writable          atomic.Bool // the socket may have become writable since a write last blocked
 	bounded           atomic.Bool // a read deadline is set, or the connection is closed
 	writesInterrupted atomic.Bool // set by InterruptWrites
 	waiter            atomic.Pointer[chan struct{}]
 
-	// Only the connection's owner may access these fields.
+	// Only the goroutine that is serving the connection may access these fields.
 	poller      *poller       // the poller serving this connection; nil if it has its own goroutine
-	generation  uint64        // the poller's generation when it began serving this connection
+	generation  uint64        // value of poller.generation when the poller began serving this connection
 	serve       func()        // the callback passed to Park
 	unsent      string        // output left over from SendAndPark; see Unsent
 	peerTimeout time.Duration // set by SetPeerTimeout
@@ -44,9 +47,9 @@ type Conn struct {
 
 // Values of Conn.state.
 const (
-	owned    int32 = iota // a goroutine owns the connection
-	notified              // owned, and an event has arrived since the owner last checked
-	parked                // not owned; the next event assigns an owner
+	owned    int32 = iota // a goroutine is serving the connection
+	notified              // a goroutine is serving the connection, and has not yet seen the latest event
+	parked                // no goroutine is serving the connection; the next event assigns one
 )
 
 // errWouldBlock is the type of ErrWouldBlock. It is a temporary error, so crypto/tls allows further reads after it.
@@ -74,8 +77,8 @@ func Adopt(conn net.Conn) *Conn {
 	return nil
 }
 
-// adopt registers a duplicate of the socket's descriptor, because the original cannot be removed from the Go
-// runtime's network poller.
+// adopt registers a duplicate of the socket's descriptor with the event loop. The original descriptor cannot be
+// used, because there is no way to remove it from the Go runtime's network poller.
 func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
 	raw, err := socket.SyscallConn()
 	if err != nil || !start() {
@@ -102,16 +105,16 @@ func register(fd int, local, remote net.Addr) *Conn {
 	return nil
 }
 
-// input is the set of events that every connection is registered for. EPOLLOUT is added only while a write is
-// blocked, because a Unix socket reports it every time the client reads.
+// input is the set of epoll events that every connection is registered for. EPOLLOUT is added only while a write is
+// blocked. Otherwise a Unix socket would wake the event loop every time the client reads.
 const input = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET
 
 func (c *Conn) control(op int, events uint32) error {
 	return unix.EpollCtl(epoll, op, c.fd, &unix.EpollEvent{Events: events, Fd: int32(c.fd)})
 }
 
-// event records epoll events. It returns true if the connection was parked, in which case the caller is now the
-// owner and must serve it.
+// event records epoll events for the connection. It returns true if no goroutine was serving the connection, in
+// which case the caller must now serve it.
 func (c *Conn) event(events uint32) (mine bool) {
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 		c.peerClosed.Store(true)
@@ -122,8 +125,8 @@ func (c *Conn) event(events uint32) (mine bool) {
 	return c.notify()
 }
 
-// notify signals an event to the owner, and wakes the owner if it is blocked. If the connection is parked, notify
-// makes the caller the owner and returns true.
+// notify signals an event to the goroutine that is serving the connection, and wakes that goroutine if it is
+// blocked. If there is no such goroutine, notify returns true, and the caller must serve the connection.
 func (c *Conn) notify() (mine bool) {
 	for {
 		switch c.state.Load() {
@@ -157,9 +160,9 @@ func (c *Conn) Wake() {
 	}
 }
 
-// Park gives up ownership of the connection. The event loop calls serve when input arrives or Wake is called. Park
-// returns false if more input may already be available; the caller then still owns the connection and must read
-// again.
+// Park returns the connection to the event loop to wait for input, without a goroutine. The event loop runs the
+// serve callback when input arrives or Wake is called. Park returns false if more input may already be available;
+// the caller then still owns the connection and must read again.
 func (c *Conn) Park(serve func()) bool {
 	if !c.drained {
 		return false
@@ -175,8 +178,8 @@ func (c *Conn) Park(serve func()) bool {
 	return false
 }
 
-// Borrow runs f as the temporary owner of the connection if the connection is parked, and reports whether it ran f.
-// Events that arrive in the meantime are served after f returns.
+// Borrow runs f with exclusive access to the connection if no goroutine is serving it, and reports whether it ran
+// f. Events that arrive in the meantime are served after f returns.
 func (c *Conn) Borrow(f func()) bool {
 	if !c.state.CompareAndSwap(parked, owned) {
 		return false
@@ -189,8 +192,8 @@ func (c *Conn) Borrow(f func()) bool {
 	return true
 }
 
-// ackEvents clears a pending notification and marks the socket as possibly readable. The caller must check for any
-// other wake-up condition after this call, or it may miss a Wake.
+// ackEvents clears the pending-event state and marks the socket as possibly readable. This also consumes a pending
+// Wake, so the caller must check its wake-up conditions after this call and not before.
 func (c *Conn) ackEvents() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
@@ -198,8 +201,9 @@ func (c *Conn) ackEvents() {
 	}
 }
 
-// HandOff must be called before the owner blocks or starts a long computation. If the owner is running a poller,
-// another goroutine takes over the poller, and the caller continues as the connection's own goroutine.
+// HandOff must be called before the goroutine that serves the connection blocks or starts a long computation. If
+// that goroutine is also polling for the event loop, another goroutine takes over the polling, so that other
+// connections are not stalled.
 func (c *Conn) HandOff() {
 	if p := c.poller; p != nil {
 		c.poller = nil
@@ -301,8 +305,8 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	}
 }
 
-// await blocks until ready returns true, the deadline expires or the connection is closed. It checks ready again
-// after each call to notify.
+// await blocks until the given condition is true, the deadline expires or the connection is closed. It checks the
+// condition again after each event on the connection.
 func (c *Conn) await(until *deadline, ready func() bool) error {
 	c.HandOff()
 	w := c.waiter.Load()
@@ -311,7 +315,9 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 		w = &made
 		c.waiter.Store(w)
 	}
-	for !ready() { // no wake-up is lost: await sets waiter before this check, and notify updates the state before it reads waiter
+	// No wake-up can be lost. This method stores c.waiter before it checks the condition, and the notify method
+	// updates the state before it loads c.waiter.
+	for !ready() {
 		c.mu.Lock()
 		closed, end := c.closed, *until
 		c.mu.Unlock()
@@ -349,8 +355,8 @@ func (c *Conn) checkOpen(until *deadline) error {
 	return nil
 }
 
-// SetReadDeadline implements net.Conn. It may be called from any goroutine. A nonzero deadline also wakes a parked
-// connection, so that an expired deadline takes effect immediately.
+// SetReadDeadline implements net.Conn. It may be called from any goroutine. A nonzero deadline also wakes a
+// connection that is waiting in the event loop, so that an expired deadline takes effect immediately.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	c.readDeadline = deadlineAt(t)
@@ -362,7 +368,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline implements net.Conn. Only the owner may call it.
+// SetWriteDeadline implements net.Conn. Only the goroutine that is serving the connection may call it.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	c.writeDeadline = deadlineAt(t)
@@ -392,7 +398,8 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// Release closes the file descriptor. Only the owner may call it, and it must not use the connection afterward.
+// Release closes the file descriptor. Only the goroutine that is serving the connection may call it, and the
+// connection must not be used afterward.
 func (c *Conn) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,8 +2,8 @@ package eventloop
 
 import "time"
 
-// deadline is a point in time, stored as an offset from origin. Zero means no deadline. Every connection has two
-// deadlines, and this type is a third of the size of a time.Time.
+// deadline is a point in time, stored as the time elapsed since the process started. Zero means no deadline. The
+// type saves memory: every connection has two deadlines, and a time.Time would be three times as large.
 type deadline time.Duration
 
 var origin = time.Now()

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listener is a listening TCP socket whose events are delivered to the pollers. Accepted connections bypass the Go
+// listener is a listening TCP socket that is registered with the event loop. Accepted connections bypass the Go
 // runtime's network poller.
 type listener struct {
 	socket *Conn
-	busy   sync.Mutex // held during Accept and AcceptAll; the holder owns socket
+	busy   sync.Mutex // held during Accept and AcceptAll, so that only one goroutine uses the socket
 }
 
 // Listen moves a TCP listener to the event loop and closes l. The result implements Acceptor and has a SetDeadline
@@ -79,8 +79,8 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 	return addr
 }
 
-// acceptBurst is the number of consecutive connections that a poller accepts before it hands off polling to another
-// goroutine.
+// acceptBurst limits the consecutive connections that are accepted on the event loop's goroutine. After that many,
+// another goroutine takes over the polling, so that a flood of new clients cannot stall existing ones.
 const acceptBurst = 16
 
 // AcceptAll implements Acceptor.
@@ -131,8 +131,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// SetDeadline sets the time at which accepting fails with os.ErrDeadlineExceeded. AcceptAll does not run a timer,
-// so only a deadline in the past reliably stops it.
+// SetDeadline sets the time at which accepting fails with os.ErrDeadlineExceeded. AcceptAll checks the deadline
+// only when it is woken and does not run a timer, so only a deadline that has already passed reliably stops it.
 func (l *listener) SetDeadline(t time.Time) error { return l.socket.SetReadDeadline(t) }
 
 // Addr implements net.Listener.

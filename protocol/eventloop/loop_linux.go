@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All pollers wait on a single epoll instance that contains every connection. Any free poller can take the next
-// event, so connections never need to be rebalanced.
+// All pollers (the goroutines of the event loop) wait on a single epoll instance that contains every connection.
+// Any free poller can take the next event, so connections never need to be rebalanced.
 var (
 	epoll   int
 	pollers []*poller // one for each CPU; only some of them are running
@@ -28,9 +28,9 @@ func start() bool {
 			return
 		}
 		epoll = fd
-		// A poller that is blocked in epoll_wait keeps its P (the Go scheduler's logical processor). Without a
-		// spare P, the runtime would take it away every 20 µs and the poller would have to reacquire it for the
-		// next event, which was measured at 10% of total CPU time.
+		// Add one spare P (the Go scheduler's logical processor). A goroutine that is blocked in epoll_wait keeps
+		// its P. Without a spare one, the runtime would take that P away every 20 µs, and the goroutine would have
+		// to reacquire it for the next event. That overhead was measured at 10% of total CPU time.
 		runtime.GOMAXPROCS(Processors() + 1)
 		for range Processors() {
 			pollers = append(pollers, new(poller))
@@ -41,21 +41,22 @@ func start() bool {
 	return begun
 }
 
-// eventsMax is the maximum number of events that a poller fetches at once. Other pollers cannot steal fetched
-// events.
+// eventsMax is the maximum number of events that a poller fetches from epoll at once. It is kept small because
+// other pollers cannot help with events that have already been fetched.
 const eventsMax = 64
 
 // poller holds the state of one polling loop. One goroutine runs it at a time, and another goroutine can take it
 // over.
 type poller struct {
-	// generation is incremented before and after the poller serves a connection, so it is odd while a connection is
-	// being served. The poller's goroutine, HandOff and the watchdog all advance an odd value with
-	// compare-and-swap. The winner decides which goroutine runs the poller next.
+	// generation is a counter that is incremented before and after each connection is served, so it is odd while a
+	// connection is being served. Three parties race to increment an odd value with compare-and-swap: the poller's
+	// own goroutine, HandOff and the watchdog. If the poller's goroutine wins, it continues polling. Otherwise the
+	// winner moves the poller to another goroutine.
 	generation atomic.Uint64
 	idle       atomic.Bool // the poller is blocked in epoll_wait
-	wanted     atomic.Bool // if false, the poller stops at the end of its round
+	wanted     atomic.Bool // if false, the poller stops after its current batch of events
 	running    atomic.Bool
-	yield      atomic.Bool // set by the watchdog to request runtime.Gosched; see wait
+	yield      atomic.Bool // set by the watchdog to make the wait method call runtime.Gosched
 
 	// Only the goroutine that runs the poller may access these fields.
 	events    [eventsMax]unix.EpollEvent
@@ -66,7 +67,8 @@ type poller struct {
 	ring      *ring // nil without io_uring; each response then needs its own system call
 }
 
-// run serves connections until another goroutine takes over the poller or the poller is no longer wanted.
+// run polls for events and serves connections. It returns when another goroutine has taken over the poller, or when
+// the load no longer requires this poller.
 func (p *poller) run() {
 	generation := p.generation.Load()
 	for {
@@ -94,21 +96,23 @@ func (p *poller) run() {
 	}
 }
 
-// replace moves the poller to another goroutine, unless the poller has already advanced past the given generation.
+// replace moves the poller to another goroutine, because its current goroutine is held up by a connection. The
+// argument is the value of p.generation while that connection was being served. If the counter has changed since,
+// replace does nothing.
 func (p *poller) replace(generation uint64) {
 	if p.generation.CompareAndSwap(generation, generation+1) {
 		p.spawn()
 	}
 }
 
-// stop marks an unwanted poller as stopped. It returns false if the poller was reactivated concurrently and the
-// caller must keep running it.
+// stop marks a poller that is no longer needed as stopped. It returns false if the poller was reactivated
+// concurrently and the caller must keep running it.
 func (p *poller) stop() bool {
 	p.running.Store(false)
 	return !p.wanted.Load() || !p.running.CompareAndSwap(false, true)
 }
 
-// activate marks the poller as wanted, and starts it if it is not running.
+// activate marks the poller as needed, and starts it if it is not running.
 func (p *poller) activate() {
 	p.wanted.Store(true)
 	if p.running.CompareAndSwap(false, true) {
@@ -122,8 +126,8 @@ func (p *poller) activate() {
 // wait fetches the next batch of events and returns their number. Under load it first tries a nonblocking poll,
 // which is cheaper than a blocking wait and usually finds events.
 func (p *poller) wait() int {
-	// The Go runtime's sysmon thread preempts a goroutine that has run for 10 ms, and then wakes up every 20 µs
-	// for a while. Yielding voluntarily before that is much cheaper.
+	// Yield before the Go runtime preempts this goroutine, which it does after 10 ms. Preemption is much more
+	// expensive than yielding, because the runtime's sysmon thread then wakes up every 20 µs for a while.
 	if p.yield.Load() {
 		p.yield.Store(false)
 		runtime.Gosched()

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetPeerTimeout sets how long a write blocks when the client's host is unreachable. As in PostgreSQL, there is no
-// limit if the host responds but the client application is not reading. Zero leaves both cases to the kernel's TCP
-// timeouts.
+// SetPeerTimeout sets how long a write may block while the client's host is unreachable. It does not apply if the
+// host responds but the client application is not reading; as in PostgreSQL, such a write blocks indefinitely. With
+// a timeout of zero, only the kernel's TCP timeouts apply in both cases.
 func (c *Conn) SetPeerTimeout(d time.Duration) { c.peerTimeout = d }
 
 // awaitOutput blocks until the socket is writable.
@@ -21,7 +21,7 @@ func (c *Conn) awaitOutput() error {
 	if err := c.control(unix.EPOLL_CTL_MOD, input|unix.EPOLLOUT); err != nil {
 		return os.NewSyscallError("epoll_ctl", err)
 	}
-	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the first call succeeded
+	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the same operation succeeded above
 	ready := func() bool { return c.writable.Load() || c.writesInterrupted.Load() }
 	var err error
 	if c.peerTimeout > 0 && c.writeDeadline == 0 {
@@ -35,9 +35,9 @@ func (c *Conn) awaitOutput() error {
 	return err
 }
 
-// awaitReader blocks until ready returns true, for as long as the client's host stays reachable. It disables
-// TCP_USER_TIMEOUT while it waits, because with that option Linux also drops a reachable client that is not
-// reading.
+// awaitReader blocks until the given condition is true, or until the client's host becomes unreachable. It disables
+// TCP_USER_TIMEOUT while it waits. With that option set, Linux would also drop a client that is reachable but is
+// not reading.
 func (c *Conn) awaitReader(ready func() bool) error {
 	if _, tcp := c.remote.(*net.TCPAddr); tcp {
 		if set, err := unix.GetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err == nil && set > 0 {

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring instance that sends all responses of a round in one system call. Every send is nonblocking
-// and completes before ring.send returns, so between calls the kernel holds no reference to a socket or to Go
-// memory.
+// ring is an io_uring instance that sends a batch of responses in one system call. Every send is nonblocking and
+// completes before ring.send returns, so between calls the kernel holds no reference to a socket or to Go memory.
 type ring struct {
 	fd                   int
 	mapped               [][]byte
@@ -46,7 +45,7 @@ type (
 )
 
 const (
-	setupSubmitAll    = 1 << 7 // requires Linux 5.18, which also has every other feature that ring needs
+	setupSubmitAll    = 1 << 7 // requires Linux 5.18, which also has all other io_uring features used here
 	enterGetEvents    = 1
 	opSend            = 26
 	submissionsOffset = 0x10000000
@@ -93,8 +92,8 @@ func (r *ring) mapQueues(p *ringParameters) bool {
 	return true
 }
 
-// probe is the test payload of ring.works. It is a global variable because the kernel gets its address, and
-// goroutine stacks can move.
+// probe is the payload of the test send in ring.works. It is a global variable because the kernel is given its
+// address, which must not change. A local variable could be on a goroutine stack, and stacks can move.
 var probe = []byte{0}
 
 // works reports whether a test send succeeds. A sandbox may allow creating a ring but forbid using it.
@@ -116,9 +115,9 @@ func (r *ring) close() {
 	_ = unix.Close(r.fd)
 }
 
-// send writes as much of each response as its socket accepts, and leaves the remainder in the response's bytes
-// field. A failed send leaves all bytes. There must be at most eventsMax responses, and their bytes must not be on
-// a goroutine stack.
+// send writes as much of each response as its socket accepts, and leaves the unsent remainder in response.bytes. If
+// a send fails, the whole response remains. There must be at most eventsMax responses. Their bytes must not be on a
+// goroutine stack, which could move while the kernel uses the address.
 func (r *ring) send(responses []response) {
 	first := r.submitted.tail.Load()
 	for i, a := range responses {
@@ -130,10 +129,11 @@ func (r *ring) send(responses []response) {
 	r.submitted.tail.Store(first + uint32(len(responses)))
 	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(responses)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
-	r.submitted.tail.Store(first + taken) // withdraw the entries that the kernel did not consume, so that it cannot send them later
+	r.submitted.tail.Store(first + taken) // Withdraw the submissions that the kernel did not accept, so that it cannot send them later.
 
 	at := r.completed.head.Load()
-	for r.completed.tail.Load()-at < taken { // Linux completes these sends immediately, but does not guarantee it
+	// Wait for all completions. Linux normally completes these sends immediately, but does not guarantee it.
+	for r.completed.tail.Load()-at < taken {
 		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), 0, uintptr(taken), enterGetEvents, 0, 0)
 	}
 	for i := range taken {

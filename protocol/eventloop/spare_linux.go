@@ -4,20 +4,20 @@ import (
 	"sync/atomic"
 )
 
-// On a Raft follower, every request blocks and therefore hands off its poller. Starting a new goroutine for each
-// handoff would spend a seventh of the node's CPU time on growing stacks. Goroutines that have run a poller are
-// therefore kept as spares until the watchdog stops them.
+// On a Raft follower, every request blocks while it waits for the leader, so every request moves the polling to
+// another goroutine. Starting a new goroutine each time would spend a seventh of the node's CPU time on growing
+// stacks. Goroutines that have finished polling are therefore kept for reuse until the event loop becomes idle.
 
-// sparesMax is the maximum number of spare goroutines.
+// sparesMax is the maximum number of idle goroutines that are kept for reuse as pollers.
 const sparesMax = 256
 
 var (
 	spares    atomic.Int32
-	vacancies = make(chan *poller) // spares receive a poller to run from this channel, or nil to exit
+	vacancies = make(chan *poller) // idle goroutines receive a poller to run from this channel, or nil to exit
 )
 
-// spawn runs the poller on a spare goroutine, or on a new one if no spare is waiting. No goroutine may be running
-// the poller already.
+// spawn runs the poller on an idle goroutine that was kept for reuse, or on a new one if there is none. No
+// goroutine may be running the poller already.
 func (p *poller) spawn() {
 	select {
 	case vacancies <- p:
@@ -37,7 +37,7 @@ func work(p *poller) {
 	}
 }
 
-// stopSpares makes all waiting spare goroutines exit.
+// stopSpares makes all idle goroutines that were kept for reuse exit.
 func stopSpares() {
 	for range spares.Load() {
 		select {

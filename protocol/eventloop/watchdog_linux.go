@@ -8,13 +8,16 @@ import (
 )
 
 const (
-	// watchdogInterval is the time between watchdog checks. A poller that serves one connection for a whole
-	// interval is handed off to another goroutine, because it is computing or blocked on a mutex or on memory.
+	// watchdogInterval is the time between watchdog checks. If a poller spends a whole interval on one connection,
+	// it is computing, or is blocked on a mutex or on memory. The watchdog then moves the polling to another
+	// goroutine.
 	watchdogInterval = 5 * time.Millisecond
-	// samples is the number of watchdog checks between adjustments of the number of pollers.
+	// samples is the length of a measurement period, in watchdog checks. The number of pollers is adjusted after
+	// each period.
 	samples = 20
-	// growAt and shrinkAt are thresholds for the number of checks in which all pollers were busy. saturated is the
-	// CPU utilization at which a poller counts as fully loaded. See needed.
+	// Thresholds for adjusting the number of pollers; see the function needed. growAt and shrinkAt are compared
+	// with the number of checks per period in which all pollers were busy. The third constant is the fraction of a
+	// CPU core at which a poller counts as fully loaded.
 	growAt, shrinkAt = 16, 1
 	saturated        = 0.8
 )
@@ -55,8 +58,8 @@ func watchdog() {
 		if !adapt(busy, meter.read()) {
 			watchdogRunning.Store(false)
 			stopSpares()
-			// A poller that became busy just now may have seen the flag still set and not started a new watchdog.
-			// In that case, keep running.
+			// A poller may have become busy just before watchdogRunning was cleared, in which case it did not start
+			// a new watchdog. This watchdog must then keep running.
 			if working() == 0 || !watchdogRunning.CompareAndSwap(false, true) {
 				return
 			}
@@ -75,8 +78,8 @@ func working() (n int) {
 	return n
 }
 
-// adapt starts or stops one poller if the load requires it. It returns false if there is only one poller and it was
-// idle in every check.
+// adapt starts or stops one poller if the load requires it. It returns false if the event loop is idle: there is
+// only one poller, and no watchdog check found it busy.
 func adapt(busy []int, used float64) bool {
 	active := 0
 	for _, p := range pollers {
@@ -84,8 +87,8 @@ func adapt(busy []int, used float64) bool {
 			active++
 		}
 	}
-	// without io_uring, larger batches save little, so ignore CPU usage and consider only how often all pollers
-	// were busy
+	// CPU usage is considered only to keep batches large, which saves little without io_uring. In that case, treat
+	// every poller as fully loaded, so that only how often all pollers were busy matters.
 	if !UsesIOUring() {
 		used = float64(active)
 	}
@@ -98,11 +101,12 @@ func adapt(busy []int, used float64) bool {
 	return busy[1] > 0 || active > 1
 }
 
-// needed returns the desired number of pollers. active is the current number, busy is the number of checks in which
-// all of them were busy, and used is the process's CPU usage in cores.
+// needed returns the desired number of pollers. Its arguments are the current number of pollers, the number of
+// watchdog checks in which all of them were busy, and the process's CPU usage in cores.
 //
-// A poller also appears busy while it is waiting for a CPU. Another poller would then only make the batches smaller
-// and less efficient, so with low CPU usage one is added only if the pollers were busy in every check.
+// A poller also appears busy while it is merely waiting for a CPU. Adding a poller would not help then, and would
+// make the batches of responses smaller and less efficient. If CPU usage is low, a poller is therefore added only
+// if all pollers were busy in every check.
 func needed(active, busy int, used float64) int {
 	switch {
 	case busy == samples, busy >= growAt && used >= saturated*float64(active):

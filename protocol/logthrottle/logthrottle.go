@@ -14,7 +14,7 @@ const maxKinds = 100
 // a kind is reported at most once per interval, with the number of events since its last report. The zero value is
 // ready to use.
 type Throttle[Kind comparable] struct {
-	Every  time.Duration // the interval; 0 means one minute
+	Every  time.Duration // minimum time between reports of one kind; 0 means one minute
 	mu     sync.Mutex
 	latest map[Kind]*repeat
 }

@@ -47,9 +47,9 @@ func (s *UntrustedError) Error() string {
 	return fmt.Sprintf("access is allowed only for %s, not for user %s", who, s.User)
 }
 
-// Trust returns nil if the peer of conn is root or the user running this process. Both can already read all of the
-// process's data. For any other user, it returns an *UntrustedError. If the user cannot be identified, it returns
-// the error from Peer.
+// Trust returns nil if the peer of conn is root or the user running this process. These two users are trusted
+// because they can already read all of the process's data. For any other user, it returns an *UntrustedError. If
+// the user cannot be identified, it returns the error from Peer.
 func Trust(ctx context.Context, conn net.Conn) error {
 	u, err := Peer(ctx, conn)
 	if err == nil && u != Self() && u != Root {
@@ -65,8 +65,8 @@ var (
 	ErrUnknown = errors.New("cannot identify the OS user at the other end of the connection")
 )
 
-// Peer returns the user who owns the other end of conn. If this process is the client, the other end has no owner
-// until the server accepts the connection, and Peer waits for that until ctx is done.
+// Peer returns the OS user who owns the socket at the other end of conn. If this process is the client, that socket
+// has no owner until the server accepts the connection. Peer then waits for the accept, or until ctx is done.
 func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -85,8 +85,9 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		u, known, err := socketOwner(there, here)
-		// This check must follow the lookup. While our end is open, no other connection can have the same addresses
-		// and ports. If it has been closed, the lookup may have found a newer connection.
+		// Check that the connection is still open, and do so after the lookup. While our end is open, no other
+		// connection can have the same addresses and ports. If our end has been closed, the lookup may have found a
+		// newer connection that belongs to a different user.
 		if open, err := established(socket); err != nil || !open {
 			return 0, ErrClosed
 		}
@@ -104,7 +105,7 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 }
 
-// addrPort returns a in a normalized form that can be compared with ==.
+// addrPort returns a TCP address in a normalized form that can be compared with ==.
 func addrPort(a net.Addr) netip.AddrPort {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {

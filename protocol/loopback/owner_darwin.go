@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketOwner returns the owner of the TCP socket whose local address is end and whose remote address is other.
-// Recent versions of macOS list only the calling user's connections, which is enough to recognize that user.
+// socketOwner returns the OS user who owns the TCP socket with the given local and remote addresses. Recent
+// versions of macOS list only the calling user's connections, which is enough to recognize that user.
 func socketOwner(end, other netip.AddrPort) (User, bool, error) {
 	list, err := unix.SysctlRaw("net.inet.tcp.pcblist_n")
 	if err != nil {

@@ -19,11 +19,11 @@ type socket struct {
 	inode uint32 // 0 if no process has the socket open
 }
 
-// socketOwner returns the owner of the TCP socket whose local address is end and whose remote address is other.
+// socketOwner returns the OS user who owns the TCP socket with the given local and remote addresses.
 //
-// A socket that is closed or not yet accepted belongs to no process and appears to be owned by root. A lookup that
-// races with such a state change may be inconsistent, so socketOwner looks the socket up twice and requires
-// identical results.
+// A socket that is closed or not yet accepted belongs to no process, and the kernel reports root as its owner. If
+// the socket is closed or accepted during a lookup, the result may be inconsistent. socketOwner therefore looks the
+// socket up twice and requires identical results.
 func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 	s, err := lookup(end, other)
 	if err != nil || s.state != stateEstablished || s.inode == 0 {
@@ -179,10 +179,10 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 
 var errOutsider = errors.New("the user belongs to another user namespace")
 
-// checkMapped returns an error if uid is ambiguous. The kernel reports every user that is not mapped into this user
-// namespace as the overflow UID, which is usually also the UID of "nobody". This happens, for example, to host
-// users when a container shares the host's network. The overflow UID is unambiguous only if our own user namespace
-// owns the network namespace.
+// checkMapped returns an error if uid could stand for more than one user. The kernel reports all users from outside
+// this user namespace as a single "overflow UID", which is usually also the UID of "nobody". For example, the
+// host's users appear that way when a container shares the host's network. The overflow UID is therefore accepted
+// only if our own user namespace owns the network namespace, so that outside users cannot connect.
 func checkMapped(uid uint32) error {
 	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {

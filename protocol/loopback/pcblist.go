@@ -27,8 +27,9 @@ const (
 
 var errList = errors.New("the kernel's connection list has an unrecognized format")
 
-// findInList returns the owner of the socket whose local address is end and whose remote address is other. It is
-// used only on macOS, but is compiled on all platforms so that its test runs everywhere.
+// findInList searches macOS's connection list for the socket with the given local and remote addresses, and returns
+// the OS user who owns it. It is used only on macOS, but is compiled on all platforms so that its test runs
+// everywhere.
 func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err error) {
 	found := false // the last address record matched the connection
 	for first := true; len(list) >= 8; first = false {

@@ -16,8 +16,9 @@ func unixPeerUser(fd int) (User, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	// Users that are not mapped into this user namespace appear as the overflow UID, which is usually also the UID
-	// of "nobody". Accept that UID only if all users are mapped.
+	// The kernel reports all users from outside this user namespace as a single "overflow UID", which is usually
+	// also the UID of "nobody". Accept that UID only if this namespace includes all users, so that the UID is
+	// unambiguous.
 	if b, err := os.ReadFile("/proc/sys/kernel/overflowuid"); err != nil || strings.TrimSpace(string(b)) == strconv.FormatUint(uint64(c.Uid), 10) {
 		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allUsersMapped(string(users)) {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, errOutsider)
@@ -32,8 +33,8 @@ func allUsersMapped(uidMap string) bool {
 	return strings.Join(strings.Fields(uidMap), " ") == fmt.Sprint("0 0 ", uint32(math.MaxUint32))
 }
 
-// sharesNetwork returns an error unless the peer is in this process's network namespace. It relies on the kernel
-// creating an accepted Unix socket in the client's namespace.
+// sharesNetwork returns an error unless the peer is in this process's network namespace. It checks the namespace of
+// the accepted socket, which the kernel creates in the client's namespace.
 func sharesNetwork(fd int) error {
 	there, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
 	if err != nil { // SO_NETNS_COOKIE requires Linux 5.14

@@ -10,8 +10,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// attributes reads the attributes of a SCRAM message one at a time. Like PostgreSQL's C code, it uses a zero byte
-// to signal the end of the message. That is unambiguous because checkWhole rejects messages that contain a NUL.
+// attributes reads the attributes of a SCRAM message one at a time. Like PostgreSQL's C code, it returns a zero
+// byte to signal the end of the message. A real zero byte cannot occur, because checkWhole rejects messages that
+// contain one.
 type attributes struct{ rest []byte }
 
 func (a *attributes) peek() byte {
@@ -27,8 +28,8 @@ func (a *attributes) skip() {
 	}
 }
 
-// any reads the next attribute, whatever its name, and the comma after it. It corresponds to PostgreSQL's
-// read_any_attr.
+// The method any reads the next attribute, whatever its name, and the comma after it. It corresponds to
+// PostgreSQL's read_any_attr.
 func (a *attributes) any() (name byte, value []byte, err error) {
 	name = a.peek()
 	switch {
@@ -204,8 +205,8 @@ func (e *Exchange) checkFinal(message []byte) error {
 	return nil
 }
 
-// checkBound validates the client's channel binding data. If the data is for a different certificate, the client is
-// not connected directly to this server.
+// checkBound validates the client's channel binding data. If that data was derived from a certificate other than
+// this server's, a man in the middle has terminated the client's TLS connection.
 func (e *Exchange) checkBound(bound []byte) error {
 	want := []byte{e.flag, ',', ','}
 	if e.plus {

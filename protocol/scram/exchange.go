@@ -16,8 +16,8 @@ const (
 	SHA256Plus = "SCRAM-SHA-256-PLUS"
 )
 
-// Mechanisms returns the SASL mechanisms to offer a client, in order of preference. binding is the result of
-// EndPoint, or nil for a connection without TLS.
+// Mechanisms returns the SASL mechanisms to offer a client, in order of preference. The argument is the channel
+// binding data from EndPoint, or nil for a connection without TLS.
 func Mechanisms(binding []byte) []string {
 	if binding == nil {
 		return []string{SHA256}
@@ -50,8 +50,8 @@ type Exchange struct {
 	nonce        string // the client's nonce followed by the server's
 }
 
-// NewExchange starts an exchange with the mechanism that the client selected. binding must be the value that was
-// passed to Mechanisms.
+// NewExchange starts a SCRAM exchange with the mechanism that the client selected. The channel binding data must be
+// the same as was passed to Mechanisms.
 func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error) {
 	e := &Exchange{binding: binding, plus: mechanism == SHA256Plus}
 	if mechanism != SHA256 && (!e.plus || binding == nil) {

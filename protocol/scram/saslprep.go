@@ -52,8 +52,8 @@ func isASCII(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r >= 0x80 }) < 0
 }
 
-// prepareLegacy normalizes a password as release 0.1.0 did. Verifiers created by that release must keep working for
-// the rare passwords where it differs from prepare.
+// prepareLegacy normalizes a password as seqd 0.1.0 did. For a few rare passwords, the result differs from the
+// current normalization, and verifiers that 0.1.0 created for them must keep working.
 func prepareLegacy(password string) string {
 	if prepared, err := stringprep.SASLprep.Prepare(password); err == nil {
 		return prepared

@@ -25,8 +25,8 @@ const (
 	saltLen    = 16   // SCRAM_DEFAULT_SALT_LEN
 )
 
-// maxIterations limits the work that Matches does for one password, because a user can store a verifier with any
-// iteration count.
+// maxIterations is the largest iteration count that Matches accepts. A user can store a verifier with any iteration
+// count, so without a limit each password check could take arbitrarily long.
 const maxIterations = 1_000_000
 
 const scheme = "SCRAM-SHA-256"
@@ -95,9 +95,10 @@ func (v Verifier) Matches(password string) bool {
 	return fits
 }
 
-// Mock returns a fake verifier, which matches no password, for a user who has no password or does not exist. Like a
-// real salt, its salt is always the same for a given user, so a client that does not know secret cannot tell that
-// it is fake. For this to hold, secret must be the same on all nodes and must never change.
+// Mock returns a fake verifier for a user who has no password or does not exist. The verifier matches no password.
+// Its salt is derived from the secret and the user name, so it is the same on every login attempt, like a real
+// salt. A client therefore cannot tell that the verifier is fake, provided that the secret is private, is the same
+// on all nodes, and never changes.
 func Mock(secret []byte, user string) Verifier {
 	salt := hmac.New(sha256.New, secret)
 	salt.Write([]byte(user))

@@ -8,7 +8,8 @@ import (
 	"fmt"
 )
 
-// Severity is the S/V field of ErrorResponse and NoticeResponse.
+// Severity is the severity of an error or notice, as sent in the fields 'S' and 'V' of ErrorResponse and
+// NoticeResponse.
 type Severity string
 
 // Severity levels, from PostgreSQL's elog.h. An empty Severity is treated as SeverityError.
@@ -116,8 +117,8 @@ func CopyAt(err error, position int) *Error {
 }
 
 // From converts any error to an *Error. It returns the *Error in err's chain if there is one, and otherwise a new
-// error with the code XX000 (internal_error) and the text of err. An unknown outcome (see OutcomeOf) takes
-// precedence over any error that wraps it. From(nil) is nil.
+// error with the code XX000 (internal_error) and the text of err. If the chain contains a 40003
+// (statement_completion_unknown) error, From returns that error even if another *Error wraps it. From(nil) is nil.
 func From(err error) *Error {
 	if err == nil {
 		return nil

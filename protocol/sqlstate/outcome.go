@@ -3,15 +3,16 @@ package sqlstate
 // Outcome is the result of an attempt to change durable state.
 type Outcome byte
 
-// The three outcomes.
+// Possible outcomes of a change.
 const (
 	Committed    Outcome = iota // The change has been made.
 	NotCommitted                // The change has not been made and never will be.
-	Unknown                     // The change has been made, may still be made, or never will be.
+	Unknown                     // It is not known whether the change has been made, and it may still be made later.
 )
 
-// OutcomeOf returns the outcome of a change that ended with err. The outcome is Unknown if any error
-// in err's tree has SQLSTATE 40003, so wrapping an error cannot turn Unknown into NotCommitted.
+// OutcomeOf returns the outcome of a change that ended with err. The outcome is Unknown if any error in err's tree
+// has SQLSTATE 40003 (statement_completion_unknown). Wrapping an error therefore cannot turn Unknown into
+// NotCommitted.
 func OutcomeOf(err error) Outcome {
 	switch {
 	case err == nil:
@@ -22,9 +23,9 @@ func OutcomeOf(err error) Outcome {
 	return NotCommitted
 }
 
-// UnknownOutcome returns the error for a change whose outcome is Unknown. The cause, which may be nil,
-// appears only as text in the detail. It is not wrapped, because a caller that found a cancellation or
-// a retryable error in the chain would conclude that nothing happened.
+// UnknownOutcome returns the error for a change that may or may not have been committed. The cause, which may be
+// nil, appears only as text in the error's DETAIL. It is deliberately not wrapped: a caller that found a
+// cancellation or a retryable error in the chain would wrongly conclude that nothing was changed.
 func UnknownOutcome(cause error) *Error {
 	if OutcomeOf(cause) == Unknown {
 		return From(cause)

@@ -18,9 +18,9 @@ import (
 // Conn reads and writes the messages of one connection. It is not safe for concurrent use, except for Interrupt,
 // Wake, Borrow, SetReadDeadline, PeerGone, PeerHasInput and Close, which any goroutine may call.
 type Conn struct {
-	net net.Conn // the accepted connection; with TLS, in and out use a tls.Conn that wraps it
-	// loop is the same connection as net if it is registered with the event loop. Otherwise it is nil, and a
-	// dedicated goroutine waits for input.
+	net net.Conn // the accepted connection; with TLS, reads and writes go through a tls.Conn that wraps it
+	// loop is the accepted connection if it is registered with the event loop. Otherwise it is nil, and a dedicated
+	// goroutine waits for input.
 	loop *eventloop.Conn
 	cfg  Config
 	in   input
@@ -39,7 +39,7 @@ type Conn struct {
 
 	desynced bool // an invalid header was received, so the start of the next message is unknown
 
-	woken     atomic.Bool // a call to Wake is pending: Next has not yet returned for it
+	woken     atomic.Bool // Wake has been called, and Next has not yet returned in response
 	deadlines struct {
 		sync.Mutex
 		interrupted bool
@@ -130,8 +130,8 @@ const (
 // that reads from the connection. The Conn cannot be used afterward.
 //
 // After an invalid header, the client is probably still sending. Closing a socket with unread input makes the
-// kernel reset the connection, and the client may then lose the error message. In that case Hangup first closes
-// only the write side, and discards input up to lingerTime and lingerBytes.
+// kernel reset the connection, and the client may then lose the error message. To avoid that, Hangup first closes
+// only the write side, and then discards input until the limit lingerTime or lingerBytes is reached.
 func (c *Conn) Hangup() error {
 	err := c.Flush()
 	if err == nil {

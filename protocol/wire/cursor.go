@@ -72,8 +72,8 @@ func (c *cursor) str(dst *string) {
 	c.text(b, dst)
 }
 
-// text validates b, converts it to UTF-8 and stores it in dst. Like str, it does not allocate if dst already has
-// that value and no conversion is needed.
+// text validates b, converts it to UTF-8 and stores it in dst. It does not allocate if dst already has that value
+// and no conversion is needed.
 func (c *cursor) text(b []byte, dst *string) {
 	if c.encoding != nil && !charset.IsASCII(b) {
 		c.convert(b, dst)

@@ -113,7 +113,7 @@ func (c *Conn) decodeBind(cur *cursor) {
 	cur.end()
 }
 
-// decodeFormats reads a length-prefixed list of format codes, reusing the memory of old.
+// decodeFormats reads a length-prefixed list of format codes. It reuses the given slice's memory for the result.
 func decodeFormats(cur *cursor, old []int16) []int16 {
 	if cap(old) > maxKeptFields {
 		old = nil
@@ -125,8 +125,8 @@ func decodeFormats(cur *cursor, old []int16) []int16 {
 	return codes
 }
 
-// decodeTarget reads the body of a Describe or Close message. It stores the object's name in name and returns its
-// kind: 'S' for a statement or 'P' for a portal.
+// decodeTarget reads the body of a Describe or Close message. It stores the name of the statement or portal in
+// *name, and returns 'S' for a statement or 'P' for a portal.
 func decodeTarget(cur *cursor, name *string, message string) byte {
 	kind := cur.byte()
 	cur.str(name)

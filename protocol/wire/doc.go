@@ -5,7 +5,8 @@
 // The package uses pgproto3's message types but reads messages with its own code, for three reasons:
 //   - Errors must match PostgreSQL's. pgproto3 does not distinguish "invalid string in message" from "insufficient
 //     data left in message", or an invalid header from an invalid body.
-//   - Memory use must grow with the bytes actually received, not with the length that a header claims.
+//   - A client must not be able to exhaust memory by claiming a huge length in a header. Buffers therefore grow
+//     only as bytes actually arrive.
 //   - The frequent messages (Query, Parse, Bind, Describe, Execute) must be decoded without allocating.
 //     pgproto3.Backend decodes only rare messages.
 //

@@ -7,7 +7,8 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// maxShortReads is the number of consecutive short reads after which a connection releases its large buffer.
+// maxShortReads is the number of consecutive small reads after which a connection switches from its large input
+// buffer back to a small one.
 const maxShortReads = 8
 
 var (
@@ -19,20 +20,21 @@ func bufferPool(size int) *sync.Pool {
 	return &sync.Pool{New: func() any { b := make([]byte, size); return &b }}
 }
 
-// input buffers bytes that have been received but not yet consumed. It starts with a small buffer and borrows a
-// large one while the client sends more than that can hold. For an even larger message, the buffer grows by
-// doubling, so it never exceeds twice the bytes actually received, whatever length the header claims.
+// input buffers bytes that have been received but not yet consumed. It starts with a small buffer, and borrows a
+// large one from a pool while the client sends more than fits in the small one. For an even larger message, the
+// buffer doubles each time it fills up. It is therefore never more than twice as large as the data received, so a
+// false length in a header cannot exhaust memory.
 //
 // An idle connection holds no buffer if it uses the event loop, and a small one otherwise.
 type input struct {
 	src    io.Reader
-	loop   *eventloop.Conn // src itself, or the connection beneath TLS; nil without an event loop
+	loop   *eventloop.Conn // the socket beneath src (or src itself without TLS); nil without an event loop
 	buf    []byte          // buf[r:w] holds the unconsumed bytes
-	lent   *[]byte         // the pooled buffer behind buf; nil if buf is not from a pool
+	lent   *[]byte         // pointer to return to the pool when buf is released; nil if buf is not from a pool
 	from   *sync.Pool
 	r, w   int
 	small  []byte // permanently owned small buffer; nil with an event loop
-	failed error  // pending I/O error, returned by the next fill
+	failed error  // pending I/O error, returned by the next call of the fill method
 
 	filledUp   bool // the last read filled the buffer, so more input is probably available
 	crowded    bool // the client recently sent more than fits in a small buffer
@@ -51,13 +53,13 @@ func newInput(src io.Reader, loop *eventloop.Conn) input {
 
 func (in *input) buffered() int { return in.w - in.r }
 
-// bytes returns the unconsumed bytes. The result is valid until the next fill.
+// bytes returns the unconsumed bytes. The result is valid until more input is read.
 func (in *input) bytes() []byte { return in.buf[in.r:in.w] }
 
 func (in *input) discard(n int) { in.r += n }
 
 // fill reads until at least n bytes are buffered. On error, the bytes received so far stay in the buffer, so the
-// next fill can resume after a timeout.
+// next call can resume after a timeout.
 func (in *input) fill(n int) error {
 	for empty := 0; in.buffered() < n; {
 		if err := in.failed; err != nil {
@@ -155,8 +157,8 @@ func (in *input) makeRoom(n int) {
 	}
 }
 
-// use moves the unconsumed bytes to buf and makes it the current buffer. lent and from are non-nil if buf comes
-// from a pool.
+// use moves the unconsumed bytes to buf and makes it the current buffer. If buf comes from a pool, the other two
+// arguments are the pointer to return to that pool, and the pool itself. Otherwise they are nil.
 func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	if &buf[0] == &in.buf[0] {
 		return

@@ -7,16 +7,16 @@ import (
 )
 
 // With these defaults, a client that disappears without closing its connection is detected after about two minutes.
-// Linux's defaults take two hours, or 15 minutes if a response is in flight, and the client's transaction would
-// hold its locks for that long.
+// Linux's defaults would take two hours, or 15 minutes if a response is in flight, and the client's transaction
+// would hold its locks all that time.
 var defaultKeepAlive = net.KeepAliveConfig{Idle: time.Minute, Interval: 10 * time.Second, Count: 6}
 
 const defaultUserTimeout = 2 * time.Minute
 
-// SetKeepAlive sets how quickly a dead client is detected. k configures the TCP keepalive probes of an idle
-// connection. userTimeout (TCP_USER_TIMEOUT) limits how long sent data may remain unacknowledged; the kernel sends
-// no keepalive probes during that time. Zero values select the defaults. With the default userTimeout, a client
-// that is alive but not reading is not treated as dead.
+// SetKeepAlive sets how quickly a dead client is detected. The first argument configures the TCP keepalive probes
+// of an idle connection. The second (TCP_USER_TIMEOUT) limits how long sent data may remain unacknowledged; the
+// kernel sends no keepalive probes during that time. Zero values select the defaults. With the default userTimeout,
+// a client that is alive but not reading is not treated as dead.
 //
 // The TCP options do not apply to Unix sockets. As in PostgreSQL, an option keeps its previous value if the kernel
 // rejects the new one, for example because it is too large.

@@ -39,8 +39,9 @@ type Config struct {
 	// MaxMessageSize is the maximum size of a message in bytes, including its length field. It is capped at
 	// PostgreSQL's limit of 1 GiB.
 	MaxMessageSize int
-	// WriteTimeout limits how long a write blocks on an unreachable client. On platforms that cannot detect this
-	// condition, it also applies to a client that is reachable but not reading. A negative value means no limit.
+	// WriteTimeout limits how long a write blocks on an unreachable client. Some platforms cannot distinguish an
+	// unreachable client from one that is merely not reading; there, the limit applies to both. A negative value
+	// means no limit.
 	WriteTimeout time.Duration
 	// TLS returns the TLS configuration for a new connection. The configuration must not be modified afterward. TLS
 	// is disabled if the function is nil or returns nil.

@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// First arranges for serve to be called when a new client sends its first bytes or disconnects, or when Interrupt
-// is called. Without an event loop, it calls serve immediately in a new goroutine. Ownership of the connection
-// passes to serve, so the caller must not use it afterward.
+// First arranges for the serve callback to run when a new client sends its first bytes or disconnects, or when
+// Interrupt is called. Without an event loop, it runs the callback immediately in a new goroutine. The callback
+// takes over the connection, so the caller must not use the connection afterward.
 func (c *Conn) First(serve func()) {
 	if c.loop == nil || !c.loop.Park(serve) {
 		go serve()
@@ -20,9 +20,9 @@ func (c *Conn) First(serve func()) {
 // Next returns true when the session has work to do: the client has sent input or disconnected, or Wake was called.
 // Without an event loop, Next blocks until then.
 //
-// With an event loop, Next does not wait for input. If there is no work yet, it parks the connection and returns
-// false, and the caller must stop using the connection. The event loop later calls serve, which must call Next
-// again.
+// With an event loop, Next does not wait for input. If there is no work yet, it returns the connection to the event
+// loop and returns false, and the caller must stop using the connection. When there is work, the event loop runs
+// the serve callback, which must call Next again.
 func (c *Conn) Next(serve func()) bool {
 	if c.oversize {
 		c.dropLargeMessage()
@@ -51,7 +51,8 @@ func (c *Conn) Next(serve func()) bool {
 		if c.pollInput() {
 			return true
 		}
-		// check woken again, because the read may have consumed the event of a Wake
+		// Check c.woken again before parking. The read above may have consumed the event from a concurrent Wake,
+		// which would otherwise be lost.
 		if c.tls != nil && !c.woken.Load() && c.loop.Park(serve) {
 			return false
 		}
@@ -59,8 +60,8 @@ func (c *Conn) Next(serve func()) bool {
 	return true
 }
 
-// pollInput reads without blocking and reports whether Receive has input or an error to return. With TLS this is
-// the only way to find out, because the TLS layer may have buffered records.
+// pollInput reads without blocking, and reports whether Receive has input or an error to return. With TLS, checking
+// the socket would not be enough, because the TLS layer may already have buffered some records.
 func (c *Conn) pollInput() bool {
 	if err := c.in.tryRead(); err != nil && err != eventloop.ErrWouldBlock {
 		c.in.failed = err
@@ -158,8 +159,8 @@ func (c *Conn) Wake() {
 	}
 }
 
-// Borrow runs f with exclusive access to the connection if the connection is parked in the event loop. It reports
-// whether it ran f.
+// Borrow runs f with exclusive access to the connection if the connection is idle, waiting for input in the event
+// loop. It reports whether it ran f.
 func (c *Conn) Borrow(f func()) bool {
 	return c.loop != nil && c.loop.Borrow(func() {
 		c.messages = nil

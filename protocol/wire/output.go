@@ -26,13 +26,13 @@ func outputPool(size int) *sync.Pool {
 // one and switching to a large one if the response grows.
 type output struct {
 	dst  net.Conn
-	loop *eventloop.Conn // dst, if it supports nonblocking writes; otherwise (as with TLS) nil
+	loop *eventloop.Conn // the same connection as dst if it supports nonblocking writes; otherwise nil, as with TLS
 	buf  []byte          // pending messages; nil if there are none
-	from *sync.Pool      // the pool that lent came from
-	lent *[]byte         // the pooled buffer behind buf
+	from *sync.Pool      // the pool that the buffer came from
+	lent *[]byte         // pointer to return to the pool when buf is released
 	err  error           // the first write or encoding error; nothing is sent after it
 
-	due       bool // FlushSoon has deferred a flush to Next
+	due       bool // FlushSoon has postponed a flush until the Next method is called
 	sentFatal bool // a FATAL error was sent
 
 	onWait   func()        // callback set by OnWait; may be nil
@@ -40,7 +40,8 @@ type output struct {
 	deadline time.Time     // the write deadline last set by extendDeadline
 }
 
-// room returns the buffer to append a message to, taking one from the pool if necessary.
+// room returns the output buffer, so that the caller can append a message. It takes a buffer from the pool if there
+// is none yet.
 func (o *output) room() []byte {
 	if o.buf == nil {
 		o.use(smallOutputs)
@@ -102,8 +103,8 @@ func (o *output) wait(rest []byte) {
 	}
 }
 
-// extendDeadline ensures that the next write has at least half of o.timeout to complete. It moves the deadline only
-// when necessary, because setting a deadline costs more than reading the clock.
+// extendDeadline ensures that the next write has at least half of the write timeout to complete. It moves the
+// deadline only when less than that remains, because setting a deadline costs more than reading the clock.
 func (o *output) extendDeadline() {
 	if o.timeout <= 0 {
 		return
@@ -144,9 +145,9 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 
 // SendError appends an ErrorResponse to the output, or a NoticeResponse if the severity is below ERROR.
 //
-// If e cannot be converted to the client encoding, SendError follows PostgreSQL. For an error, it sends the
-// conversion error instead. For a notice, it sends nothing and returns the conversion error, which should fail the
-// statement.
+// If the text cannot be converted to the client encoding, SendError behaves as PostgreSQL does. For an error, it
+// sends the conversion error instead. For a notice, it sends nothing and returns the conversion error; the caller
+// should then fail the statement.
 func (c *Conn) SendError(e *sqlstate.Error) error {
 	if isFatal(e) {
 		c.out.sentFatal = true
@@ -177,9 +178,9 @@ func (c *Conn) Flush() error {
 	return err
 }
 
-// FlushSoon is like Flush, but is meant for the end of a response. If no more input is buffered, it may defer the
-// write to Next, so that the event loop can batch it (see eventloop.Conn.SendAndPark). The caller must then call
-// Next before it blocks on anything.
+// FlushSoon is like Flush, but is meant for the end of a response. If no more input is buffered, it may postpone
+// the write until the Next method is called, so that the event loop can batch it with other writes (see
+// eventloop.Conn.SendAndPark). The caller must therefore call Next before it blocks on anything.
 func (c *Conn) FlushSoon() error {
 	if c.loop == nil || c.out.err != nil || c.Ready() {
 		return c.Flush()

@@ -5,8 +5,8 @@ package wire
 import "syscall"
 
 // PeerGone reports whether the client has closed the connection. A long-running statement can use it to stop when
-// its result would never be read. PeerGone consumes no input and makes one or two system calls. If there is unread
-// input, such as a Terminate message, the disconnect is detected only on Linux.
+// its result would never be read. PeerGone consumes no input and makes one or two system calls. If the client sent
+// unread input before it disconnected, such as a Terminate message, only Linux detects the disconnect.
 func (c *Conn) PeerGone() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {

@@ -14,7 +14,8 @@ func (c *Conn) Skip(n int) { c.in.discard(n) }
 func (c *Conn) Message() []byte { return c.message }
 
 // Output returns the unflushed output. The caller may append complete messages to it, and must then pass the result
-// to SetOutput. If fewer than room bytes are free, Output first switches to the largest buffer size.
+// to SetOutput. The argument is the number of bytes that the caller expects to append. If they do not fit, Output
+// first switches to the largest buffer size.
 func (c *Conn) Output(room int) []byte {
 	b := c.out.room()
 	if cap(b)-len(b) >= room || c.out.from == largeOutputs {

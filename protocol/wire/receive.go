@@ -98,8 +98,8 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// dropLargeMessage clears the references to an oversized message so that it can be garbage collected. It is rarely
-// called, and inlining it would enlarge the stack of every waiting session.
+// dropLargeMessage clears the references to an oversized message so that it can be garbage collected. It is not
+// inlined, because it is rarely called and inlining would enlarge the stack of every waiting session.
 //
 //go:noinline
 func (c *Conn) dropLargeMessage() {

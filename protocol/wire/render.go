@@ -55,7 +55,8 @@ func severityName(s sqlstate.Severity) string {
 	return string(s)
 }
 
-// text truncates a field at the first NUL, because the client would parse the remainder as further fields.
+// text truncates an error field at the first NUL byte. NUL terminates a field in the protocol, so the client would
+// parse the remainder as further fields.
 func text(s string) string {
 	if i := strings.IndexByte(s, 0); i >= 0 {
 		return s[:i]

@@ -29,7 +29,7 @@ type Startup struct {
 	User            string
 	Database        string // defaults to User
 	// Options is the value of the "options" parameter. It contains command-line switches, which must be applied
-	// before Parameters.
+	// before the settings in the Parameters field.
 	Options string
 	// Parameters lists all other parameters in the order they were sent. If a name is repeated, the last value
 	// wins.
@@ -39,7 +39,7 @@ type Startup struct {
 	requested    uint32   // the protocol version that the client requested
 }
 
-// Parameter is the initial value of a run-time parameter.
+// Parameter is a setting that the client sent in its startup packet, such as application_name.
 type Parameter struct{ Name, Value string }
 
 // SecretLen returns the length of the cancel key in bytes. As in PostgreSQL, it is 32 for protocol 3.2 and 4 for

@@ -13,8 +13,8 @@ import (
 // Nobody is the UID of the user "nobody", which Do impersonates.
 const Nobody loopback.User = 65534
 
-// Do runs f as the user Nobody, who then owns the files and sockets that f opens on the calling goroutine. Do skips
-// the test if the process cannot switch users.
+// Do runs f as the user "nobody". Files and sockets that f opens on the calling goroutine belong to that user. Do
+// skips the test if the process cannot switch users.
 func Do(tb testing.TB, f func()) {
 	tb.Helper()
 	if os.Getuid() != 0 || !supported {
