@@ -23,8 +23,8 @@ import (
 // stdio is the file name that means standard output or standard input.
 const stdio = "-"
 
-// backup runs seqd backup. It fetches a backup from a node into a temporary file, which gets its final name only
-// after the whole backup has been verified.
+// backup implements the command "seqd backup". It fetches a backup from a node into a temporary file, which gets
+// its final name only after the whole backup has been verified.
 func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	file := followLinks(c.File)
 	if err := replaceable(file); err != nil {
@@ -69,7 +69,9 @@ type backupReader struct {
 	timeout time.Duration // Timeout for each chunk.
 	begun   bool
 	part    peer.BackupPart
-	err     error // The request error, if any. It is reported instead of the resulting "truncated backup" error.
+	// The error from the failed request, if any. It is more useful to the user than the "truncated" error that it
+	// causes.
+	err error
 }
 
 func (r *backupReader) Read(b []byte) (int, error) {
@@ -91,7 +93,7 @@ func (r *backupReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// copyBackup copies a backup from in to out while verifying it, and returns a one-line summary.
+// copyBackup copies a backup from a reader to a writer while verifying it, and returns a one-line summary.
 func copyBackup(in io.Reader, out io.Writer) (string, error) {
 	info, h, store, _, err := codec.ReadBackup(io.TeeReader(in, out))
 	if err != nil {
@@ -173,7 +175,7 @@ func writeBackup(in io.Reader, path string) (got string, err error) {
 	return got, errors.Join(dir.Sync(), dir.Close(), f.Close())
 }
 
-// restore runs seqd restore, which creates a data directory from a backup.
+// restore implements the command "seqd restore", which creates a data directory from a backup.
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	size := int64(-1)
 	if c.File != stdio {
@@ -207,7 +209,7 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 // printFounded reports what a restore or a recovery did, and what the operator must check.
 func printFounded(out io.Writer, f node.Founded) error {
 	text := fmt.Sprintf("%s now holds node %s, the only member of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Skipped)
-	if path, err := f.WriteChecklist(); err != nil { // the data directory is complete without it
+	if path, err := f.WriteChecklist(); err != nil { // Only warn, because the new data directory is usable without the checklist.
 		text += fmt.Sprintf("WARNING: could not write the checklist: %v\n", err)
 	} else {
 		text += fmt.Sprintf("The full checklist of sequences and tables is in %s.\n", path)

@@ -30,7 +30,7 @@ host      all       all   ::1/128       trust
 hostssl   all       all   all           scram-sha-256
 `
 
-// makeCertificates runs seqd cert.
+// makeCertificates implements the command "seqd cert", which creates TLS certificates and an initial pg_hba.conf.
 func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if len(cfg.ClusterNode) > 0 {
 		return makeNodeCertificates(cfg, out)
@@ -85,8 +85,8 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	return err
 }
 
-// exampleHost returns the host name for the example psql command. It prefers a name from the server certificate,
-// which an earlier run may have created for other hosts.
+// exampleHost returns the host name to use in the example psql command. It prefers a name that is in the server
+// certificate, because a previous "seqd cert" may have created that certificate for different host names.
 func exampleHost(set *certs.Set, given string) string {
 	pair, err := certs.LoadPair(set.Path(certs.ServerCert), set.Path(certs.ServerKey))
 	if err != nil || pair.Leaf.VerifyHostname(given) == nil && given != machineName() {
@@ -135,7 +135,7 @@ func serverNames(given []string) []string {
 	return withLoopback(all)
 }
 
-// withLoopback appends localhost and the loopback addresses to given, and removes duplicates.
+// withLoopback returns the given host names plus localhost and the loopback addresses, without duplicates.
 func withLoopback(given []string) (names []string) {
 	for _, name := range append(slices.Clone(given), "localhost", "127.0.0.1", "::1") {
 		if !slices.Contains(names, name) {
@@ -158,7 +158,7 @@ func until(cert *x509.Certificate) string {
 }
 
 // writeRules creates the initial pg_hba.conf unless the file exists. It returns a description of the file for the
-// report.
+// command's output.
 func writeRules(path string) (string, error) {
 	f, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {

@@ -11,12 +11,12 @@ import (
 	"seqd/server/certs"
 )
 
-// nodesDir is the subdirectory for node certificates. They have a separate CA because any certificate from that CA
-// gives full control of the cluster, which clients must not have.
+// nodesDir is the subdirectory for the certificates of cluster nodes. They are signed by a different CA than client
+// certificates, because any certificate from the nodes' CA gives full control of the cluster.
 const nodesDir = "cluster"
 
-// makeNodeCertificates runs seqd cert --cluster-node. The certificates are also valid for the loopback addresses,
-// so that the cluster commands can connect to the local node.
+// makeNodeCertificates implements the command "seqd cert --cluster-node". The certificates are also valid for the
+// loopback addresses, so that the "seqd cluster" commands can connect to the local node.
 func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	set, err := certs.OpenSet(filepath.Join(cfg.Dir, nodesDir), cfg.Days)
 	if err != nil {

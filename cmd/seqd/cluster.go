@@ -14,7 +14,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// administer runs a subcommand of seqd cluster, other than recover.
+// administer runs any subcommand of "seqd cluster" except "recover".
 func administer(command string, c *config.Cluster, out io.Writer) error {
 	t, _, err := dialer(c.TLS())
 	if err != nil {
@@ -59,7 +59,8 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 	return err
 }
 
-// printSkipped reports how far the sequences were advanced, and which of them that exhausted.
+// printSkipped prints the result of "seqd cluster skip": how far the sequences were advanced, and which sequences
+// are now exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
 	_, err := fmt.Fprintf(out, "%d sequences advanced by %d values\n", r.Sequences, r.Steps)
 	if r.AtLimits > 0 && err == nil {
@@ -74,8 +75,9 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	return err
 }
 
-// dialer returns a transport for connecting to cluster ports as an administrator. It takes the results of
-// Certificates.TLS. After a connection, *runs is the OS user who runs the node; it starts as the current user.
+// dialer returns a transport for connecting to cluster ports as an administrator. Its arguments are the two results
+// of config.Certificates.TLS. Its second result points to the OS user who runs the contacted node. That value
+// starts as the current user, and is updated when the transport connects to another user's node.
 func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopback.User, err2 error) {
 	if err != nil {
 		return nil, nil, err
@@ -89,7 +91,7 @@ func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopb
 	return t, runs, err
 }
 
-// printStatus prints the output of seqd cluster status.
+// printStatus prints the output of "seqd cluster status".
 func printStatus(out io.Writer, s peer.Status) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	lease := "none"

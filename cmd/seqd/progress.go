@@ -11,8 +11,8 @@ import (
 	"golang.org/x/term"
 )
 
-// progress returns a writer that shows a progress bar for the bytes written to it. total is the expected number of
-// bytes, or -1 if unknown. If errOut is not a terminal, no bar is shown.
+// progress returns a writer that shows a progress bar for the bytes written to it. The second argument is the
+// expected number of bytes, or -1 if unknown. If errOut is not a terminal, no bar is shown.
 func progress(what string, total int64, errOut io.Writer) (w io.Writer, done func()) {
 	f, ok := errOut.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -45,7 +45,8 @@ func newCounter(out io.Writer) *counter {
 	return c
 }
 
-// at records that done of total steps are complete. what describes the next step.
+// at updates the progress display. Its arguments are the number of completed steps, the total number of steps, and
+// a description of the next step.
 func (c *counter) at(done, total int, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +72,8 @@ func (c *counter) at(done, total int, what string) {
 // barColumns is the width of the progress bar without its description.
 const barColumns = 48
 
-// fit truncates text to the given width. A bar that wraps to a second line cannot be erased cleanly.
+// fit truncates the description of a progress bar to the given width, because a bar that wraps to a second line
+// cannot be erased cleanly.
 func fit(text string, columns int) string {
 	runes := []rune(text)
 	if len(runes) <= max(columns, 0) {
@@ -80,7 +82,7 @@ func fit(text string, columns int) string {
 	return string(runes[:max(columns-1, 0)]) + "…"
 }
 
-// say prints a line of text, erasing the bar first.
+// say erases the progress bar and then prints a line of text.
 func (c *counter) say(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

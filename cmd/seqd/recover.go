@@ -19,8 +19,8 @@ import (
 // probeTimeout is the timeout for connecting to a member of the old cluster, and again for requesting its status.
 var probeTimeout = 3 * time.Second
 
-// recoverCluster runs seqd cluster recover, which creates a new cluster from one node's data. Without --yes, it
-// only shows what it would do.
+// recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
+// Without --yes, it only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
 	s, err := node.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
@@ -56,16 +56,16 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 	return printFounded(out, founded)
 }
 
-// probe is the result of contacting one member.
+// probe is the result of checking whether one member of the old cluster is still running.
 type probe struct {
 	accepts bool // The member's address accepted a TCP connection.
 	status  peer.Status
 	err     error // The error from connecting or from requesting the status.
 }
 
-// probeMember uses a plain TCP connection to decide whether a member is up. The handshake cannot decide this,
-// because a running member fails it if the member is paused or if the certificates or OS users differ. The status
-// is requested only to improve the message.
+// probeMember decides whether a member is up by opening a plain TCP connection to it. A failed handshake would not
+// prove that the member is down: the handshake also fails if the member is paused, or if the certificates or OS
+// users differ. The member's status is requested only to make the output more informative.
 func probeMember(t *peer.Transport, addr string) probe {
 	conn, err := net.DialTimeout("tcp", addr, probeTimeout)
 	if err != nil {
@@ -78,8 +78,9 @@ func probeMember(t *peer.Transport, addr string) probe {
 	return probe{accepts: true, status: status, err: err}
 }
 
-// requireDown prints the state of each of the other members, and returns an error unless all are down.
-// assumeDown never overrides a member that identifies itself as part of the cluster.
+// requireDown prints the state of each of the other members, and returns an error unless all are down. A member
+// named by --assume-down counts as down even if its address accepts connections, unless it responds as a node of
+// this cluster.
 func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
 	for _, id := range assumeDown {
 		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return x.ID == id }) {

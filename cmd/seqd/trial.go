@@ -17,11 +17,11 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// trialNodes is the number of nodes that seqd trial runs.
+// trialNodes is the number of nodes that the command "seqd trial" starts.
 const trialNodes = 3
 
-// trial runs seqd trial. It starts three nodes as child processes and runs until Ctrl-C, or until a node fails to
-// start.
+// trial implements the command "seqd trial". It starts three nodes as child processes and runs until Ctrl-C, or
+// until a node fails to start.
 func trial(c *config.Trial, out io.Writer) error {
 	ctx, stop := untilSignal()
 	defer stop()
@@ -79,9 +79,9 @@ func trialPeerPort(port, i int) int { return port + 100 + i }
 
 type trialNode struct {
 	*exec.Cmd
-	ready  chan struct{} // Closed when the node prints its ready line.
+	ready  chan struct{} // Closed when the node prints its "ready:" line.
 	exited chan struct{}
-	// console is the URL of the node's web console. It is set before ready is closed.
+	// console is the URL of the node's web console. It is set before the channel n.ready is closed.
 	console string
 }
 
@@ -102,7 +102,7 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
 	// Use a separate process group, so that Ctrl-C reaches only this process, which signals each node once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // This covers a closed terminal, for example.
+	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed, for example when its terminal is closed.
 	pipe, err := n.StderrPipe()
 	if err != nil {
 		return nil, err

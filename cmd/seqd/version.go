@@ -6,12 +6,12 @@ import (
 	"runtime/debug"
 )
 
-// commit is the abbreviated Git commit of this build, with the suffix "-dirty" if tracked files were
-// modified. make build and make packages set it through the linker.
+// commit is the abbreviated Git commit of this build, with the suffix "-dirty" if tracked files were modified. The
+// commands "make build" and "make packages" set it with a linker flag.
 var commit string
 
-// versionLine returns the output of seqd version. It includes the commit because releases are
-// identified by commit, and because many builds share one version number.
+// versionLine returns the output of "seqd version". It includes the commit because releases are identified by
+// commit, and because many builds share one version number.
 func versionLine() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -20,8 +20,8 @@ func versionLine() string {
 	return fmt.Sprintf("seqd %s (commit %s)", version, cmp.Or(commit, stampedCommit(settings), "unknown"))
 }
 
-// stampedCommit returns the commit that a plain go build records in the binary, in the same form as
-// the variable commit. It returns "" if the build recorded none.
+// stampedCommit returns the abbreviated Git commit that a plain "go build" records in the binary, with the suffix
+// "-dirty" if files were modified. It returns "" if the build recorded no commit.
 func stampedCommit(settings []debug.BuildSetting) string {
 	const abbreviated = 7
 	var revision, suffix string

@@ -17,7 +17,7 @@ type AccessFlags struct {
 	TLSClientCA          string `name:"tls-client-ca" type:"path" placeholder:"FILE" help:"CA certificates for verifying client certificates (PEM). Requires --tls-cert."`
 }
 
-// Cert holds the arguments of seqd cert.
+// Cert holds the arguments of the command "seqd cert".
 type Cert struct {
 	Hosts       []string `arg:"" optional:"" name:"host" help:"Host names and IP addresses that clients use to reach the server. localhost and this machine's host name are always added."`
 	Dir         string   `default:"./seqd-tls" placeholder:"DIR" help:"Directory for the certificates and keys (default: ${default}). If it already contains a CA, that CA signs the new certificates."`
@@ -42,8 +42,8 @@ func (a *AccessFlags) validate(listen, host string) error {
 	return nil
 }
 
-// firstSteps returns the error for listening on a network without authentication rules. The error includes the two
-// commands that set up a secure server.
+// firstSteps returns the error for listening on a non-loopback address without authentication rules. The error
+// includes the two commands that set up a secure server.
 func firstSteps(listen, host string) error {
 	names := ""
 	if everyAddress(host) {
@@ -78,8 +78,8 @@ func (c *Cert) validate() error {
 	return validateHosts(c.Hosts)
 }
 
-// validateHosts checks that each host is a name or an IP address. It strips, in place, the brackets that IPv6
-// addresses have in --listen and in URLs.
+// validateHosts checks that each host is a name or an IP address. An IPv6 address may be written in brackets, as in
+// a URL. The function removes the brackets from the slice's elements in place.
 func validateHosts(hosts []string) error {
 	for i, host := range hosts {
 		if inner, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(inner, "]") && net.ParseIP(inner[:len(inner)-1]) != nil {

@@ -6,13 +6,13 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// renamedFlags maps the released name of a flag to its current name. The old name keeps working as a
-// configuration key, as an environment variable and, through the flag's aliases tag, on the command
-// line. The help does not show it.
+// renamedFlags maps the old name of a renamed flag to its current name. The old name keeps working as a
+// configuration key and as an environment variable. On the command line, it works through the "aliases" struct tag
+// of the flag. The help does not show it.
 var renamedFlags = map[string]string{"rights": "print-grants"}
 
-// acceptOldVariables makes kong read the environment variables of renamed flags. It adds only variables
-// that are set, because the help lists all variables of a flag.
+// acceptOldVariables makes the command-line parser (kong) accept the old environment variable of each renamed flag.
+// It registers such a variable only if it is set, because the help would otherwise always list the old name.
 func acceptOldVariables(k *kong.Kong) error {
 	return kong.Visit(k.Model.Node, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {

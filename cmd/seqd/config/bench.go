@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Bench holds the arguments of seqd bench.
+// Bench holds the arguments of the command "seqd bench".
 type Bench struct {
 	Targets []string `arg:"" optional:"" name:"target" help:"Servers to benchmark, as psql connection strings. Prefix a string with NAME= to label it in the report. The special target \"own\" is a temporary seqd server that the benchmark starts itself (default: own). Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
@@ -37,7 +37,7 @@ type Bench struct {
 	Compare   bool   `group:"Output:" help:"Compare two saved runs instead of measuring. Give the two --json files in place of the targets."`
 }
 
-// OwnTarget is the target name for a temporary server that the benchmark starts itself.
+// OwnTarget is the argument of "seqd bench" that selects a temporary server, which the benchmark starts itself.
 const OwnTarget = "own"
 
 func (b *Bench) validate() error {

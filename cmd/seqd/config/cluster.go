@@ -37,7 +37,7 @@ type AnyNode struct {
 	Certificates
 }
 
-// Cluster holds the subcommands of seqd cluster and their shared flags.
+// Cluster holds the subcommands of "seqd cluster" and their shared flags.
 type Cluster struct {
 	AnyNode `embed:""`
 
@@ -50,17 +50,17 @@ type Cluster struct {
 	Snapshot struct{} `cmd:"" help:"Make the node at --node write a snapshot and compact its Raft log."`
 }
 
-// Remove holds the arguments of seqd cluster remove.
+// Remove holds the arguments of the command "seqd cluster remove".
 type Remove struct {
 	ID string `arg:"" name:"id" help:"ID of the node to remove, as shown by seqd cluster status."`
 }
 
-// Transfer holds the arguments of seqd cluster transfer.
+// Transfer holds the arguments of the command "seqd cluster transfer".
 type Transfer struct {
 	To string `arg:"" name:"to" optional:"" help:"ID of the new leader (default: any node that is up to date)."`
 }
 
-// Recover holds the arguments of seqd cluster recover.
+// Recover holds the arguments of the command "seqd cluster recover".
 type Recover struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory of the surviving node, which must be stopped (default: ${default})."`
 	Skip    *uint64 `placeholder:"N" help:"Advance every sequence by exactly N values, even if that exhausts it. By default, seqd estimates how far to advance each sequence from its allocation rate and the age of the data."`
@@ -69,13 +69,13 @@ type Recover struct {
 	AssumeDown []string `placeholder:"NODE" help:"Treat this member as down although its address accepts connections. Use this only if a proxy or another program has taken the address. If the member is still running, the old cluster and the recovered cluster will return duplicate values."`
 }
 
-// Backup holds the arguments of seqd backup.
+// Backup holds the arguments of the command "seqd backup".
 type Backup struct {
 	AnyNode `embed:""`
 	File    string `arg:"" help:"Backup file to write, or - for standard output."`
 }
 
-// Restore holds the arguments of seqd restore.
+// Restore holds the arguments of the command "seqd restore".
 type Restore struct {
 	DataDir string  `default:"./seqd-data" placeholder:"DIR" help:"Data directory to create (default: ${default}). It must be empty or not exist."`
 	NodeID  string  `name:"node-id" placeholder:"NAME" help:"Name of the node in the new cluster (default: generated)."`
@@ -83,18 +83,18 @@ type Restore struct {
 	File    string  `arg:"" help:"Backup file to read, or - for standard input."`
 }
 
-// Join holds the arguments of seqd cluster join.
+// Join holds the arguments of the command "seqd cluster join".
 type Join struct {
 	Addr     string `arg:"" name:"address" help:"Cluster port (HOST:PORT) of any node in the cluster to join."`
 	NonVoter bool   `help:"Join as a non-voter, which serves clients but never votes or becomes the leader."`
 }
 
-// Skip holds the arguments of seqd cluster skip.
+// Skip holds the arguments of the command "seqd cluster skip".
 type Skip struct {
 	Steps *uint64 `arg:"" optional:"" help:"Number of values to skip. The default is four times the largest range of values that the cluster has ever reserved, and at least 4096. If you omit the number, the command fails rather than exhaust a sequence."`
 }
 
-// Trial holds the arguments of seqd trial.
+// Trial holds the arguments of the command "seqd trial".
 type Trial struct {
 	Port int `default:"5433" placeholder:"PORT" help:"Client port of the first node (default: ${default}). The other nodes use the next two ports, and each node's cluster port is its client port plus 100."`
 }
@@ -102,7 +102,7 @@ type Trial struct {
 // clusterOff is the value of --cluster-listen that disables the cluster port.
 const clusterOff = "off"
 
-// clusterPortOffset is the distance between the client port and the default cluster port.
+// clusterPortOffset is added to the client port number to get the default cluster port number.
 const clusterPortOffset = 100
 
 // ClusterAddress returns the address on which to listen for other nodes, or "" if the cluster port is disabled.
@@ -114,7 +114,7 @@ func (s *Serve) ClusterAddress() string {
 	default:
 		return s.ClusterListen
 	}
-	_, text, _ := net.SplitHostPort(s.Listen[0]) // Validate has checked the address.
+	_, text, _ := net.SplitHostPort(s.Listen[0]) // Cannot fail, because Serve.Validate has checked the address.
 	port, _ := strconv.Atoi(text)
 	switch {
 	case port == 0:

@@ -12,7 +12,7 @@ type Command struct {
 	Name       string // The words after "seqd", such as "cluster status"; "" for seqd itself.
 	Help       string
 	Arguments  string // The positional arguments as shown in a usage line.
-	Details    string // Paragraphs that follow Help; an indented paragraph is an example.
+	Details    string // Further paragraphs of help text; an indented paragraph is an example.
 	Positional []Argument
 	Flags      []Flag
 	Commands   []Command
@@ -60,7 +60,7 @@ func describe(node *kong.Node, name string) Command {
 			f.Placeholder = flag.PlaceHolder
 		}
 		if flag.IsSlice() && flag.Tag.Sep != -1 {
-			f.Placeholder += ",..." // kong's help marks a comma-separated list in the same way.
+			f.Placeholder += ",..." // This is how the --help output marks a comma-separated list.
 		}
 		if len(flag.Envs) > 0 {
 			f.Variable = flag.Envs[0]

@@ -24,7 +24,7 @@ import (
 type file struct {
 	name   string
 	values map[string]yaml.Node // Keyed by flag name.
-	// used is the set of flags that took their value from this file.
+	// used holds the names of the flags that took their value from this file.
 	used map[string]bool
 }
 
@@ -140,7 +140,9 @@ func inOrder(values map[string]yaml.Node) []string {
 func (f *file) Validate(app *kong.Application) error {
 	var known []string
 	for _, n := range append([]*kong.Node{app.Node}, app.Children...) {
-		if n.Name == "trial" { // Otherwise "port" in a server's file would be accepted as trial's --port.
+		// Skip the flags of "seqd trial". Its --port would make the key "port" valid, although the server has no
+		// such setting.
+		if n.Name == "trial" {
 			continue
 		}
 		for _, flag := range n.Flags {
@@ -175,7 +177,8 @@ var postgresNames = map[string]string{
 	"ssl-cert-file": "tls-cert", "ssl-key-file": "tls-key", "ssl-ca-file": "tls-client-ca",
 }
 
-// nearest returns the known name that key is most likely a misspelling of, or "" if none is close.
+// nearest returns the valid setting name that the user most likely meant by an unknown key, or "" if no name is
+// similar.
 func nearest(key string, known []string) string {
 	if name := postgresNames[key]; name != "" {
 		return name
@@ -214,8 +217,8 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		}
 		return nil, nil
 	case flag.Name == "node-id" || flag.Name == "data-dir":
-		// Release 0.1.0 parsed these values as YAML scalars (007 became 7). Existing node IDs and directory names
-		// depend on that.
+		// Release 0.1.0 let the YAML parser convert these two values, so that 007 became 7. Do the same here, so
+		// that existing nodes keep their node IDs and data directories.
 		var value any
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err
@@ -226,7 +229,8 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 // flagAtFront matches the flag name at the start of an error message, after an optional command name.
 var flagAtFront = regexp.MustCompile(`^(?:[a-z]+: )?(--([a-z-]+)(?s:.*))`)
 
-// located adds the file name and line number to err if err is about a flag that was set in the file.
+// located adds the configuration file's name and a line number to an error, if the error is about a flag that was
+// set in that file.
 func (f *file) located(err error) error {
 	flag := flagAtFront.FindStringSubmatch(err.Error())
 	if flag == nil || !f.used[flag[2]] {

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// emptyKey is the directory name that release 0.1.0 used when the key data-dir had no value.
+// emptyKey is the name of the data directory that release 0.1.0 created when the configuration file had the key
+// "data-dir" without a value.
 const emptyKey = "<nil>"
 
 // expandDataDir returns the path of the data directory. It expands ~ and removes quotes, because values from a
 // configuration file or an environment variable have not passed through a shell.
 //
-// Release 0.1.0 took such values literally. If a directory with the literal name exists, it is used: starting with
-// an empty directory instead would return every value again.
+// Release 0.1.0 took such values literally, so a directory with the literal name may exist. If it does, it is used.
+// Starting with a new, empty directory instead would lose the sequences and lead to duplicate values.
 func expandDataDir(written string) string {
 	path := expandHome(unquote(written))
 	if path != written && isDir(written) {
@@ -23,8 +24,8 @@ func expandDataDir(written string) string {
 	return path
 }
 
-// expandUnlessExists is like expandHome, but it keeps a path that exists as written, because earlier releases
-// created files with a literal ~.
+// expandUnlessExists expands a leading ~ like expandHome, unless the unexpanded path exists. Such paths can exist
+// because earlier seqd releases did not expand ~ when they created files.
 func expandUnlessExists(written string) string {
 	if _, err := os.Lstat(written); err == nil {
 		return written

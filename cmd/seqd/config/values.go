@@ -60,7 +60,7 @@ var otherLevels = map[string]string{
 	"notice": "info", "warning": "warn",
 }
 
-// dirFlags are the flags that name directories, except --data-dir.
+// dirFlags lists the flags whose value is a directory. It omits --data-dir, which is handled separately.
 var dirFlags = []string{"dir", "own-dir", "socket-dir"}
 
 func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
@@ -72,7 +72,7 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	case value.Flag == nil && value.Name == "file":
 		text = expandUnlessExists(text)
 	case value.Flag == nil: // The shell has already unquoted a positional argument.
-	case value.Name == "node-id": // Keep quotes: release 0.1.0 stored them as part of the node ID.
+	case value.Name == "node-id": // Keep any quotes, because release 0.1.0 stored them as part of the node ID.
 	case value.Name == "data-dir":
 		text = expandDataDir(text)
 	case slices.Contains(dirFlags, value.Name):
@@ -154,9 +154,9 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	unit := "s" // The unit of PostgreSQL's authentication_timeout.
+	unit := "s" // A number without a unit means seconds, as in PostgreSQL's authentication_timeout.
 	if ctx.Value.Name == "max-staleness" {
-		unit = "ms" // The unit of the setting seqd.max_staleness.
+		unit = "ms" // A number without a unit means milliseconds, as in the SQL setting seqd.max_staleness.
 	}
 	d, err := parseDuration(unquote(text), unit)
 	if err != nil {
@@ -166,8 +166,8 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
-// parseDuration parses a duration in Go's syntax or PostgreSQL's, which adds "min", "d" and spaces. A plain number
-// is taken to be in the given unit.
+// parseDuration parses a duration in Go's syntax or in PostgreSQL's syntax, which also allows spaces and the units
+// "min" and "d". A plain number is taken to be in the given unit.
 func parseDuration(text, unit string) (time.Duration, error) {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, " ", ""), "min", "m")
 	if days, ok := strings.CutSuffix(text, "d"); ok {

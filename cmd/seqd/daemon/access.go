@@ -63,7 +63,8 @@ func (a *access) Reload() bool {
 	return ok
 }
 
-// reloadOnSignal calls Reload for each signal, until stop is called.
+// reloadOnSignal reloads the authentication rules and certificates for each signal received, until the returned
+// function is called.
 func (a *access) reloadOnSignal(signals <-chan os.Signal) (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -89,8 +90,8 @@ func (a *access) mockSecret() []byte {
 }
 
 // Authenticate implements server.Authenticator. After a restart, a node has only the roles and passwords of its
-// last snapshot, so logins wait until it has caught up with the leader. The console's in-process connections need
-// no authentication.
+// last snapshot, so logins wait until it has caught up with the leader. The in-process connections of the web
+// console need no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
 	if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
 		return err
@@ -98,12 +99,13 @@ func (a *access) Authenticate(ctx context.Context, client *server.Client) error 
 	if _, ok := client.Conn.NetConn().(*inProcessConn); ok {
 		return nil
 	}
-	a.member.forward.TryCurrent(ctx) // If the leader is unreachable, use the roles in the local catalog.
+	// Try to get the latest roles from the leader. If it is unreachable, the local catalog is used as it is.
+	a.member.forward.TryCurrent(ctx)
 	return a.Authenticator.Authenticate(ctx, client)
 }
 
-// Role implements auth.Roles using the local catalog. It never asks the leader, because the extra delay would
-// reveal which users do not exist.
+// Role implements auth.Roles using the local catalog. It never asks the leader about an unknown role, because an
+// attacker could tell from the extra delay that the role does not exist.
 func (a *access) Role(name string, now time.Time) (auth.Role, bool) {
 	r, ok := a.member.backend.Catalog().Role(name)
 	if !ok {

@@ -24,7 +24,7 @@ type adminServer struct {
 	server  *admin.Server
 	ring    *console.Ring
 	current atomic.Pointer[running]
-	waits   atomic.Pointer[string] // What the node is waiting for, if startup is slow.
+	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
 }
 
 // running holds the parts of a started server that the admin port reports on.
@@ -33,12 +33,13 @@ type running struct {
 	server    *server.Server
 	directory *session.Directory
 	// tableMemory is the memory limit for the rows of all tables, in bytes; 0 means no limit.
-	tableMemory   int64
-	memory        int64 // Memory available to the process, in bytes.
-	access        *access
-	exhaustion    *exhaustionMonitor
-	psql          string        // A psql command that connects to this server.
-	ownStatements atomic.Uint64 // Number of statements that the console has run; it excludes them from its statistics.
+	tableMemory int64
+	memory      int64 // Memory available to the process, in bytes.
+	access      *access
+	exhaustion  *exhaustionMonitor
+	psql        string // A psql command that connects to this server.
+	// Number of statements that the web console itself has run. It subtracts them from the total that it shows.
+	ownStatements atomic.Uint64
 }
 
 func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console.Ring, logger *slog.Logger) (*adminServer,
@@ -66,7 +67,8 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	return w, nil
 }
 
-// attach makes the admin port report on x. It fills in the memory limits of x.
+// attach connects the admin port to the server x once that server has started. It also fills in the memory limits
+// in x.
 func (w *adminServer) attach(cfg *config.Serve, x *running) {
 	if w != nil {
 		x.tableMemory, x.memory = int64(cfg.TableMemory), availableMemory("/")

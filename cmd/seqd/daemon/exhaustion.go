@@ -21,14 +21,14 @@ type exhaustionMonitor struct {
 	uses    func(database engine.OID) []engine.SequenceUse
 	catalog func() *engine.Catalog
 	leads   func() bool
-	warned  func(id engine.SequenceID, left uint64) // Stores SequenceUse.Warned.
-	used    float64                                 // Warning threshold as the used fraction of a sequence; 0 disables it.
-	within  time.Duration                           // Warning threshold as the time until exhaustion; 0 disables it.
+	warned  func(id engine.SequenceID, left uint64) // Records that a warning was logged; see engine.SequenceUse.Warned.
+	used    float64                                 // Warn when this fraction of a sequence's values is used; 0 disables the warning.
+	within  time.Duration                           // Warn when a sequence will be exhausted within this time; 0 disables the warning.
 	log     *slog.Logger
-	swept   int // Number of catalog sequences that the next sweep skips.
+	swept   int // Number of sequences already scanned; the next scan of the catalog resumes after them.
 
 	mu   sync.Mutex
-	at   time.Time // When list was computed.
+	at   time.Time // Time at which the cached list below was computed.
 	list []fillLevel
 }
 
@@ -45,17 +45,18 @@ type fillLevel struct {
 }
 
 const (
-	// checkInterval is the interval between checks for warnings. levelsMaxAge is how long a computed list of levels
-	// is reused.
+	// checkInterval is how often the leader checks for nearly exhausted sequences. levelsMaxAge is how long the
+	// computed list of sequences is cached.
 	checkInterval = time.Minute
 	levelsMaxAge  = 5 * time.Second
 	// minRateHistory is how long a sequence must be observed before its rate is used to predict exhaustion.
 	minRateHistory = time.Hour
-	// The metrics include the shownSequences most used sequences, as many of the busiest, and up to shownEnding
-	// sequences that have passed a warning threshold.
+	// These constants limit which sequences get their own metrics. shownSequences applies twice: to the sequences
+	// that have used the largest fraction of their values, and to those with the highest rate. shownEnding applies
+	// to the sequences that have passed a warning threshold.
 	shownSequences = 10
 	shownEnding    = 1000
-	// maxWarnings is the maximum number of sequences that one check logs individually.
+	// maxWarnings is the maximum number of sequences for which one periodic check logs an individual warning.
 	maxWarnings = 20
 )
 
@@ -86,7 +87,8 @@ func (f *exhaustionMonitor) run(m *member) {
 	}
 }
 
-// levels returns the sequences in use, most used first. It returns nil on a follower.
+// levels returns how close each sequence in use is to exhaustion, starting with the one that has used the largest
+// fraction of its values. It returns nil on a follower.
 func (f *exhaustionMonitor) levels() []fillLevel {
 	if !f.leads() {
 		return nil
@@ -94,7 +96,8 @@ func (f *exhaustionMonitor) levels() []fillLevel {
 	return f.known()
 }
 
-// known is like levels, but also works on a follower, where it uses the statistics received from the leader.
+// known returns how close each sequence in use is to exhaustion. Unlike exhaustionMonitor.levels, it also works on
+// a follower, where it uses the statistics received from the leader.
 func (f *exhaustionMonitor) known() []fillLevel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -135,7 +138,8 @@ func (f *exhaustionMonitor) full(r engine.Room) bool {
 	return r.Ends && (f.used > 0 && r.Used >= f.used || r.Left == 0 && f.within > 0)
 }
 
-// gone returns the fraction of values that is permanently used. It is 0 for a sequence that cycles.
+// gone returns the fraction of the sequence's values that is permanently used up. It is 0 for a sequence with
+// CYCLE, which reuses its values.
 func (l *fillLevel) gone() float64 {
 	if !l.Ends {
 		return 0
@@ -143,10 +147,11 @@ func (l *fillLevel) gone() float64 {
 	return l.Used
 }
 
-// warn logs each sequence that has passed a threshold. It logs a sequence again only when half of the remaining
-// values have been used, and when it is exhausted.
+// warn logs a warning for each sequence that has passed a warning threshold. It repeats the warning each time the
+// number of remaining values has halved, and logs an error when the sequence is exhausted.
 //
-// SequenceUse.Warned is the number of values left at the last warning plus one, so that 0 means no warning.
+// SequenceUse.Warned stores 1 plus the number of values that were left at the last warning, so that 0 means no
+// warning.
 func (f *exhaustionMonitor) warn() {
 	due := 0
 	for _, l := range f.levels() {
@@ -168,7 +173,9 @@ func (f *exhaustionMonitor) warn() {
 			}
 		case l.Warned == 0 || l.Left <= 2*l.Warned:
 		case l.nearlyExhausted:
-			f.warned(l.ID, l.Left+1) // The sequence has gained values since the last warning.
+			// More values are left than at the last warning, for example because the limit was raised. Use the new
+			// number as the baseline.
+			f.warned(l.ID, l.Left+1)
 		default:
 			f.warned(l.ID, 0)
 		}
@@ -187,7 +194,7 @@ func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
 		return "change the type of the column to bigint in every database that has the column, and change the sequence to bigint"
-	// AS bigint raises the limit only if it is the type's own.
+	// ALTER SEQUENCE … AS bigint raises the limit only if the limit equals that of the current data type.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
 		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:
@@ -198,8 +205,9 @@ func (l *fillLevel) remedy() string {
 	return "the sequence's limit cannot be raised any further; find out what is consuming so many values"
 }
 
-// metrics returns the sequences that have passed a warning threshold, the most used and the busiest ones. ending is
-// the total number that have passed a threshold.
+// metrics returns the sequences that get their own Prometheus metrics. These are the sequences that have passed a
+// warning threshold, have used the largest fraction of their values, or have the highest rate. The second result is
+// the total number of sequences that have passed a warning threshold.
 func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 	levels := slices.Clone(f.levels())
 	chosen := map[engine.SequenceID]bool{}

@@ -3,16 +3,18 @@ package daemon
 import "seqd/engine"
 
 // The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
-// leave an unused sequence close to exhaustion, so the leader also scans a part of the catalog at each check.
+// leave an unused sequence close to exhaustion. To find such sequences, the leader also scans a portion of the
+// catalog at each periodic check.
 
 const (
-	// One sweep reads at most maxSwept sequences and adds at most maxFound of them to the statistics.
+	// One scan of the catalog reads at most maxSwept sequences and adds at most maxFound of them to the usage
+	// statistics.
 	maxSwept = 20_000
 	maxFound = 1000
 )
 
-// sweep scans the next limit sequences of the catalog and adds those that have passed a threshold to the usage
-// statistics.
+// sweep scans up to the given number of sequences in the catalog, continuing where the previous scan stopped. It
+// adds the sequences that have passed a warning threshold to the usage statistics.
 func (f *exhaustionMonitor) sweep(m *member, limit int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
@@ -37,8 +39,8 @@ all:
 		}
 	}
 	if found > 0 {
-		// Refresh the exact positions: for a sequence that has just come into use, the Raft log has only the end of
-		// its reservation.
+		// The scan used the positions in the Raft log. For a sequence that has just come into use, that is the end
+		// of its reserved range, which overstates its usage. Get the actual positions from the allocator.
 		m.usage.Count(m.node.Uses)
 		f.mu.Lock()
 		f.list = nil

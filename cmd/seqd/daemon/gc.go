@@ -12,8 +12,8 @@ import (
 // that wastes a lot of memory, because seqd creates little garbage. So GOGC is lowered as the live heap grows.
 const (
 	smallHeap  = 48 << 20 // Up to this many live bytes, GOGC is 100.
-	spareShare = 8        // Above smallHeap, the headroom grows by an eighth of the live data.
-	minChange  = 5        // Smallest change of GOGC that is applied.
+	spareShare = 8        // Above smallHeap, the heap may grow by only one more byte for every 8 further live bytes.
+	minChange  = 5        // GOGC is updated only if it would change by at least this much.
 )
 
 // gcPercent returns the GOGC value for a heap with the given number of live bytes.
@@ -25,15 +25,15 @@ func gcPercent(live uint64) int {
 	return int(spare * 100 / live)
 }
 
-// collector adjusts GOGC after each garbage collection, based on the size of the live heap.
+// collector tunes Go's garbage collector. After each collection, it adjusts GOGC to the size of the live heap.
 type collector struct {
 	sample  [1]metrics.Sample
 	percent int
 	set     func(int) int
 }
 
-// tuneCollector starts a collector for the lifetime of the process. It does nothing if GOGC is set in the
-// environment.
+// tuneCollector starts adjusting GOGC after each garbage collection, for the rest of the process's lifetime. It
+// does nothing if GOGC is set in the environment.
 var tuneCollector = sync.OnceFunc(func() {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -43,11 +43,11 @@ var tuneCollector = sync.OnceFunc(func() {
 	c.await()
 })
 
-// await arranges for collected to be called after the next garbage collection, by setting a finalizer on an
+// await arranges for GOGC to be adjusted after the next garbage collection, by setting a finalizer on an
 // unreachable object.
 func (c *collector) await() {
-	// The object contains a pointer so that the tiny allocator does not combine it with others, which could delay
-	// the finalizer.
+	// The object must contain a pointer. Otherwise Go's allocator could pack it together with other tiny objects,
+	// and the finalizer would not run until all of them were unreachable.
 	runtime.SetFinalizer(&struct{ self *collector }{c}, func(*struct{ self *collector }) {
 		c.collected()
 		c.await()

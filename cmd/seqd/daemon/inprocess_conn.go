@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// inProcessConn is the server's end of an in-process connection, which the console uses to run SQL. It needs no
+// inProcessConn is the server's end of an in-process connection, which the web console uses to run SQL. It needs no
 // authentication, because the console has already authorized its user.
 type inProcessConn struct {
 	net.Conn

@@ -22,7 +22,8 @@ type refusals struct {
 // refusal is the key by which audit entries are rate limited.
 type refusal struct{ port, who string }
 
-// at returns the callback that the named port calls when it refuses a peer.
+// at returns the callback that writes an audit log entry when the named port ("admin" or "cluster") refuses a
+// connection.
 func (r *refusals) at(port string) func(string, error) {
 	return func(from string, why error) {
 		address, _, _ := net.SplitHostPort(from)

@@ -8,8 +8,8 @@ import (
 	"seqd/cmd/seqd/config"
 )
 
-// showAccess adds the authentication and TLS settings to shown, for SHOW. It omits values that equal PostgreSQL's
-// defaults, to save memory in every session.
+// showAccess adds the authentication and TLS settings to the given map of values that SHOW reports. It omits values
+// that equal PostgreSQL's defaults, to save memory in every session.
 func showAccess(cfg *config.Serve, shown map[string]string) {
 	if cfg.TLSCert != "" {
 		shown["ssl"] = "on"

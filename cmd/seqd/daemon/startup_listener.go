@@ -14,8 +14,8 @@ import (
 	"seqd/server"
 )
 
-// startupListener rejects logins with 57P03 (cannot_connect_now) while the node waits for other nodes. It opens
-// only if startup is slow. Until then, clients wait in the listen backlog.
+// startupListener rejects logins with 57P03 (cannot_connect_now) while the node waits for other nodes. It starts
+// accepting connections only if startup is slow. Until then, clients wait in the listen backlog.
 type startupListener struct {
 	listeners server.Listeners
 	wire      wire.Config
@@ -28,7 +28,8 @@ type startupListener struct {
 	served sync.WaitGroup // Tracks the accept loops.
 }
 
-// borrowed wraps a listener that outlives its server. Close interrupts Accept but leaves the socket open.
+// borrowed wraps a listener that the real server will use after the temporary startup server has stopped. Its Close
+// method interrupts Accept but leaves the socket open.
 type borrowed struct{ net.Listener }
 
 // Close implements net.Listener.
@@ -38,7 +39,7 @@ func setDeadline(l net.Listener, t time.Time) error {
 	return l.(interface{ SetDeadline(time.Time) error }).SetDeadline(t) // The TCP and Unix listeners of package net have this method.
 }
 
-// open starts accepting clients and rejecting their logins with the reason why. Later calls update the reason.
+// open starts accepting clients and rejecting their logins with the given reason. Later calls update the reason.
 func (l *startupListener) open(why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,12 +49,13 @@ func (l *startupListener) open(why string) {
 	}
 	l.server = server.New(server.Config{Authenticator: l, Wire: l.wire, Logger: l.logger})
 	for _, listener := range l.listeners {
-		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // Serve returns when close is called.
+		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // Serve returns when startupListener.close is called.
 	}
 }
 
-// waitForOthers opens the listener and tells systemd that the service is ready. Otherwise systemctl start would
-// block until the other nodes are up, which would stall a script that starts them one by one.
+// waitForOthers is called when the node must wait for other nodes. It starts rejecting logins, and tells systemd
+// that the service is ready although it cannot serve yet. Otherwise "systemctl start" would block until the other
+// nodes are up, which would stall a script that starts the nodes one by one.
 func (l *startupListener) waitForOthers(what string) {
 	l.open(what)
 	notifySystemd(l.logger, sdnotify.Ready, sdnotify.Status(what))

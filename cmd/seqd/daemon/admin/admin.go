@@ -1,5 +1,6 @@
-// Package admin implements the HTTP admin port: Prometheus metrics, health checks, the console and Go's profiles.
-// It is read-only, and it sees the server only through a State.
+// Package admin implements the HTTP admin port: Prometheus metrics, health checks, the web console and Go's
+// profiles. The port is read-only. The package has no direct access to the server, and gets its data from values of
+// type State.
 package admin
 
 import (
@@ -40,14 +41,16 @@ type State struct {
 	Errors               map[string]uint64
 	LogEntries, LogBytes int64 // Written to the Raft log since startup.
 	LogSyncs             int64
-	Refills, Reserved    uint64 // Reservations made as leader, and the number of values in them.
+	// How often this node, as leader, reserved a range of sequence values, and the total number of values reserved.
+	Refills, Reserved uint64
 	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
-	// Sequences returns the nearly exhausted, the most used and the busiest sequences, and the number that are
-	// nearly exhausted. It returns nothing on a follower. It is a function because it is slow when many sequences
-	// are in use, and /readyz does not need it. It is nil during startup.
+	// Sequences returns the sequences that get their own metrics (the nearly exhausted, the most used and the
+	// busiest ones), and the total number of nearly exhausted sequences. It returns nothing on a follower. The
+	// field is a function because the list is slow to compute and /readyz does not need it. It is nil during
+	// startup.
 	Sequences   func() (list []Sequence, ending int)
-	ending      int   // The count returned by Sequences, set during a scrape.
+	ending      int   // Number of nearly exhausted sequences; set during a metrics scrape.
 	MemoryLimit int64 // Memory available to the process, in bytes.
 	// DiskFree and DiskSize describe the file system of the data directory, in bytes. DiskSize is 0 if there is no
 	// data directory.
@@ -168,8 +171,9 @@ func trust(r *http.Request) error {
 	return loopback.Trust(ctx, socket(r))
 }
 
-// ownerOnly restricts h to root and the OS user who runs the server. Profiles and the command line can reveal the
-// process's memory, which only these users can read anyway.
+// ownerOnly restricts the handler h to root and the OS user who runs the server. Profiles and the command line can
+// reveal the contents of the process's memory. These two users can read that memory anyway, but other users must
+// not.
 func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := trust(r); err != nil {
@@ -189,8 +193,9 @@ func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler 
 var errHostName = errors.New("the host name in the URL is not allowed, as a protection against DNS rebinding attacks; " +
 	"use 127.0.0.1 or localhost")
 
-// trustBrowser is like trust, but it also requires a loopback name in the Host header. This prevents DNS rebinding,
-// in which a website points its own name at this machine and reads the page through the user's browser.
+// trustBrowser returns nil if a request comes from root or from the OS user who runs the server, and also has a
+// loopback name in its Host header. The second check prevents DNS rebinding, in which a website points its own name
+// at this machine and reads the page through the user's browser.
 func trustBrowser(r *http.Request, turnedAway func(string, error)) error {
 	if err := trust(r); err != nil {
 		var stranger *loopback.UntrustedError
@@ -206,7 +211,8 @@ func trustBrowser(r *http.Request, turnedAway func(string, error)) error {
 	return nil
 }
 
-// requestHost returns the host in the request's Host header, and its IP address if the host is one.
+// requestHost returns the host in the request's Host header. If that host is an IP address, it also returns the
+// parsed address.
 func requestHost(r *http.Request) (host string, ip net.IP) {
 	host = r.Host
 	if name, _, err := net.SplitHostPort(host); err == nil {

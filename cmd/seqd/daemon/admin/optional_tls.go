@@ -19,10 +19,12 @@ type optionalTLSConn struct {
 	first  []byte                   // The byte that was read to detect TLS.
 }
 
-// handshake is the first byte of every TLS connection. No HTTP request starts with it.
+// handshake is the first byte of every TLS connection (the record type "handshake"). No HTTP request starts with
+// this byte.
 const handshake = 0x16
 
-// Read implements net.Conn. The first Read detects TLS, which works because an HTTP server reads before it writes.
+// Read implements net.Conn. The first call detects whether the client uses TLS. Write needs no such detection,
+// because an HTTP server always reads before it writes.
 func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 	e.once.Do(func() {
 		first := make([]byte, 1)
@@ -63,7 +65,8 @@ func (e *optionalTLSConn) Close() error {
 	return e.Conn.Close()
 }
 
-// prefixedConn is a connection whose reads first return bytes that were already consumed.
+// prefixedConn is a connection from which some bytes were already read in order to detect TLS. Its Read method
+// returns those bytes again before any new data.
 type prefixedConn struct {
 	net.Conn
 	first []byte

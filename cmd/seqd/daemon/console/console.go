@@ -27,7 +27,7 @@ type Login struct{ User, Password string }
 // Denied is the error for a request that may not see the page. Text is the reason that is shown to the user.
 type Denied struct {
 	Text string
-	// Again makes the browser prompt for credentials, because different ones may succeed.
+	// Again makes the browser prompt for a user name and password. It is set if a different login could succeed.
 	Again bool
 }
 
@@ -35,8 +35,8 @@ func (d *Denied) Error() string { return d.Text }
 
 // Console serves the page.
 type Console struct {
-	// Fetch returns the data for a request from the given address. login is nil for the OS user who runs the
-	// server. If the login may not see the page, the error is a *Denied.
+	// Fetch returns the page's data for a request from the given address. The login is nil if the request comes
+	// from the OS user who runs the server. If the login is not allowed to see the page, the error is a *Denied.
 	Fetch func(ctx context.Context, from net.Addr, login *Login) (*Data, error)
 	// TLS reports whether the port supports TLS, which password logins require.
 	TLS bool
@@ -47,8 +47,9 @@ type Console struct {
 // fetchTimeout is the timeout for collecting the page's data.
 const fetchTimeout = 5 * time.Second
 
-// Register adds the console's routes to mux. own returns nil if a request comes from the OS user who runs the
-// server, and otherwise the reason why not. encrypted reports whether a request arrived over TLS.
+// Register adds the console's routes to mux. The first callback must return nil if a request comes from the OS user
+// who runs the server, and otherwise an error that explains why the request is not trusted. The second callback
+// reports whether a request arrived over TLS.
 func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, encrypted func(*http.Request) bool) {
 	mux.Handle("GET /{$}", http.RedirectHandler("/console", http.StatusFound))
 	mux.HandleFunc("GET /console", func(w http.ResponseWriter, r *http.Request) {
@@ -72,8 +73,8 @@ func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, en
 	}
 }
 
-// protect sets security headers that stop other sites from embedding the page, and the page from loading external
-// resources.
+// protect sets security headers. They stop other sites from embedding the page, and stop the page from loading
+// external resources.
 func protect(w http.ResponseWriter) {
 	for name, value := range map[string]string{
 		"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
@@ -97,7 +98,8 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	}
 	data, err := c.Fetch(ctx, from, login)
 	if err == nil && c.counted.none(data.Now) {
-		// Rates need two samples, so the first request takes a second one after a short pause.
+		// Computing rates needs two readings of the counters. There is no recent reading, so pause briefly and
+		// fetch the data again.
 		c.counted.add(data)
 		time.Sleep(firstPause)
 		data, err = c.Fetch(ctx, from, login)
@@ -141,7 +143,8 @@ func render(w http.ResponseWriter, status int, name string, data any) {
 	_, _ = w.Write(b.Bytes()) // An error means that the client has disconnected.
 }
 
-// Rates are averaged over at most ratesOver. firstPause is the time between the first two samples.
+// The rates on the page are averaged over a period of at most ratesOver. If there is no recent reading of the
+// counters, the console takes two readings that are firstPause apart.
 const (
 	ratesOver  = 10 * time.Second
 	firstPause = 250 * time.Millisecond
@@ -154,7 +157,8 @@ type sample struct {
 
 type rates struct{ values, statements, errors float64 }
 
-// samples holds the counters from recent requests of all clients.
+// samples holds the readings of the server's counters from recent page loads, by any browser. The page's rates are
+// computed from them.
 type samples struct {
 	mu   sync.Mutex
 	list []sample

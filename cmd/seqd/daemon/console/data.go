@@ -6,7 +6,8 @@ import "time"
 type Data struct {
 	Node, Version string
 	Now           time.Time
-	// Starting is true while the node is opening. UnavailableReason then says what it is waiting for, if that is known.
+	// Starting is true while the node is starting up. UnavailableReason then says what the node is waiting for, if
+	// that is known.
 	Starting          bool
 	Leader            string        // The leader's node ID; "" if there is none.
 	Silence           time.Duration // Time since this node last heard from a leader.
@@ -24,7 +25,7 @@ type Data struct {
 	Sequences []Sequence // The sequences that have been used.
 	Defined   int        // Total number of sequences.
 	Waits     []Wait
-	// Unanswered is the reason why Waits could not be queried; "" on success.
+	// Unanswered is the message to show if the lock waits could not be queried; "" on success.
 	Unanswered string
 	// Psql is a psql command that connects to this server.
 	Psql   string
@@ -41,8 +42,8 @@ type Certificate struct {
 type Node struct {
 	ID, Address string
 	Voter       bool
-	// Lag is the replication lag in Raft log entries. Away is true if the node is unreachable, and Heard is the
-	// time of its last response, if known.
+	// Lag is the replication lag in Raft log entries. The field Away is true if the node is unreachable. The field
+	// Heard then holds the time of the node's last response, if known.
 	Lag      int64
 	Away     bool
 	Heard    time.Time
@@ -70,7 +71,7 @@ type Wait struct {
 	Application string // The session's application_name; may be empty.
 	Elsewhere   bool   // The session is on another node, so only its PID is known.
 	Query       string
-	For         string // Name of the locked relation, or else the lock type.
+	For         string // Name of the locked relation or, for a lock on something else, the lock type.
 	Since       time.Duration
 
 	HolderPID         int32 // 0 if unknown.

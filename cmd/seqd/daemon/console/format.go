@@ -74,7 +74,8 @@ const (
 // span formats a duration in a single unit: 12 s, 5 min, 3 days or 41 years.
 func span(d time.Duration) string { return long(d.Seconds()) }
 
-// long is like span, but takes seconds, so it can format times that overflow a Duration.
+// long formats a duration in a single unit, like the function span. It takes seconds, so it can format times that
+// would overflow a time.Duration.
 func long(seconds float64) string {
 	switch {
 	case seconds < 1:

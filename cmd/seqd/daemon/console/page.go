@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// page holds the formatted text for the page template. Each State field is good, warn or bad and selects a color.
-// Color is never the only indicator: the text says the same.
+// page holds the formatted text for the page template. Each State field is "good", "warn" or "bad" and selects a
+// color. The text always conveys the same information, so the page does not rely on color alone.
 type page struct {
 	Node, Version, Now string
 	State, Headline    string
@@ -21,10 +21,12 @@ type page struct {
 	Unanswered         string
 	Sequences          []sequenceRow
 	Waits              []waitRow
-	WaitsElsewhere     string // The leader's ID if this node is a follower. Only the leader knows all lock waits.
-	Events             []eventRow
-	Psql               string
-	Defined            string // Total number of sequences; "" if there are none.
+	// The leader's ID if this node is a follower. The page mentions it because only the leader knows all lock
+	// waits.
+	WaitsElsewhere string
+	Events         []eventRow
+	Psql           string
+	Defined        string // Total number of sequences; "" if there are none.
 }
 
 type figure struct{ Name, Value, Unit string }
@@ -34,7 +36,7 @@ type nodeRow struct{ ID, Address, Role, State, Says, About string }
 type sequenceRow struct {
 	Name, Database, Last, Left, End, Rate, State string
 	Column                                       string // The column whose type limits the sequence; set only if there is a warning.
-	Used                                         string // Percentage used, for the bar.
+	Used                                         string // Percentage of the values that is used, shown as a bar.
 	Ended                                        bool
 }
 
@@ -54,8 +56,8 @@ const (
 	bad  = "bad"
 )
 
-// SequencesMax is the number of sequences that the page shows for being closest to exhaustion, and again for being
-// the busiest.
+// SequencesMax limits the sequences on the page. The page shows up to this many sequences that are closest to
+// exhaustion, plus up to this many with the highest rate.
 const SequencesMax = 8
 
 // queryMax is the maximum length of a query on the page, in bytes.
@@ -97,8 +99,8 @@ func newPage(d *Data, r rates) *page {
 	return v
 }
 
-// behindMax is the replication lag, in entries, above which the page warns. A busy leader briefly causes smaller
-// lags.
+// behindMax is the replication lag, in Raft log entries, above which the page warns. A lag below this limit is
+// normal for short periods when the leader is busy.
 const behindMax = 1000
 
 func newNodeRow(d *Data, n Node) nodeRow {
@@ -159,7 +161,7 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	return list
 }
 
-// state returns good, warn or bad for the sequence.
+// state rates how close the sequence is to exhaustion, as "good", "warn" or "bad".
 func (s *Sequence) state(now time.Time) string {
 	switch seconds, _ := s.lasts(now); {
 	case s.exhausted(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
@@ -170,7 +172,8 @@ func (s *Sequence) state(now time.Time) string {
 	return good
 }
 
-// concern ranks a sequence by urgency. A sequence that cycles ranks lowest.
+// concern returns the sequence's urgency for sorting; a higher number means closer to exhaustion. A sequence with
+// CYCLE gets the lowest number.
 func (s *Sequence) concern(now time.Time) int {
 	if s.Cycle {
 		return -1
@@ -181,9 +184,9 @@ func (s *Sequence) concern(now time.Time) int {
 // exhausted reports whether the sequence has no values left and does not cycle.
 func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
-// lasts returns the number of seconds until exhaustion, or +Inf if there is no prediction, and a phrase that names
-// the rate used. It uses the current rate, which the page also shows, or the last day's rate if the sequence is
-// idle.
+// lasts returns the number of seconds until the sequence is exhausted, or +Inf if there is no prediction. The
+// prediction uses the current rate or, if the sequence is idle, the average rate of the last day. The second result
+// is a phrase for the page that says which rate was used.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():

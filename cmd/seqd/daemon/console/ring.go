@@ -22,15 +22,15 @@ type Event struct {
 	Times   int // Number of consecutive repetitions; Time is the time of the last one.
 }
 
-// Ring keeps the most recent messages of the loggers returned by Tee. It omits audit messages, because they contain
-// user names as typed, and users sometimes type a password there.
+// Ring is a ring buffer of the most recent server log messages, which the page shows (see Ring.Tee). It omits audit
+// messages, because they contain user names as typed, and users sometimes type a password there.
 type Ring struct {
 	mu     sync.Mutex
 	events []Event
 }
 
-// Tee returns a logger that writes to logger's handler and also adds messages of level from or higher to the Ring,
-// regardless of logger's own level.
+// Tee returns a logger that writes to the given logger and also adds messages to the Ring. The Ring receives all
+// messages of at least the given level, even if the given logger discards them.
 func (r *Ring) Tee(logger *slog.Logger, from slog.Level) *slog.Logger {
 	inner := logger.Handler()
 	if t, ok := inner.(*tap); ok {

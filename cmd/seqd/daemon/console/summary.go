@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A sequence that has passed a warning threshold is shown as critical if it has used the fraction badUsed of its
-// values, or will be exhausted within badEnds.
+// These are the thresholds at which a sequence with a warning is shown as critical: the fraction of its values that
+// is used, and the time until its exhaustion. Reaching either one is enough.
 const (
 	badUsed = 0.95
 	badEnds = 7 * day
@@ -17,11 +17,12 @@ const (
 // Warning thresholds for free disk space and table memory. The Prometheus alerts use the same values.
 const (
 	diskLeft = 0.1
-	diskMost = 5e9 // This many free bytes never cause a warning, however large the disk is.
+	diskMost = 5e9 // There is no warning while at least this many bytes are free, however large the disk is.
 	rowsUsed = 0.8
 )
 
-// namedMax is the maximum number of sequences that the summary names. More would fill a mobile screen.
+// namedMax is the maximum number of sequences that the summary at the top of the page mentions by name. A longer
+// summary would fill a mobile screen.
 const namedMax = 3
 
 // certificateLeft is how long before its expiry a certificate causes a warning.

@@ -15,16 +15,18 @@ const (
 	Stopping = "STOPPING=1"
 )
 
-// Status returns the assignment that sets the text shown by systemctl status.
+// Status returns the notification ("STATUS=…") that sets the text shown by "systemctl status".
 func Status(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", " ") }
 
-// Send sends the assignments in one message. It does nothing if NOTIFY_SOCKET is not set.
+// Send sends notifications, such as Ready, to the service manager in one message. It does nothing if NOTIFY_SOCKET
+// is not set.
 func Send(assignments ...string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
-	// Package net also treats a leading @ as an abstract socket name.
+	// A leading @ in NOTIFY_SOCKET means an abstract socket. Package net uses the same convention, so no conversion
+	// is needed.
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		return err
