@@ -14,7 +14,7 @@ import (
 // be minutes away.
 const (
 	idleGCMinSessions = 100                    // collect only after this many sessions have started or released their caches
-	idleGCDelay       = 500 * time.Millisecond // wait until no session has done either for this long
+	idleGCDelay       = 500 * time.Millisecond // time since the last such session that marks the end of a burst
 )
 
 // idleGC runs a garbage collection and returns memory to the OS after many sessions have started or released their

@@ -37,7 +37,7 @@ func (ls Listeners) open(address string) (Listeners, error) {
 	if host == "localhost" {
 		return ls.openLocalhost(port)
 	}
-	if ls.have(host, port) {
+	if ls.coversAddress(host, port) {
 		return nil, nil
 	}
 	network := TCPNetwork(host)
@@ -88,7 +88,7 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	var missing error
 	served := false
 	for _, host := range []string{"127.0.0.1", "::1"} {
-		if ls.have(host, port) {
+		if ls.coversAddress(host, port) {
 			served = true
 			continue
 		}
@@ -109,9 +109,9 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	return nil, missing
 }
 
-// have reports whether one of the listeners already accepts connections for an address, either directly or through
-// a wildcard address. 0.0.0.0 covers all IPv4 addresses, and [::] or an empty host covers all addresses.
-func (ls Listeners) have(host, port string) bool {
+// coversAddress reports whether one of the listeners already accepts connections for an address, either directly or
+// through a wildcard address. 0.0.0.0 covers all IPv4 addresses, and [::] or an empty host covers all addresses.
+func (ls Listeners) coversAddress(host, port string) bool {
 	ip := net.ParseIP(host)
 	if host == "" {
 		ip = net.IPv6unspecified

@@ -85,10 +85,10 @@ func (p *pending) unlist(l *login) {
 	}
 }
 
-// candidates is the maximum number of connections that are examined when one must be evicted. A connection with
-// unread input is skipped. If all examined connections have unread input, none is evicted: the server is merely
-// slow to read, and the list will soon shrink.
-const candidates = 8
+// maxEvictionCandidates is the maximum number of connections that are examined when one must be evicted. A
+// connection with unread input is skipped. If all examined connections have unread input, none is evicted: the
+// server is merely slow to read, and the list will soon shrink.
+const maxEvictionCandidates = 8
 
 // enlist records that a connection is waiting for client input. If too many connections are then waiting, it evicts
 // an old one. The caller must hold p.mu.
@@ -101,7 +101,7 @@ func (p *pending) enlist(l *login) {
 	if s.Len() <= p.max {
 		return
 	}
-	for range candidates {
+	for range maxEvictionCandidates {
 		if p.evictOldest(s, "it had been idle the longest") {
 			return
 		}

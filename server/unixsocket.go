@@ -80,7 +80,7 @@ func takeLock(lock, socket string) error {
 		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := checkStale(lock); err != nil && !abandoned(socket) {
+		if err := checkStale(lock); err != nil && !socketAbandoned(socket) {
 			return err
 		}
 		if err := checkUnused(socket); err != nil {
@@ -101,10 +101,10 @@ const (
 	probeInterval = 50 * time.Millisecond
 )
 
-// abandoned reports whether the socket exists but has no server, which means that it refuses connections for longer
-// than startupGrace. Checking the PID in the lock file is not enough, because after a reboot that PID may belong to
-// an unrelated process.
-func abandoned(socket string) bool {
+// socketAbandoned reports whether the socket exists but has no server, which means that it refuses connections for
+// longer than startupGrace. Checking the PID in the lock file is not enough, because after a reboot that PID may
+// belong to an unrelated process.
+func socketAbandoned(socket string) bool {
 	for begun := time.Now(); ; time.Sleep(probeInterval) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
 		if err == nil {

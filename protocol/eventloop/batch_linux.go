@@ -63,7 +63,7 @@ func (p *poller) send() {
 		if !together {
 			rest, _ = c.Send(rest)
 		}
-		if len(rest) > 0 { // This includes send errors: the connection's next write fails again and reports the error.
+		if len(rest) > 0 { // After a send error, the retry in c.serve fails too and reports the error.
 			c.unsent = string(rest)
 		} else if c.Park(c.serve) {
 			continue

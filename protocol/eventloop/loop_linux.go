@@ -41,8 +41,8 @@ func start() bool {
 	return begun
 }
 
-// eventsMax is the maximum number of events that a poller fetches from epoll at once. It is kept small because
-// other pollers cannot help with events that have already been fetched.
+// eventsMax is the maximum number of events that a poller fetches from epoll at once. Once a poller has fetched an
+// event, no other poller can serve it.
 const eventsMax = 64
 
 // poller holds the state of one polling loop. One goroutine runs it at a time, and another goroutine can take it

@@ -129,7 +129,8 @@ func (r *ring) send(responses []response) {
 	r.submitted.tail.Store(first + uint32(len(responses)))
 	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(responses)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
-	r.submitted.tail.Store(first + taken) // Withdraw the submissions that the kernel did not accept, so that it cannot send them later.
+	// Withdraw the submissions that the kernel did not accept, so that it cannot send them later.
+	r.submitted.tail.Store(first + taken)
 
 	at := r.completed.head.Load()
 	// Wait for all completions. Linux normally completes these sends immediately, but does not guarantee it.

@@ -12,10 +12,10 @@ const (
 	// it is computing, or is blocked on a mutex or on memory. The watchdog then moves the polling to another
 	// goroutine.
 	watchdogInterval = 5 * time.Millisecond
-	// samples is the length of a measurement period, in watchdog checks. The number of pollers is adjusted after
-	// each period.
-	samples = 20
-	// Thresholds for adjusting the number of pollers; see the function needed. growAt and shrinkAt are compared
+	// checksPerPeriod is the length of a measurement period, in watchdog checks. The number of pollers is adjusted
+	// after each period.
+	checksPerPeriod = 20
+	// Thresholds for adjusting the number of pollers; see pollersNeeded. growAt and shrinkAt are compared
 	// with the number of checks per period in which all pollers were busy. The third constant is the fraction of a
 	// CPU core at which a poller counts as fully loaded.
 	growAt, shrinkAt = 16, 1
@@ -49,10 +49,10 @@ func watchdog() {
 			last[i] = generation
 			p.yield.Store(true)
 		}
-		for i := range working() + 1 {
+		for i := range busyPollers() + 1 {
 			busy[i]++
 		}
-		if n%samples != 0 {
+		if n%checksPerPeriod != 0 {
 			continue
 		}
 		if !adapt(busy, meter.read()) {
@@ -60,7 +60,7 @@ func watchdog() {
 			stopSpares()
 			// A poller may have become busy just before watchdogRunning was cleared, in which case it did not start
 			// a new watchdog. This watchdog must then keep running.
-			if working() == 0 || !watchdogRunning.CompareAndSwap(false, true) {
+			if busyPollers() == 0 || !watchdogRunning.CompareAndSwap(false, true) {
 				return
 			}
 		}
@@ -68,8 +68,8 @@ func watchdog() {
 	}
 }
 
-// working returns the number of pollers that are running and not blocked in epoll_wait.
-func working() (n int) {
+// busyPollers returns the number of pollers that are running and not blocked in epoll_wait.
+func busyPollers() (n int) {
 	for _, p := range pollers {
 		if p.running.Load() && !p.idle.Load() {
 			n++
@@ -92,7 +92,7 @@ func adapt(busy []int, used float64) bool {
 	if !UsesIOUring() {
 		used = float64(active)
 	}
-	switch n := needed(active, busy[active], used); {
+	switch n := pollersNeeded(active, busy[active], used); {
 	case n > active && active < len(pollers):
 		pollers[active].activate()
 	case n < active && active > 1:
@@ -101,15 +101,15 @@ func adapt(busy []int, used float64) bool {
 	return busy[1] > 0 || active > 1
 }
 
-// needed returns the desired number of pollers. Its arguments are the current number of pollers, the number of
-// watchdog checks in which all of them were busy, and the process's CPU usage in cores.
+// pollersNeeded returns the desired number of pollers. Its arguments are the current number of pollers, the number
+// of watchdog checks in which all of them were busy, and the process's CPU usage in cores.
 //
 // A poller also appears busy while it is merely waiting for a CPU. Adding a poller would not help then, and would
 // make the batches of responses smaller and less efficient. If CPU usage is low, a poller is therefore added only
 // if all pollers were busy in every check.
-func needed(active, busy int, used float64) int {
+func pollersNeeded(active, busy int, used float64) int {
 	switch {
-	case busy == samples, busy >= growAt && used >= saturated*float64(active):
+	case busy == checksPerPeriod, busy >= growAt && used >= saturated*float64(active):
 		return active + 1
 	case busy <= shrinkAt, used < saturated*float64(active-1):
 		return active - 1

@@ -28,9 +28,9 @@ func (a *attributes) skip() {
 	}
 }
 
-// The method any reads the next attribute, whatever its name, and the comma after it. It corresponds to
+// readAny reads the next attribute, whatever its name, and the comma after it. It corresponds to
 // PostgreSQL's read_any_attr.
-func (a *attributes) any() (name byte, value []byte, err error) {
+func (a *attributes) readAny() (name byte, value []byte, err error) {
 	name = a.peek()
 	switch {
 	case name == 0:
@@ -125,7 +125,7 @@ func (e *Exchange) checkFirst(message []byte) error {
 		}
 	}
 	for len(a.rest) > 0 { // optional extensions, which a server may ignore
-		if _, _, err := a.any(); err != nil {
+		if _, _, err := a.readAny(); err != nil {
 			return err
 		}
 	}
@@ -189,7 +189,7 @@ func (e *Exchange) checkFinal(message []byte) error {
 	var name byte
 	var value []byte
 	for name != 'p' {
-		if name, value, err = a.any(); err != nil {
+		if name, value, err = a.readAny(); err != nil {
 			return err
 		}
 	}

@@ -40,9 +40,9 @@ type output struct {
 	deadline time.Time     // the write deadline last set by extendDeadline
 }
 
-// room returns the output buffer, so that the caller can append a message. It takes a buffer from the pool if there
-// is none yet.
-func (o *output) room() []byte {
+// ensureBuffer returns the output buffer, so that the caller can append a message. It takes a buffer from the pool
+// if there is none yet.
+func (o *output) ensureBuffer() []byte {
 	if o.buf == nil {
 		o.use(smallOutputs)
 	}
@@ -134,7 +134,7 @@ func (o *output) afterAppend() {
 // Send appends a message to the output buffer, which is written by Flush or when it reaches 64 KiB. If a message
 // cannot be encoded or written, every later Flush fails.
 func (c *Conn) Send(msg pgproto3.BackendMessage) {
-	buf, err := msg.Encode(c.out.room())
+	buf, err := msg.Encode(c.out.ensureBuffer())
 	if err != nil {
 		c.out.err = errors.Join(c.out.err, err)
 		return

@@ -17,7 +17,7 @@ func (c *Conn) Message() []byte { return c.message }
 // to SetOutput. The argument is the number of bytes that the caller expects to append. If they do not fit, Output
 // first switches to the largest buffer size.
 func (c *Conn) Output(room int) []byte {
-	b := c.out.room()
+	b := c.out.ensureBuffer()
 	if cap(b)-len(b) >= room || c.out.from == largeOutputs {
 		return b
 	}

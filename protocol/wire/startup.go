@@ -141,7 +141,7 @@ func hangup(message string, cause error) error {
 // it sends more data. Input that is already buffered may have been injected by a man in the middle, so it is
 // rejected (CVE-2021-23214).
 func (c *Conn) answerEncryption(answer byte, request string) error {
-	c.out.buf = append(c.out.room(), answer)
+	c.out.buf = append(c.out.ensureBuffer(), answer)
 	if err := c.Flush(); err != nil {
 		return hangup("failed to send encryption negotiation response", err)
 	}
@@ -207,7 +207,7 @@ func (c *Conn) negotiate(s *Startup) {
 // refuseOldProtocol sends an error in the format of protocol versions 1 and 2: plain text followed by a newline and
 // a NUL.
 func (c *Conn) refuseOldProtocol(e *sqlstate.Error) error {
-	c.out.buf = append(c.out.room(), 'E')
+	c.out.buf = append(c.out.ensureBuffer(), 'E')
 	c.out.buf = append(c.out.buf, string(e.Severity)+":  "+e.Message+"\n\x00"...)
 	return errors.Join(ErrHangup, e, c.Flush())
 }

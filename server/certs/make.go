@@ -110,7 +110,7 @@ func (s *Set) Server(hosts []string) (*x509.Certificate, error) {
 // Node issues a certificate for a cluster node with the given host names and IP addresses. It is valid for both
 // client and server authentication, because nodes connect to each other. The files are named after the first host.
 func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile string, err error) {
-	// avoid colons in file names, because scp would parse the text before one as a host name
+	// Avoid colons in file names, because scp would parse the text before a colon as a host name.
 	name := strings.ReplaceAll(hosts[0], ":", "_")
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {

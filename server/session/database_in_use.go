@@ -32,7 +32,7 @@ func (s *state) checkDatabaseNotInUse(database engine.OID, format, name string) 
 func (s *Session) awaitAlone(database engine.OID) (int, error) {
 	var over <-chan time.Time
 	for {
-		n, departed := s.directory.others(database, s)
+		n, departed := s.directory.countOtherSessions(database, s)
 		if n == 0 {
 			return 0, nil
 		}
@@ -54,9 +54,10 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 // terminateOthers implements sessionHooks. It terminates this node's other sessions in a database.
 func (s *Session) terminateOthers(database engine.OID) { s.directory.terminate(database, s) }
 
-// others counts the sessions connected to a database, excluding the given session. If the count is positive, the
-// returned channel is closed as soon as any session closes, in any database, so that the caller can count again.
-func (d *Directory) others(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
+// countOtherSessions counts the sessions connected to a database, excluding the given session. If the count is
+// positive, the returned channel is closed as soon as any session closes, in any database, so that the caller can
+// count again.
+func (d *Directory) countOtherSessions(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n = d.occupants[database]

@@ -11,9 +11,10 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// deferred holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. A savepoint
-// keeps a shallow copy of this struct, so existing slice elements and maps must never be modified in place.
-type deferred struct {
+// deferredConstraints holds a transaction's pending constraint checks and the modes chosen with SET CONSTRAINTS. A
+// savepoint keeps a shallow copy of this struct, so existing slice elements and maps must never be modified in
+// place.
+type deferredConstraints struct {
 	checks []deferredCheck
 	// The modes chosen with SET CONSTRAINTS, where true means DEFERRED. The map holds the constraints that were
 	// listed by name. The pointer holds the mode from SET CONSTRAINTS ALL, which applies to the rest; if it is nil,
@@ -30,7 +31,7 @@ type deferredCheck struct {
 }
 
 // isDeferred reports whether a constraint is currently checked at the end of the transaction.
-func (p *deferred) isDeferred(c *engine.Constraint) bool {
+func (p *deferredConstraints) isDeferred(c *engine.Constraint) bool {
 	if !c.Deferrable {
 		return false
 	}
@@ -145,7 +146,7 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 }
 
 // savepoint returns a copy of p that later changes do not affect.
-func (p *deferred) savepoint() deferred {
+func (p *deferredConstraints) savepoint() deferredConstraints {
 	p.checks = slices.Clip(p.checks)
 	return *p
 }

@@ -178,7 +178,7 @@ func (s *Session) fastReady() bool {
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
-	// An implicit transaction is waiting for Sync. A Query would commit it, so Query must take the slow path.
+	// While an implicit transaction is waiting for Sync, a Query would commit it, and must take the slow path.
 	open := s.tx.state == txStarted
 	queries := false
 	n, done := 0, 0
@@ -196,8 +196,9 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		default:
 			return units[:n]
 		}
+		// Stop if there is no valid cached response. Also stop at a Bind that needs the unnamed statement, if an
+		// earlier Query in this batch drops that statement.
 		if u.fastEntry == nil || u.catalog != catalog || u.resolution != resolution ||
-			// This Bind needs the unnamed statement, which an earlier Query in the batch drops.
 			queries && !u.query && (u.parsed || u.unnamed()) {
 			u.fastEntry = nil
 			return units[:n]

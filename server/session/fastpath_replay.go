@@ -95,9 +95,8 @@ func replayable(units []fastUnit) bool {
 	}
 	for i := 1; i < len(units); i++ {
 		b := &units[i]
+		// Comparing the cached responses also detects different result formats, and a mix of Query and Bind.
 		if b.single != a.single || b.parsed != a.parsed || b.described != a.described || units[i-1].synced != a.synced ||
-			// The cached bytes also differ if the result formats differ, or if one message is a Query and the other
-			// a Bind.
 			!bytes.Equal(b.answer, a.answer) {
 			return false
 		}

@@ -1,11 +1,11 @@
 package session
 
-// unflushed describes the responses to earlier pipelined messages that are still in the output buffer. They are
+// pendingOutput describes the responses to earlier pipelined messages that are still in the output buffer. They are
 // buffered so that a pipeline can be answered with one write.
-type unflushed byte
+type pendingOutput byte
 
 const (
-	noAnswers unflushed = iota
+	noAnswers pendingOutput = iota
 	// someAnswers means that the buffer holds responses but no ReadyForQuery. It must be flushed before a statement
 	// blocks. See aboutToWait.
 	someAnswers

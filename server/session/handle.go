@@ -58,7 +58,7 @@ func (s *Session) handleMalformed(m malformed) error {
 
 // cycle runs f to handle a message whose response ends with ReadyForQuery: Query, Sync or FunctionCall.
 func (s *Session) cycle(f func() error) error {
-	if err := s.guarded(f); err != nil {
+	if err := s.runGuarded(f); err != nil {
 		return err
 	}
 	s.skipToSync = false
@@ -71,7 +71,7 @@ func (s *Session) cycle(f func() error) error {
 func (s *Session) step(f func() error) error {
 	s.ready = false
 	var failed bool
-	err := s.guarded(func() error {
+	err := s.runGuarded(func() error {
 		err := f()
 		failed = err != nil
 		return err
@@ -105,7 +105,7 @@ func (s *Session) recoverPanic(f func() error) (err error) {
 func (s *Session) timeStatement() {
 	s.endTimeout()
 	if d := s.cachedSettings().statementTimeout; d > 0 {
-		s.stopTimeout = s.interrupt.after(d,
+		s.stopTimeout = s.interrupt.cancelAfter(d,
 			sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to statement timeout"))
 	}
 }
@@ -117,9 +117,9 @@ func (s *Session) endTimeout() {
 	}
 }
 
-// guarded runs f, subject to cancel requests and statement_timeout. If f fails, guarded sends the error to the
+// runGuarded runs f, subject to cancel requests and statement_timeout. If f fails, runGuarded sends the error to the
 // client and returns nil, unless the error must close the session.
-func (s *Session) guarded(f func() error) error {
+func (s *Session) runGuarded(f func() error) error {
 	s.interrupt.begin()
 	s.statement, s.caughtUp = time.Now(), false
 	s.timeStatement()

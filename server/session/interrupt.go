@@ -47,7 +47,7 @@ func (i *interrupt) end() {
 }
 
 // forgetOld clears a cancellation that was meant for an earlier statement. It keeps the cancellation of the
-// statement that has just ended, because Session.guarded still has to report that error. The caller must hold mu.
+// statement that has just ended, because Session.runGuarded still has to report that error. The caller must hold mu.
 func (i *interrupt) forgetOld() {
 	if t := i.generation.Load(); i.cause != nil && !i.fatal && i.causeGeneration != t && i.causeGeneration+1 != t {
 		i.forget()
@@ -88,10 +88,10 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 	}
 }
 
-// after starts a timer that cancels the running statement when d has elapsed, and returns a function that stops the
-// timer. That function also clears the cancellation if the timer has already fired, because the statement may have
-// succeeded anyway.
-func (i *interrupt) after(d time.Duration, cause *sqlstate.Error) (stop func()) {
+// cancelAfter starts a timer that cancels the running statement when d has elapsed, and returns a function that
+// stops the timer. That function also clears the cancellation if the timer has already fired, because the statement
+// may have succeeded anyway.
+func (i *interrupt) cancelAfter(d time.Duration, cause *sqlstate.Error) (stop func()) {
 	timer := time.AfterFunc(d, func() { i.cancel(cause) })
 	return func() {
 		timer.Stop()

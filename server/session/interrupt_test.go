@@ -44,7 +44,7 @@ func TestInterrupt(t *testing.T) {
 	<-waiting
 	i.begin() // Start the next statement without calling end.
 	expect("the one after that", nil)
-	stop := i.after(0, errStop)
+	stop := i.cancelAfter(0, errStop)
 	<-i.Done()
 	stop()
 	expect("taken back", nil)

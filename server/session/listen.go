@@ -195,7 +195,7 @@ func (s *Session) sendNotifications() {
 			// clients may ignore notifications that appear to come from themselves.
 			pid = 0
 		}
-		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.encodable(n.Channel), Payload: s.encodable(n.Payload)})
+		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.toClientEncoding(n.Channel), Payload: s.toClientEncoding(n.Payload)})
 	}
 }
 

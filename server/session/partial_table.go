@@ -28,7 +28,7 @@ func (s *state) notePartial(table engine.OID) {
 	}
 }
 
-// Refused implements query.Session. It notes that a table is incomplete because it has rejected a row. The
+// Refused implements query.Session. It notes that a table is incomplete because it had no memory for a row. The
 // exception is a row whose key this session has just allocated from the table's own sequence. Such a row is new,
 // not imported, so losing it cannot lead to duplicate keys.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {

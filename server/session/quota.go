@@ -16,8 +16,8 @@ type quotas struct {
 	of map[engine.OID]*quota
 }
 
-// role returns the quota of the role with the given OID, and creates the quota on first use.
-func (q *quotas) role(oid engine.OID) *quota {
+// forRole returns the quota of the role with the given OID, and creates the quota on first use.
+func (q *quotas) forRole(oid engine.OID) *quota {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.of[oid] == nil {
@@ -138,13 +138,13 @@ func (q *quota) distribute() {
 func (s *Session) awaitQuota(n uint64, rate int64) error {
 	s.activity.setWaitEvent("Extension", "MaxValuesPerSecond")
 	defer s.activity.setWaitEvent("", "")
-	return s.directory.quotas.role(s.user.OID).take(s.interrupt, n, rate)
+	return s.directory.quotas.forRole(s.user.OID).take(s.interrupt, n, rate)
 }
 
 // adjustQuota implements sessionHooks. It corrects the role's quota once the actual number of allocated values is
 // known.
 func (s *Session) adjustQuota(charged, allocated uint64) {
-	s.directory.quotas.role(s.user.OID).adjust(charged, allocated)
+	s.directory.quotas.forRole(s.user.OID).adjust(charged, allocated)
 }
 
 // chargeFetch waits until the role's quota allows the session to allocate more values from a sequence. It returns

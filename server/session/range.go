@@ -21,7 +21,7 @@ func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err er
 	if err := s.checkSequencePrivilege(m, acl.Usage|acl.Update); err != nil {
 		return 0, 0, err
 	}
-	p, own := s.private(oid)
+	p, own := s.privatePosition(oid)
 	if !engine.IsTemporary(oid) {
 		if err := s.checkWritable("nextval_range()"); err != nil {
 			return 0, 0, err
@@ -31,7 +31,7 @@ func (s *state) nextvalRange(oid engine.OID, n int64) (first, last int64, err er
 	if own {
 		block, err = s.allocatePrivate(oid, p, n)
 	} else if block, err = s.rangeShared(m, n); err != nil {
-		next, err := s.successor(m, s.clientError(err))
+		next, err := s.recreatedSequence(m, s.clientError(err))
 		if err != nil {
 			return 0, 0, err
 		}

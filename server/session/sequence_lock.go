@@ -10,7 +10,7 @@ import (
 // definition; the definition may have changed while waiting for the lock. The mode argument is the lock mode that
 // PostgreSQL would use, and only affects what pg_locks shows.
 func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode engine.LockModes) (*engine.Sequence, engine.Position, error) {
-	if p, ok := s.private(seq.OID); ok {
+	if p, ok := s.privatePosition(seq.OID); ok {
 		return seq, engine.Position{State: p.State}, nil
 	}
 	s.tx.locks = true

@@ -85,5 +85,5 @@ func (s *state) readSettings() {
 		logged:            s.readStatementLog(),
 	}
 	s.settingsCache.bounded = s.settingsCache.lockTimeout != 0 || s.settingsCache.valuesPerSecond != 0
-	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.on()
+	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.enabled()
 }

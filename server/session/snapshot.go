@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// exported is a snapshot that a transaction has exported to other sessions on the same node. Parallel pg_dump uses
-// this feature.
-type exported struct {
+// exportedSnapshot is a snapshot that a transaction has exported to other sessions on the same node. Parallel
+// pg_dump uses this feature.
+type exportedSnapshot struct {
 	database engine.OID
 	contents *engine.Contents
 }
@@ -33,9 +33,9 @@ func (s *Session) exportSnapshot() (string, error) {
 	d.exported++
 	id := fmt.Sprintf("%08X-%08X-%d", s.pid, d.exported, len(s.tx.exported)+1)
 	if d.snapshots == nil {
-		d.snapshots = map[string]exported{}
+		d.snapshots = map[string]exportedSnapshot{}
 	}
-	d.snapshots[id] = exported{s.database, contents}
+	d.snapshots[id] = exportedSnapshot{s.database, contents}
 	s.tx.exported = append(s.tx.exported, id)
 	return id, nil
 }

@@ -48,7 +48,7 @@ func (t *Transaction) each(yield func(Change) bool) {
 		case is == nil:
 			list = []Change{dropped(before, was)}
 		default:
-			list = t.altered(before, after, was, is, w)
+			list = t.alterEntries(before, after, was, is, w)
 		}
 		for _, c := range list {
 			if !yield(c) {
@@ -67,10 +67,10 @@ func dropped(n names, was engine.Object) Change {
 	return Change{kindOf(was), audit.Change{Action: "DROP", Object: n.describe(was), Old: text(n.fields(was))}}
 }
 
-// altered returns the audit log entries for a modified object. There are up to three: one for changed privileges,
-// one for other changed properties, and one if the object is a sequence that moved backward. If no logged property
-// has changed, it returns a single entry without old and new values.
-func (t *Transaction) altered(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
+// alterEntries returns the audit log entries for a modified object. There are up to three: one for changed
+// privileges, one for other changed properties, and one if the object is a sequence that moved backward. If no
+// logged property has changed, it returns a single entry without old and new values.
+func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
 	oldFields, newFields := before.fields(was), after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
 	rewritten = rewritten && put.Position != nil

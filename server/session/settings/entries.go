@@ -24,8 +24,8 @@ func (e entries) get(key string) (entry, bool) {
 	return e[i], true
 }
 
-// with returns a copy of the list that contains the entry n. An existing entry with the same key is replaced.
-func (e entries) with(n entry) entries {
+// withEntry returns a copy of the list that contains the entry n. An existing entry with the same key is replaced.
+func (e entries) withEntry(n entry) entries {
 	i, ok := e.find(n.key)
 	rest := e[i:]
 	if ok {
@@ -34,8 +34,8 @@ func (e entries) with(n entry) entries {
 	return slices.Concat(e[:i], entries{n}, rest)
 }
 
-// without returns the list without the entry for key. It does not modify e.
-func (e entries) without(key string) entries {
+// withoutKey returns the list without the entry for key. It does not modify e.
+func (e entries) withoutKey(key string) entries {
 	i, ok := e.find(key)
 	if !ok {
 		return e
@@ -43,10 +43,10 @@ func (e entries) without(key string) entries {
 	return slices.Concat(e[:i], e[i+1:])
 }
 
-// changed returns the list with a new value for key, or without the key if value is nil. It does not modify e.
-func (e entries) changed(key string, value *entry) entries {
+// withChange returns the list with a new value for key, or without the key if value is nil. It does not modify e.
+func (e entries) withChange(key string, value *entry) entries {
 	if value == nil {
-		return e.without(key)
+		return e.withoutKey(key)
 	}
-	return e.with(*value)
+	return e.withEntry(*value)
 }

@@ -96,8 +96,8 @@ func init() {
 		p.key, p.unlisted = strings.ToLower(p.Name), true
 		parameters[p.key] = p
 	}
-	for i := range own {
-		p := &own[i]
+	for i := range seqdParameters {
+		p := &seqdParameters[i]
 		p.key, p.category, p.bootValue = strings.ToLower(p.Name), "Customized Options", p.Default
 		parameters[p.key] = p
 	}
@@ -141,9 +141,9 @@ var unlisted = []parameter{
 	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "0", context: user, Description: "Sets the maximum allowed duration of any transaction; seqd sets no limit."},
 }
 
-// The parameters in this list are specific to seqd. Their names start with "seqd.", like the parameters of an
+// seqdParameters lists the parameters that only seqd has. Their names start with "seqd.", like the parameters of an
 // extension.
-var own = []parameter{
+var seqdParameters = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
 		Description: "Sets the maximum age of the catalog that queries can read when the node cannot reach the leader.",
 		extra:       "With 0, the node checks with the leader before every query that reads the catalog. -1 disables the limit."},

@@ -45,7 +45,7 @@ func New() *Set { return &Set{version: 1} }
 
 // setBase makes a value both the session's default and the current value.
 func (s *Set) setBase(e entry) {
-	s.base, s.values = s.base.with(e), s.values.without(e.key)
+	s.base, s.values = s.base.withEntry(e), s.values.withoutKey(e.key)
 	s.version++
 }
 
@@ -264,9 +264,9 @@ func (s *Set) store(key string, value *entry, local bool) {
 		s.inTransaction = true
 		s.onAbort, s.onCommit = s.values, s.values
 	}
-	s.values = s.values.changed(key, value)
+	s.values = s.values.withChange(key, value)
 	if !local {
-		s.onCommit = s.onCommit.changed(key, value)
+		s.onCommit = s.onCommit.withChange(key, value)
 	}
 }
 

@@ -27,22 +27,22 @@ func (s *Set) Share(with *Shared) {
 	if len(with.entries)+len(with.reported) > sharedMax || with.entries == nil {
 		with.entries, with.reported = map[string]entries{}, map[string][]string{}
 	}
-	s.base = shared(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
+	s.base = internList(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
 		for _, part := range [...]string{e.key, e.value, e.source} {
 			b.WriteString(part)
 			b.WriteByte(0)
 		}
 	})
-	s.reported = shared(&with.key, with.reported, s.reported, func(b *bytes.Buffer, v string) {
+	s.reported = internList(&with.key, with.reported, s.reported, func(b *bytes.Buffer, v string) {
 		b.WriteString(v)
 		b.WriteByte(0)
 	})
 	s.reportedShared = true
 }
 
-// shared returns a previously stored list that equals the given list. If there is none, it stores the given list
+// internList returns a previously stored list that equals the given list. If there is none, it stores the given list
 // and returns it. Lists are compared by a map key, which the callback builds one element at a time.
-func shared[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
+func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
 	}
