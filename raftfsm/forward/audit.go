@@ -18,15 +18,16 @@ import (
 // This file implements the allocation audit, which records which session received which values of a sequence that
 // has the label audit=blocks.
 //
-// Each node buffers the allocation records (engine.AllocationRecord) of its sessions, and reports them to the leader about once
-// per second. The leader commits them to the Raft log before it replies, and the node keeps them in its outbox
-// until then (see usage.Table.Queue). A node therefore loses records only if it crashes. Sequences without the
-// label have no overhead.
+// Each node buffers the allocation records (engine.AllocationRecord) of its sessions, and reports them to the
+// leader about once per second. The leader commits the records to the Raft log before it replies. Until that reply
+// arrives, the node keeps the records in a queue, the outbox (see usage.Table.Queue). A node therefore loses
+// records only if it crashes. Sequences without the label have no overhead.
 
-// auditBuffer holds allocation records that have not yet been moved to the outbox.
+// auditBuffer collects the newest allocation records of this node's sessions. From here they are moved to the
+// outbox, the queue of records to send to the leader.
 type auditBuffer struct {
 	mu        sync.Mutex
-	records   map[engine.SequenceID][]engine.AllocationRecord // Records of this node's sessions; see Took.
+	records   map[engine.SequenceID][]engine.AllocationRecord // Buffered records, by sequence. Sequence.Took adds to them.
 	drainedAt int64                                           // Time of the last drainAudit call, in Unix milliseconds.
 
 	writing sync.Mutex // Held during writeAudit.
@@ -34,14 +35,17 @@ type auditBuffer struct {
 }
 
 const (
-	// maxAuditRecords is the maximum number of records that are buffered for a sequence between two reports.
-	// Further allocations are combined into one record that has only the range of values.
+	// maxAuditRecords is the maximum number of allocation records that are buffered for a sequence between two
+	// reports to the leader. Further allocations are combined into one record, which stores the range of values but
+	// not the sessions that received them.
 	maxAuditRecords = 2000
-	// mergeThreshold is the number of records above which process IDs are dropped, so that records can be merged.
+	// mergeThreshold is the number of allocation records above which the records lose their process IDs. Records of
+	// different sessions can then be merged to save space.
 	mergeThreshold = 100
 	// auditWriteTimeout limits the time for committing records to the Raft log.
 	auditWriteTimeout = 5 * time.Second
-	// auditSweepInterval is how often all sequences are checked for expired pages of records.
+	// auditSweepInterval is how often the leader checks all sequences for allocation records that exceed the
+	// retention limits.
 	auditSweepInterval = 10 * time.Minute
 )
 
@@ -60,8 +64,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	k := &b.audit
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	// Start after the last report. Queries treat a record that starts within another record of the same session as
-	// a duplicate.
+	// Give the record a start time that is later than the last report to the leader. Otherwise its time range could
+	// overlap a reported record of the same session, and queries would discard it as a duplicate.
 	now := max(time.Now().UnixMilli(), k.drainedAt+1)
 	r.From, r.Until = now, now
 	if k.records == nil {
@@ -71,7 +75,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	if len(list) == maxAuditRecords {
 		list = b.identify(list)
 	}
-	// Records of discarded values have a higher limit, because without them those values would be reported as used.
+	// Records of discarded values may fill the buffer to twice the normal limit. If such a record were omitted, the
+	// audit would wrongly show the discarded values as used.
 	if len(list) >= maxAuditRecords && (r.Fate == engine.Allocated || len(list) >= 2*maxAuditRecords) {
 		last := &list[len(list)-1]
 		if last.Fate != engine.Unrecorded {
@@ -133,11 +138,12 @@ func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRe
 	return engine.MergeRecords(runs)
 }
 
-// writeAudit commits the allocation records that another node reported, together with those in this node's outbox.
-// It also drops the oldest pages of records that exceed the retention limits. This node must be the leader.
+// writeAudit commits allocation records to the Raft log: the records that another node reported, and the records
+// queued on this node. It also drops the oldest stored records if they exceed the retention limits. This node must
+// be the leader.
 //
-// After any error, including an unknown outcome, the outbox keeps its records and the other node must resend its
-// own.
+// After any error, including an unknown outcome, this node's records stay queued and the other node must resend its
+// records.
 func (b *Backend) writeAudit(reported ...usage.Taken) error {
 	b.audit.writing.Lock()
 	defer b.audit.writing.Unlock()
@@ -194,8 +200,8 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 	return nil
 }
 
-// pages returns the writes that append allocation records to a sequence's stored pages of records, and that drop
-// pages beyond the retention limits.
+// pages returns the catalog writes that store new allocation records for a sequence. Records are stored in groups
+// called pages. The writes append the new records, and drop the oldest pages if the retention limits are exceeded.
 func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.AllocationRecord) (writes []engine.Write) {
 	old := db.AuditPages(seq)
 	var last *engine.SecurityLabel

@@ -18,15 +18,15 @@ type Config struct {
 	Node Node
 	// Dial returns a client for the cluster port at addr; see peer.Transport.Client.
 	Dial func(addr string) Client
-	// Gateway identifies this process in request IDs. If it is 0, a random number is used. Only tests need to set
-	// it.
+	// Gateway is the ID that distinguishes this process from all other server processes in the cluster. It is part
+	// of every request ID. If it is 0, a random number is used. Only tests need to set it.
 	Gateway uint64
 	// MaxWait is how long a request waits for a leader to become available. Zero means DefaultMaxWait.
 	MaxWait time.Duration
 	// Usage holds the usage statistics of sequences. Nil disables them.
 	Usage *usage.Table
-	// Name is the node's name, which appears in allocation records. Retention limits how many of those records are
-	// kept.
+	// Name is the node's name, which appears in the audit's allocation records. Retention limits the size and age
+	// of the stored allocation records.
 	Name      string
 	Retention Retention
 }
@@ -34,8 +34,8 @@ type Config struct {
 // Default timeouts.
 const (
 	DefaultMaxWait = 10 * time.Second
-	// callTimeout limits a call to the leader that does not wait for other sessions. The transport detects a dead
-	// connection sooner than this.
+	// callTimeout is the timeout for a call to the leader. It does not apply to calls that may wait for another
+	// session's lock. The transport detects a dead connection before this timeout expires.
 	callTimeout = 5 * time.Second
 )
 
@@ -65,12 +65,12 @@ type Backend struct {
 	retention  Retention
 	audit      auditBuffer
 	reporter   reporter
-	arrived    atomic.Bool // See AwaitInitialSync.
+	arrived    atomic.Bool // This node has caught up with the leader at least once; see AwaitInitialSync.
 
 	mu        sync.RWMutex
 	sequences map[engine.SequenceID]*Sequence
 	waiters   sync.Pool
-	sweepAt   int // Size of sequences that triggers the next sweep.
+	sweepAt   int // When the sequences map reaches this size, dropped sequences are removed from it.
 }
 
 // New returns a Backend and starts its background goroutines. The caller must call Close.
@@ -102,8 +102,8 @@ func New(c Config) *Backend {
 	return b
 }
 
-// Close returns the node caches to the leader, releases all locks, and stops the background goroutines. All
-// sessions must already be closed.
+// Close gives this node's unused cached values back to the leader, releases all locks, and stops the background
+// goroutines. All sessions must already be closed.
 func (b *Backend) Close() {
 	b.returnCaches()
 	b.reportLast()
@@ -152,8 +152,8 @@ func (b *Backend) AwaitInitialSync(ctx context.Context) error {
 	return err
 }
 
-// caughtUp waits until this node has applied the log index that the leader returned. If err is not nil, it returns
-// err without waiting.
+// caughtUp completes a request to the leader. If the request failed with err, it returns err. Otherwise it waits
+// until this node has applied the Raft log up to the index in the leader's reply.
 func (b *Backend) caughtUp(ctx context.Context, index uint64, err error) error {
 	if err != nil || b.await(ctx, index, b.maxWait) {
 		return err
@@ -180,8 +180,8 @@ func (b *Backend) MayNotify() error {
 	return nil
 }
 
-// Checkpoint compacts the Raft log on this node and on the leader. Afterward, the next nextval of every sequence
-// restarts its log_cnt, as in PostgreSQL.
+// Checkpoint compacts the Raft log on this node and on the leader. As after a checkpoint in PostgreSQL, the next
+// nextval call on each sequence then resets the sequence's log_cnt.
 func (b *Backend) Checkpoint(ctx context.Context) error {
 	if err := b.node.Checkpoint(ctx); err != nil {
 		return err
@@ -204,7 +204,7 @@ type oids struct {
 const oidBlock = 32
 
 // AllocateOID returns an OID that no object has ever had. After a failover, two sessions may get the same OID. The
-// later commit then fails with 40001 (serialization_failure).
+// session that commits second then fails with 40001 (serialization_failure).
 func (b *Backend) AllocateOID(ctx context.Context) (oid engine.OID, err error) {
 	if r := b.route.Load(); !r.self {
 		if oid, ok := b.oids.take(r); ok {

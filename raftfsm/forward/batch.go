@@ -11,18 +11,18 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// waiter is a session that is waiting for one or more fetches.
+// waiter is a session that is waiting for sequence values from the leader.
 type waiter struct {
 	owner uint64
-	want  int // Number of fetches requested.
+	want  int // Number of nextval calls for which the session needs values.
 	since time.Time
 	gone  atomic.Bool   // The session has stopped waiting.
-	done  chan struct{} // Signaled when fetch has been set.
+	done  chan struct{} // Signaled when the result has been stored in the fetch field.
 	fetch allocator.Fetch
 }
 
-// join adds a session to the next batch and waits for the result. It requests want fetches, and returns them merged
-// into one block.
+// join adds a session to the next batched request to the leader, and waits for the result. The argument want is the
+// number of nextval calls to serve. Their values are returned as one contiguous block.
 func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.Fetch {
 	w := s.b.waiters.Get().(*waiter)
 	w.owner, w.want, w.since = owner, want, time.Now()
@@ -47,8 +47,9 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	return f
 }
 
-// leave cancels a session's wait. It returns true if the result has already arrived, in which case the caller uses
-// it. Otherwise w must not be reused, because a batch in flight may still refer to it.
+// leave cancels a session's wait for values. It returns true if the result has already arrived, in which case the
+// caller uses that result. If it returns false, w must not be reused, because a batch in flight may still refer to
+// w.
 func (s *Sequence) leave(w *waiter) (served bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +88,8 @@ func (s *Sequence) sendBatches() {
 	}
 }
 
-// fillBatch moves waiting sessions from s.pending to list, up to a total of maxBatch fetches. s.mu must be held.
+// fillBatch moves waiting sessions from s.pending to list, until the list covers at most maxBatch nextval calls.
+// s.mu must be held.
 func (s *Sequence) fillBatch(list []*waiter) []*waiter {
 	room := maxBatch
 	for _, w := range list {
@@ -113,8 +115,9 @@ type batch struct {
 	served  int // Number of waiters that the last request served.
 }
 
-// request gets a result for every waiter in the batch, retrying as necessary. Sessions that arrive while no leader
-// is available join the batch, so that the same timeout applies to all of them.
+// request gets sequence values or an error for every session in the batch, retrying as necessary. While no leader
+// is available, newly arriving sessions are added to this batch. Otherwise they would have to wait for this batch
+// to time out before their own attempts began.
 func (s *Sequence) request(f *batch) {
 	var t retryState
 	f.served = 0
@@ -176,9 +179,10 @@ func (s *Sequence) ask(r *route, f *batch) error {
 	return nil
 }
 
-// awaitApplied waits until this node has applied the log entries that a reply depends on. Otherwise a session would
-// discard new values because it does not know their epoch yet, or would get an error about a dropped sequence that
-// is still in its catalog.
+// awaitApplied waits until this node has applied the log entries that the leader's reply depends on. The wait
+// prevents two problems. If this node had not yet applied a recent setval, a session would discard the new values
+// as belonging to the wrong epoch. If it had not yet applied a DROP, a session would get "does not exist" for a
+// sequence that is still in the local catalog.
 func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 	var index uint64
 	for i := range fetches {
@@ -192,8 +196,8 @@ func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 	s.b.await(s.b.ctx, index, lagMax)
 }
 
-// deliver passes the results of an attempt to the waiters. Waiters whose fetch must be retried stay in the batch,
-// and deliver returns the error that caused this.
+// deliver passes the results of one attempt to the waiting sessions. If a session's request failed and can be
+// retried, the session stays in the batch, and deliver returns the error of that request.
 func (s *Sequence) deliver(f *batch) (failed error) {
 	left, fetches := f.waiters[:0], f.fetches
 	for _, w := range f.waiters {
@@ -213,8 +217,9 @@ func (s *Sequence) deliver(f *batch) (failed error) {
 	return failed
 }
 
-// mergeFetches merges the leading contiguous fetches into one. It stops at a new epoch, a wraparound, or an error,
-// which the next request will encounter again. The values of any remaining fetches are skipped.
+// mergeFetches merges consecutive blocks of values into one block, starting with the first. It stops at an error, a
+// wraparound, or a block from another epoch. The values in the remaining blocks are never used. Such an error is
+// not reported, because the session's next request will get it again.
 func mergeFetches(fetches []allocator.Fetch) allocator.Fetch {
 	all := fetches[0]
 	for i := 1; i < len(fetches) && all.Err == nil; i++ {
@@ -226,7 +231,8 @@ func mergeFetches(fetches []allocator.Fetch) allocator.Fetch {
 	return all
 }
 
-// finish delivers a result to a waiter. If the session has stopped waiting, the values are skipped.
+// finish delivers a result to a waiting session. If the session has stopped waiting, the values are discarded,
+// which leaves a gap in the sequence.
 func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

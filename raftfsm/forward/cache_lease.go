@@ -13,29 +13,33 @@ import (
 
 // A node is current (up to date) if it has applied every acknowledged change that modifies the catalog or
 // invalidates cached values. The leader is current while it holds the leader lease. A follower is current while it
-// holds a cache lease, because the leader acknowledges such a change only after every holder of a cache lease has
-// applied it (see lease.CacheLeases).
+// holds a cache lease, which the leader issues for a limited time. This works because the leader does not
+// acknowledge such a change until every holder of a cache lease has applied it (see lease.CacheLeases).
 
-// cacheLease is the state of this node's cache lease. Only maintainCacheLease renews it.
+// cacheLease is the state of this node's cache lease: the leader's time-limited permission to use the local catalog
+// and cached values. Only maintainCacheLease renews it.
 type cacheLease struct {
-	until atomic.Int64 // Clock reading at which the lease expires; 0 if there never was one.
+	until atomic.Int64 // Clock reading at which the lease expires; 0 if this node has never had a lease.
 	used  atomic.Bool  // A session has needed the lease since maintainCacheLease last checked.
-	// cutOff is set when TryCurrent times out, and cleared by the next successful renewal.
+	// cutOff reports that this node considers itself partitioned from the leader. It is set when TryCurrent times
+	// out, and cleared when the lease is next renewed.
 	cutOff atomic.Bool
-	wake   chan struct{} // Signaled when next is set.
+	wake   chan struct{} // Signaled when a session starts waiting for a renewal of the lease.
 
 	mu   sync.Mutex
 	next *renewal // The renewal that sessions are waiting for; nil if there is none.
 }
 
-// renewal is one request for a cache lease. It is sent only after its waiters have joined, so a successful renewal
-// covers every change that was acknowledged before they began to wait.
+// renewal is one request to the leader for a cache lease, shared by all sessions that are waiting for the lease.
+// Sessions can join a renewal only before it is sent. After a successful renewal, each of them therefore sees every
+// change that was acknowledged before it began to wait.
 type renewal struct {
 	done chan struct{}
 	err  error
 }
 
-// join returns the next renewal, and schedules one if none is pending.
+// join returns the next renewal of the cache lease, for the caller to wait on. It schedules a renewal if none is
+// pending.
 func (g *cacheLease) join() *renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -83,9 +87,9 @@ func (b *Backend) hasCacheLease() bool {
 	return until != 0 && int64(b.node.Now()) < until
 }
 
-// AwaitCurrent returns nil if this node was up to date at some moment during the call. The catalog and the epochs
-// that the caller reads afterward therefore include all changes that were acknowledged before the call. It contacts
-// the leader only if Current is false.
+// AwaitCurrent waits until this node is known to be up to date. If it returns nil, the local catalog and the
+// sequence epochs include every change that was acknowledged before the call. It contacts the leader only if the
+// Current method returns false.
 func (b *Backend) AwaitCurrent(ctx context.Context) error {
 	if b.Current() {
 		return nil
@@ -97,13 +101,15 @@ func (b *Backend) AwaitCurrent(ctx context.Context) error {
 // than an election takes.
 const cutOffAfter = 4 * time.Second
 
-// TryCurrent is like AwaitCurrent, for a caller that can tolerate a stale catalog. It returns false once the node
-// considers itself partitioned. Further calls then return false immediately, until the leader responds again.
+// TryCurrent is like AwaitCurrent, but is meant for callers that can tolerate a stale catalog. It stops waiting and
+// returns false if the leader has been unreachable for cutOffAfter. Further calls then return false immediately,
+// until the leader responds again.
 func (b *Backend) TryCurrent(ctx context.Context) bool {
 	if b.Current() {
 		return true
 	}
-	// Always wait for at least one step, because Silence is also long on a node that was merely paused.
+	// Try to renew the lease for at least a second before giving up. A long time without contact (node.Silence)
+	// does not prove a partition, because this process may merely have been paused.
 	const step = time.Second
 	for waited := step; !b.cacheLease.cutOff.Load(); waited += step {
 		if b.awaitCacheLease(ctx, step) == nil {
@@ -144,8 +150,8 @@ func (b *Backend) awaitCacheLease(ctx context.Context, limit time.Duration) erro
 const cacheLeaseInterval = lease.RenewEvery / 2
 
 // maintainCacheLease renews the cache lease when a session is waiting for it, and periodically while it is in use.
-// It also renews a valid lease right after each invalidating change, because the renewal informs the waiting leader
-// that this node has applied the change.
+// It also renews a valid lease right after this node applies a change such as DDL or setval. The leader delays its
+// acknowledgment of such a change, and the renewal tells the leader that this node has applied it.
 func (b *Backend) maintainCacheLease() {
 	tick := time.NewTicker(cacheLeaseInterval)
 	defer tick.Stop()
@@ -181,7 +187,8 @@ func (b *Backend) maintainCacheLease() {
 	}
 }
 
-// releaseWaiters wakes the sessions that began to wait during a renewal, provided that the lease is now valid.
+// releaseWaiters wakes the sessions that began to wait for the cache lease while a renewal was already in flight.
+// It does nothing unless the lease is now valid.
 func (b *Backend) releaseWaiters() {
 	g := &b.cacheLease
 	g.mu.Lock()
@@ -195,7 +202,7 @@ func (b *Backend) releaseWaiters() {
 // renewCacheLease waits until this node has applied the given index, and then requests a cache lease from the
 // leader. The leader itself needs no cache lease, and confirms its leadership instead.
 func (b *Backend) renewCacheLease(applied uint64) error {
-	b.await(b.ctx, applied, lagMax) // A change is signaled just before the applied index advances.
+	b.await(b.ctx, applied, lagMax) // The node signals a change just before it advances its applied index, so this wait is brief.
 	var asked, until time.Duration
 	var index uint64
 	var from *route

@@ -4,25 +4,30 @@
 // otherwise. A request that finds no leader or gets lost is retried until it is answered, the session cancels it,
 // or Config.MaxWait expires. A Server answers forwarded requests on the leader.
 //
-// A gateway is one process of a node, identified by a random ID that changes on restart. For the terms owner, fetch
-// and epoch, see package allocator.
+// # Terms
+//
+//   - A gateway is the server process of a node that forwards requests. Its random ID changes on every restart.
+//   - An owner is the number that identifies a session, for example as the holder of a lock.
+//   - A fetch is the block of up to CACHE values that one nextval call takes from a sequence.
+//   - An epoch is the log index of the last command that set a sequence's position, such as setval.
 //
 // # Invariants
 //
-//   - A request for values covers only nextval calls that are already waiting, and values that arrive for a
-//     canceled call are discarded. Prefetching would break the order, because a prefetched value could be returned
+//   - A node requests values only for nextval calls that are already waiting, and discards values that arrive for a
+//     canceled call. Prefetching would break the order of values, because a prefetched value could be returned
 //     after another node has returned a later one. A request may be delayed so that more sessions can join it, and
-//     it may cover a whole pipeline, because those calls all began before the request was sent. Sequences with
-//     order=node give up this guarantee (see nodeCache).
+//     it may cover all nextval calls in a client's pipeline. Both are safe, because those calls all began before
+//     the request was sent. Sequences with order=node give up the ordering guarantee (see nodeCache).
 //   - nextval can be retried freely, because a lost value is only a gap. A command such as setval or a commit
 //     carries a request ID that stays the same across retries, so that it is executed at most once. If its outcome
 //     cannot be determined in time, the client gets 40003 (statement_completion_unknown).
 //   - A batch of requests from several sessions never waits for a lock. Otherwise it could block the lock holder,
 //     whose own request may be in the next batch.
-//   - Sessions use the catalog and their cached values only while the node is known to be up to date. This takes
-//     only a few requests to the leader per second (see cache_lease.go).
-//   - Locks exist only in the leader's memory and can be lost. Every change lists its session's locks, and fails
-//     with 40001 (serialization_failure) unless the session has held all of them without interruption.
+//   - Sessions use the catalog and their cached values only while the node is known to be up to date. Keeping that
+//     knowledge fresh costs only a few requests to the leader per second (see cache_lease.go).
+//   - Locks exist only in the leader's memory and can be lost. Every request for a change therefore lists the
+//     session's locks. The request fails with 40001 (serialization_failure) unless the session has held all of them
+//     without interruption.
 //   - A session's change is applied on its own node before the change is acknowledged (read-your-writes).
 package forward
 
@@ -36,7 +41,7 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Node is the local Raft node, as Backend and Server use it.
+// Node is the set of methods that Backend and Server need from the local Raft node.
 type Node interface {
 	// Catalog, Contents, Applied and WaitApplied refer to this node's copy of the replicated state.
 	Catalog() *engine.Catalog
@@ -45,8 +50,9 @@ type Node interface {
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 
-	// Replicated returns a sequence's replicated position. This equals the exact position if the sequence has not
-	// been used under the current leader.
+	// Replicated returns the position of a sequence that is stored in the Raft log. It is where the sequence
+	// resumes after a crash. If the sequence has not been used under the current leader, it is also the sequence's
+	// exact current position.
 	Replicated(engine.SequenceID) (engine.Position, bool)
 
 	// Leader returns the node ID and cluster address of the leader, or empty strings if the leader is unknown.
@@ -57,29 +63,29 @@ type Node interface {
 	Silence() time.Duration
 	// UnavailableReason returns why the cluster is unavailable, or "" if this node knows of no reason.
 	UnavailableReason() string
-	// Serving reports whether this node is the leader and its predecessor's lease has expired. LeaderChanged also
-	// signals when the result changes.
+	// Serving reports whether this node is the leader and the previous leader's lease has expired. The channel from
+	// LeaderChanged is also closed when this result changes.
 	Serving() bool
-	// Confirm returns nil if this node was the leader at some moment during the call. Serving does not prove that,
-	// because the node may not know yet that it has been deposed.
+	// Confirm returns nil if this node was the leader at some moment during the call. A true result from the
+	// Serving method does not prove this, because the node may not know yet that it has been deposed.
 	Confirm(ctx context.Context) error
 
 	// Now reads a monotonic clock that keeps running while the machine is suspended.
 	//
 	// Holds reports whether this node holds the leader lease.
 	//
-	// LastInvalidation returns the log index of the last applied entry that changed the catalog or started a new epoch. next
-	// is closed when another such entry is applied.
+	// LastInvalidation returns the log index of the last applied entry that changed the catalog or invalidated
+	// cached values, as setval does. The returned channel is closed when another such entry is applied.
 	Now() time.Duration
 	Holds() bool
 	LastInvalidation() (index uint64, next <-chan struct{})
-	// Rechecked returns the log index of the last engine.Recheck entry that this node has applied. After each such
-	// entry, the node must ask the leader whether a sequence is locked before it uses cached values of that
-	// sequence.
+	// Rechecked returns the log index of the last engine.Recheck entry that this node has applied. Such an entry
+	// announces that a sequence may have been locked. Before the node uses cached values of any sequence again, it
+	// must ask the leader whether that sequence is locked.
 	Rechecked() uint64
 
-	// Unless this node is the serving leader, the following methods fail with allocator.ErrNotServing or return an
-	// empty result. Sequence returns a handle on any node.
+	// The following methods work only on the serving leader. On other nodes they fail with allocator.ErrNotServing
+	// or return an empty result. The exception is the Sequence method, which returns a handle on any node.
 
 	Sequence(engine.SequenceID) *allocator.Sequence
 	AllocateOID(context.Context) (engine.OID, error)
@@ -101,16 +107,17 @@ type Node interface {
 	// Announce prompts the followers to apply the Raft log up to index without delay.
 	Announce(index uint64)
 	Locks() []engine.LockState
-	// IssueCacheLease issues a cache lease to a gateway (see lease.CacheLeases). The lease becomes valid once the
-	// gateway has applied the returned index, and lasts less than d. applied is the log index that the gateway has
-	// applied so far.
+	// IssueCacheLease allows another node to use its catalog and cached values for a limited time (see
+	// lease.CacheLeases). The argument gateway identifies that node's process, and the argument applied is the log
+	// index that it has applied so far. The lease becomes valid once that node has applied the returned index, and
+	// it lasts less than d.
 	IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error)
-	// Checkpoint works on any node, not only on the leader.
+	// Checkpoint compacts the local Raft log. It works on any node, not only on the leader.
 	Checkpoint(context.Context) error
 }
 
-// Client sends requests to a Server (see peer.Client). An error is either one that the Server returned,
-// peer.ErrNotSent or peer.ErrLost.
+// Client sends requests to a Server on another node (see peer.Client). A failed call returns peer.ErrNotSent,
+// peer.ErrLost, or the error that the Server returned.
 type Client interface {
 	Call(ctx context.Context, kind byte, body []byte) ([]byte, error)
 }
@@ -123,7 +130,9 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	if why := b.node.UnavailableReason(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
-	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown { // Unknown outcomes are reported by operation.outcome, and only for changes.
+	// Do not let this error imply an unknown outcome. The method operation.outcome reports that case, and only for
+	// requests that change state.
+	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
 		e.Cause = cause
 	}
 	return e

@@ -11,8 +11,8 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// Every change that a session makes to the replicated state goes through execute. The request lists the session's
-// locks, and the leader verifies them before it proposes the change (see allocator.Pin).
+// Every change that a session makes to the replicated state goes through Backend.execute. The request lists the
+// session's locks, and the leader verifies them before it proposes the change (see allocator.Pin).
 
 // Commit atomically makes a transaction's changes durable and visible on this node. It fails with 40001
 // (serialization_failure) if the session has lost a lock. If c is nil, Commit only checks the locks.
@@ -23,7 +23,8 @@ func (b *Backend) Commit(ctx context.Context, owner uint64, c *engine.Commit) (e
 	return b.execute(ctx, owner, codec.Fit(c, b.node.Format()))
 }
 
-// CreateDatabase creates a database from a template. The leader fills in c.Exact.
+// CreateDatabase creates a database from a template. The leader fills in c.Exact with the current positions of the
+// template's sequences.
 func (b *Backend) CreateDatabase(ctx context.Context, owner uint64, c *engine.CreateDatabase) error {
 	_, err := b.execute(ctx, owner, c)
 	return err
@@ -35,7 +36,8 @@ func (b *Backend) DropDatabase(ctx context.Context, owner uint64, c *engine.Drop
 	return err
 }
 
-// execute executes a command at most once. See sqlstate.OutcomeOf for the meaning of the error.
+// execute commits a session's command through the leader, at most once. After an error, sqlstate.OutcomeOf reports
+// whether the command may have taken effect.
 func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (r engine.Result, err error) {
 	if err := codec.Encodable(codec.Entry{Command: c}); err != nil {
 		return r, err // Checking now ensures that proposal.encode cannot fail.
@@ -52,8 +54,8 @@ func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (
 	return r, err
 }
 
-// withLocks calls try. If try fails because a new leader does not know the session's locks, withLocks reclaims the
-// locks and calls try again.
+// withLocks calls the function try. If that function fails because a new leader does not know the session's locks,
+// withLocks reacquires the locks from the new leader and calls the function again.
 func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error) (err error) {
 	s := b.rows.of(owner)
 	for range maxReclaims {
@@ -66,8 +68,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 				return err
 			}
 		}
-		// A leader running an older release does not report why it rejected a commit, so also retry if locks were
-		// reclaimed.
+		// Retry if the leader reported lost locks. Also retry if the locks have been reacquired since the attempt
+		// began, because a leader running an older release does not report why it rejected a commit.
 		if !errors.Is(err, allocator.ErrLocksLost) && s.reclaimCount() == before {
 			break
 		}
@@ -81,8 +83,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 	return err
 }
 
-// held returns the locks that a session holds. It fails if this node knows that one of them was lost. See heldKeys
-// for overdue.
+// held returns the locks that a session holds. It fails if this node knows that one of them was lost. The result
+// overdue is true if the lease on an advisory lock has run out, so that only the leader can confirm that lock.
 func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error) {
 	h = allocator.Held{Owner: owner, Sequences: b.locks.sequences(owner)}
 	if s := b.rows.of(owner); s != nil {
@@ -98,8 +100,9 @@ func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error)
 	return h, overdue, err
 }
 
-// checkLocks verifies the locks of a transaction that has nothing to commit. Advisory locks with unexpired leases
-// need no request, because no leader can have granted them to another session.
+// checkLocks verifies that a transaction with nothing to commit still holds its locks. If the session holds only
+// advisory locks whose leases have not expired, the leader is not contacted, because no leader can have granted
+// those locks to another session.
 func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 	h, overdue, err := b.held(owner)
 	if err != nil || h.Top == 0 && len(h.Sequences) == 0 && !overdue {
@@ -131,10 +134,10 @@ type proposal struct {
 	b       *Backend
 	owner   uint64
 	command engine.Command
-	counter uint64         // Counter of the request ID.
-	held    allocator.Held // Locks that the current attempt lists.
+	counter uint64         // Serial number within the request ID; retries use the same number.
+	held    allocator.Held // The session's locks, which the current attempt sends to the leader for verification.
 	sent    bool           // An attempt has been made.
-	unlocks bool           // The leader releases the transaction's txLocks if the current attempt succeeds.
+	unlocks bool           // If the current attempt succeeds, the leader also releases the transaction's table and row locks.
 	result  engine.Result
 }
 
@@ -182,7 +185,9 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 			err = p.b.renewTxLocks(ctx, p.owner)
 		}
 	}
-	if err == allocator.ErrLocksLost && p.sent { // Only the state machine knows whether an earlier attempt succeeded.
+	// An earlier attempt may have succeeded before the locks were lost. To find out, send a command that always
+	// fails, with the same request ID. The state machine returns the earlier result if there is one.
+	if err == allocator.ErrLocksLost && p.sent {
 		p.command, p.held = allocator.Rejected(p.command), allocator.Held{Owner: p.owner}
 		p.kind, p.unlocks, err = kindCommit, false, nil
 	}
@@ -191,20 +196,21 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 }
 
 func (p *proposal) encode() *request {
-	// execute has checked that this cannot fail.
+	// Encoding cannot fail, because Backend.execute has already checked the command.
 	entry, _ := codec.EncodeEntry(codec.Entry{Request: p.b.requests.id(p.counter), Command: p.command})
 	return &request{owner: uint32(p.owner), held: p.held, entry: codec.Pack(entry, p.b.node.Format()), work: len(entry)}
 }
 
-// awaitUnlock waits for the release of the sequence lock that blocked a setval. lost reports whether an earlier
-// attempt may have been committed, in which case the request ID must be kept.
+// awaitUnlock waits for the release of the sequence lock that blocked a setval. The argument lost is true if an
+// earlier attempt may have been committed, in which case the retry must use the same request ID.
 func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	id := p.command.(*engine.SetVal).ID
 	if lost {
 		return p.b.AwaitUnlock(ctx, p.owner, id)
 	}
-	// Nothing was proposed under this request ID. Holding it during a long wait could block other requests (see
-	// windowMax), so release it and take a new one afterward.
+	// Nothing was proposed under this request ID, so give it up and take a new one after the wait. An old ID that
+	// stays in use would eventually block other requests, because the IDs in flight may differ by at most
+	// windowMax.
 	p.b.requests.end(p.counter)
 	err := p.b.AwaitUnlock(ctx, p.owner, id)
 	if err == nil {
@@ -213,8 +219,8 @@ func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	return err
 }
 
-// kindFor returns the kind of request for a command without a list of locks. It returns 0 for commands
-// that sessions do not propose.
+// kindFor returns the request type that carries a command without the list of the session's locks. It returns 0 for
+// commands that sessions never propose.
 func kindFor(c engine.Command) byte {
 	switch c.(type) {
 	case *engine.SetVal:
@@ -238,7 +244,9 @@ func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.
 	}
 	s := n.Sequence(set.ID)
 	if s == nil {
-		return n.Execute(ctx, id, h, c) // The sequence was dropped, but an earlier attempt may have been committed before that.
+		// The sequence was dropped. Propose the command anyway, because an earlier attempt may have been committed
+		// before the drop, and the state machine then returns that result.
+		return n.Execute(ctx, id, h, c)
 	}
 	executed := false
 	_, err = s.TrySetVal(ctx, h.Owner, set.State, func(ctx context.Context, c engine.Command) (_ engine.Result, err error) {
@@ -252,7 +260,8 @@ func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.
 	return r, err
 }
 
-// execute handles kindExecute, and the kinds of request that have a command but no list of locks.
+// execute runs a command that another node has forwarded. It handles kindExecute, which also lists the session's
+// locks, and the request types that carry only a command.
 func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 	h := q.held
 	h.Owner = s.gateways.owner(q.gateway, q.owner)

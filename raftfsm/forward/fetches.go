@@ -8,12 +8,12 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// The reply to kindNext has one result for each session in the request, in the same order. It is run-length
-// encoded: a thousand consecutive values take a single run. Each run starts with one of these tags, followed by the
-// number of fetches that it covers.
+// The reply to a kindNext request has one result for each requested nextval call, in the same order. The reply is
+// run-length encoded, so a thousand consecutive values take a single run. Each run starts with one of these tags,
+// followed by the number of results that the run covers.
 const (
-	runValues   byte = 0 // Success; followed by values per fetch, first value, increment and epoch.
-	runBlocked  byte = 1 // The sequence is locked; retry each fetch with kindNextAlone.
+	runValues   byte = 0 // Success; followed by the number of values in each result, the first value, the increment and the epoch.
+	runBlocked  byte = 1 // The sequence is locked; each session must retry separately, with a kindNextAlone request.
 	runRejected byte = 2 // Failure; followed by the error.
 	runAgain    byte = 3 // Retry on the next leader.
 )
@@ -51,12 +51,14 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 	return b
 }
 
-// continues reports whether fetch b directly follows fetch a in the same epoch, and has size values.
+// continues reports whether the result b can be encoded in the same run as the result a. That requires b to have
+// exactly size values, which directly follow the values of a in the same epoch.
 func continues(a, b *allocator.Fetch, size uint64) bool {
 	return b.Err == nil && b.Epoch == a.Epoch && sequence.Follows(a.Block, b.Block) && b.Block.Count() == size
 }
 
-// fetches decodes a reply to kindNext into out, which must have exactly one element for each fetch.
+// fetches decodes the reply to a kindNext request. The slice out must have exactly one element for each requested
+// nextval call.
 func (r *reader) fetches(out []allocator.Fetch) error {
 	for len(out) > 0 && !r.failed {
 		kind, n := r.byte(), r.uint()
@@ -91,7 +93,8 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 	return r.end()
 }
 
-// values decodes a runValues run and splits its values among the fetches. It returns false if the run is malformed.
+// values decodes a run of consecutive values (tag runValues), and divides the values evenly among the elements of
+// the slice. It returns false if the encoding is malformed.
 func (r *reader) values(run []allocator.Fetch) bool {
 	size, first, increment, epoch := r.uint(), r.int(), r.int(), r.uint()
 	if r.failed || size == 0 || increment == 0 {
@@ -101,7 +104,8 @@ func (r *reader) values(run []allocator.Fetch) bool {
 	if size > (1<<63)/n {
 		return false
 	}
-	// The multiplication may overflow. The check of the block's count below detects that.
+	// The multiplication may overflow. In that case the block does not have n*size values, which the next check
+	// detects.
 	all := sequence.Block{First: first, Increment: increment, Last: int64(uint64(first) + (n*size-1)*uint64(increment))}
 	if (all.Last > all.First) != (increment > 0) && n*size > 1 || all.Count() != n*size {
 		return false

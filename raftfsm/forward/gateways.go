@@ -8,8 +8,9 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// attachTimeout is how long a gateway may hold a sequence lock without an open kindAttach call, which may still be
-// in transit when the lock is granted. After this time the leader releases the gateway's locks.
+// attachTimeout is how long another node's sessions may hold sequence locks while that node has no kindAttach call
+// open. The leader uses this long-running call to detect that the node has failed. The call may still be in transit
+// when a lock is granted, so the leader waits this long before it releases the node's locks.
 const attachTimeout = 5 * time.Second
 
 // gateways is the leader's record of the nodes that forward requests to it, and of the locks that their sessions
@@ -17,20 +18,24 @@ const attachTimeout = 5 * time.Second
 type gateways struct {
 	node Node
 
-	mu     sync.Mutex
-	own    uint64 // Gateway ID of this node; 0 if not set.
-	byID   map[uint64]*gateway
-	asking map[uint64]chan struct{}  // Each owner's lock request in progress; closed when it finishes.
-	keys   map[leasedKey]*time.Timer // Lease timers, each of which releases its key.
+	mu   sync.Mutex
+	own  uint64 // ID of this node's own process, as sent in requests; 0 if not set.
+	byID map[uint64]*gateway
+	// For each session with a lock request in progress, a channel that is closed when the request finishes.
+	asking map[uint64]chan struct{}
+	// One timer for each lock of a remote session. The timer releases the lock unless the lease is renewed.
+	keys map[leasedKey]*time.Timer
 }
 
-// gateway represents one process of another node.
+// gateway is the leader's record of one remote server process that forwards requests to it.
 type gateway struct {
-	number   uint64 // High 32 bits of its owner IDs. Starts at 1; local sessions use 0.
-	attached int    // Number of open kindAttach calls.
-	attaches uint64 // Total number of kindAttach calls so far.
-	// owners contains the sessions that hold sequence locks. Each maps to the value of attaches at the time it
-	// acquired its newest lock.
+	// Serial number of this process, starting at 1. It forms the high 32 bits of its sessions' IDs on the leader.
+	// The leader's own sessions use 0.
+	number   uint64
+	attached int    // Number of kindAttach calls from this process that are currently open.
+	attaches uint64 // Total number of kindAttach calls from this process so far.
+	// owners contains the sessions of this process that hold sequence locks. The map value identifies a kindAttach
+	// call: it is a copy of the attaches counter from when the session acquired its newest lock.
 	owners map[uint64]uint64
 	grace  *time.Timer
 }
@@ -40,8 +45,9 @@ func (g *gateways) init(n Node) {
 	g.keys = map[leasedKey]*time.Timer{}
 }
 
-// get returns the gateway with the given ID, creating it if necessary. g.mu must be held. Entries are never removed
-// (each takes about 100 bytes), because a gateway's number must not be reused while its sessions may still exist.
+// get returns the record of the forwarding process with the given ID, creating it if necessary. g.mu must be held.
+// Records are never removed (each takes about 100 bytes), because a record's serial number must not be reused while
+// sessions of that process may still exist.
 func (g *gateways) get(id uint64) *gateway {
 	w := g.byID[id]
 	if w == nil {
@@ -51,7 +57,8 @@ func (g *gateways) get(id uint64) *gateway {
 	return w
 }
 
-// owner returns the allocator's owner ID for a session of the gateway id.
+// owner returns the number that identifies a session in the leader's allocator. The argument id identifies the
+// server process that the session is connected to.
 func (g *gateways) owner(id uint64, session uint32) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -62,11 +69,11 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 }
 
 // serialize waits until no other lock request of the same session is in progress on this node. The caller must call
-// done when its own request has finished.
+// the returned function when its own request has finished.
 //
-// A request that the session has canceled may still be running, and releases its lock when it notices. Without this
-// ordering, it could release a lock that the session has acquired since. Server.lock and Server.lockKey rely on
-// this.
+// A lock request that the session has canceled may still be running, and releases its lock when it notices the
+// cancellation. If the session's next request ran concurrently, the canceled request could release the lock that
+// the next request has just acquired. Server.lock and Server.lockKey rely on this ordering.
 func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), err error) {
 	for {
 		g.mu.Lock()
@@ -94,9 +101,9 @@ func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), er
 	}, nil
 }
 
-// releaseUnreported cleans up after a failed lock request, which may have acquired the lock without the session
-// knowing. If the session holds other sequence locks, this lock is released together with them. Otherwise it is
-// released now, because the session's unlock request may have been processed already.
+// releaseUnreported cleans up after a failed request for a sequence lock. The request may have acquired the lock
+// without the session knowing. If the session holds other sequence locks, this lock is later released together with
+// them. Otherwise it is released now, because the session's unlock request may already have come and gone.
 func (g *gateways) releaseUnreported(id, owner uint64) {
 	g.mu.Lock()
 	others := id == g.own // Local sessions release their own locks.
@@ -123,7 +130,8 @@ func (g *gateways) holds(id, owner uint64) {
 	}
 }
 
-// attachTimedOut releases the sequence locks of a gateway that did not attach within attachTimeout.
+// attachTimedOut releases the sequence locks of another node's sessions if that node has not opened a kindAttach
+// call within attachTimeout. Without that call, the leader could not detect a failure of the node.
 func (g *gateways) attachTimedOut(w *gateway) {
 	g.mu.Lock()
 	w.grace = nil
@@ -135,8 +143,9 @@ func (g *gateways) attachTimedOut(w *gateway) {
 	g.free(owners)
 }
 
-// takeOwners removes and returns the sessions that acquired their newest lock during or before the kindAttach call
-// with the given number.
+// takeOwners removes and returns the sessions whose sequence locks depend on a kindAttach call. The argument
+// attachment is the serial number of that call. A session depends on the call if it acquired its newest lock before
+// any later call began.
 func (w *gateway) takeOwners(attachment uint64) (owners []uint64) {
 	for owner, since := range w.owners {
 		if since <= attachment {
@@ -160,7 +169,7 @@ func (g *gateways) unlock(id, owner uint64) {
 	g.node.Unlock(owner)
 }
 
-// attach records the start of a gateway's kindAttach call, and returns the serial number of that call.
+// attach records that another node has opened a kindAttach call, and returns the serial number of that call.
 func (g *gateways) attach(id uint64) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -170,9 +179,9 @@ func (g *gateways) attach(id uint64) uint64 {
 	return w.attaches
 }
 
-// detach is called when a kindAttach call ends. It releases the sequence locks that were acquired during or before
-// that call. It does so even if the gateway has already attached again, because the leader cannot know whether the
-// gateway will ever release them.
+// detach is called when another node's kindAttach call ends, which may mean that the node has failed. It releases
+// the sequence locks that the node's sessions acquired during or before that call. It does so even if the node has
+// already opened a new call, because the leader cannot know whether the node will ever release the old locks.
 func (g *gateways) detach(id, attachment uint64) {
 	g.mu.Lock()
 	w := g.get(id)

@@ -2,33 +2,39 @@ package forward
 
 import "time"
 
-// gather decides how long to delay a batch so that more sessions can join it. The leader's load depends on the
-// number of requests much more than on the number of values. Without a delay, clients that call nextval in a loop
-// would split into two groups, each waiting while the other is served.
+// gather decides how long to delay a batched request for values so that more sessions can join it. Large batches
+// help, because the leader's load depends much more on the number of requests than on the number of values. Without
+// a delay, clients that call nextval in a loop would split into two half-size batches, each waiting while the other
+// is served.
 //
 // The delay does not affect the order of values, because every call in a batch still begins before the batch is
 // sent.
 type gather struct {
-	active  int           // Number of sessions that the last batch served, plus those waiting when it finished.
+	// Estimated number of sessions that are using the sequence. It counts the sessions in the last batch and the
+	// sessions that were already queued for the next batch.
+	active  int
 	at      time.Time     // Time at which the last batch finished.
 	rtt     time.Duration // Moving average of a batch's round-trip time.
-	target  int           // Number of waiters that ends the current delay; 0 if no batch is delayed.
-	full    chan struct{} // Signaled when target is reached.
-	missed  int           // Number of consecutive delays in which too few sessions arrived.
-	backoff int           // Number of batches to send without a delay, as a backoff after misses.
+	target  int           // The delayed batch is sent as soon as this many sessions are waiting; 0 if no batch is delayed.
+	full    chan struct{} // Signaled when enough sessions are waiting to end the delay.
+	missed  int           // Number of times in a row that delaying a batch did not attract enough sessions.
+	backoff int           // Number of upcoming batches to send immediately, because recent delays attracted too few sessions.
 	timer   *time.Timer
 }
 
 const (
-	// A batch is delayed for up to gatherTrips round trips, clamped to between gatherMin and gatherMax.
+	// A batch is delayed for at most gatherTrips times the round-trip time to the leader. That limit is clamped to
+	// the range from gatherMin to gatherMax.
 	gatherMax   = 2 * time.Millisecond
 	gatherMin   = 20 * time.Microsecond
 	gatherTrips = 3
-	// missedMax caps the backoff: after a miss, at most 1 << missedMax batches are sent without a delay.
+	// missedMax caps the exponential backoff that follows a delay in which too few sessions joined the batch. At
+	// most 1 << missedMax batches are then sent without a delay.
 	missedMax = 7
 )
 
-// joined is called when a session starts waiting. It ends the delay if enough sessions are now waiting.
+// joined is called when a session starts waiting for values. If enough sessions are now waiting, it lets the
+// delayed batch be sent.
 func (g *gather) joined(waiting int) {
 	if g.target > 0 && waiting >= g.target {
 		g.target = 0

@@ -10,20 +10,23 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// Advisory locks protect resources outside seqd, so a session must be notified if it loses one. In this file they
-// are called keys, and a grant is the leader's time-limited confirmation of a key. Three rules ensure the
-// notification:
+// Applications use advisory locks to protect resources outside seqd, so a session must be notified if it loses such
+// a lock. In this file, a key is an advisory lock, and a grant is the leader's time-limited confirmation that a
+// session holds the lock. Three rules ensure that the session is notified:
 //
 //   - A grant is valid for lockLifetime from the moment it was requested, and the node renews it every
-//     lockRenewInterval. The leader releases a key only after the longer allocator.LockLease.
-//   - A new leader at first grants keys only to the sessions that held them (see allocator.StartGracePeriod).
+//     lockRenewInterval. The leader waits longer than that (allocator.LockLease) before it releases a lock that was
+//     not renewed.
+//   - For a grace period after its election, a new leader grants advisory locks only to the sessions that already
+//     held them (see allocator.StartGracePeriod).
 //   - An expired grant is never trusted or renewed, and its session is notified.
 //
 // Like the leader lease, these rules assume that clocks run at about the same rate.
 const (
 	lockRenewInterval = 2 * time.Second
 	lockLifetime      = 6 * time.Second
-	// staleTries is the number of consecutive outdated grants after which a try-lock request fails.
+	// staleTries is the maximum number of attempts for a non-blocking lock request. An attempt is repeated if the
+	// leader granted the lock, but the reply arrived too late or the leader changed in the meantime.
 	staleTries = 3
 )
 
@@ -34,7 +37,8 @@ type ownedKey struct {
 	exclusive bool
 }
 
-// keyGrant is the leader's latest time-limited grant of an advisory lock.
+// keyGrant is the leader's latest confirmation that a session holds an advisory lock. It is valid for a limited
+// time and must be renewed.
 type keyGrant struct {
 	until  time.Duration // Reading of the node's clock at which the grant expires.
 	from   *route        // Leader that made the grant.
@@ -42,9 +46,10 @@ type keyGrant struct {
 	onLost func() // Notifies the session that the lock was lost.
 }
 
-// live reports whether the grant can still be used. A leader never expires the locks of its own sessions, so their
-// grants remain usable past their lifetime as long as the same leader confirms them. Without this exception,
-// pausing a single-node server would terminate its sessions.
+// live reports whether the session can still rely on the advisory lock. Normally it cannot once g.until has passed.
+// The exception is a lock that this node granted as leader, as long as it remains the leader, because a leader
+// never expires the locks of its own sessions. Without this exception, pausing a single-node server would terminate
+// its sessions.
 func (g *keyGrant) live(now time.Duration, r *route) bool {
 	return !g.lost && (now < g.until || r.self && r == g.from)
 }
@@ -54,12 +59,14 @@ type keys struct {
 	mu    sync.Mutex
 	held  map[uint32]map[ownedKey]*keyGrant // Keyed by session.
 	round chan struct{}                     // Non-nil while a renewal is in progress; closed when it finishes.
-	wake  chan struct{}                     // Wakes maintainKeys after a leader change or when a renewal is due.
-	soon  bool                              // A wakeup is scheduled within lockRenewInterval.
+	// Wakes the maintainKeys goroutine after a leader change or when the locks are due for renewal.
+	wake chan struct{}
+	soon bool // A timer is already set to start a renewal within lockRenewInterval.
 }
 
-// LockKey acquires a lock for a session on this node (see allocator.LockKey). It calls lost if the lock is later
-// lost. If try is set, LockKey does not wait, and got is false if the lock is unavailable.
+// LockKey acquires a lock for a session on this node (see allocator.LockKey). If the session later loses the lock,
+// the callback lost is called. If the argument try is true, LockKey returns false instead of waiting for an
+// unavailable lock.
 func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (got bool, err error) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	for attempts := 1; ; attempts++ {
@@ -93,13 +100,15 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 			}
 			return false, err
 		}
-		// The grant is outdated, so ask again. If the session still holds the lock, the reply is immediate.
+		// The lock was granted, but the reply is too old or came from a former leader, so ask again. If the session
+		// still holds the lock, the leader replies immediately.
 	}
 }
 
-// addKey records a grant. It returns false if the grant came from a previous leader or is too old to be renewed in
-// time, which can happen after a long wait or a pause. Most locks are released quickly, so the first renewal is
-// deferred by lockRenewInterval.
+// addKey records that the leader has granted an advisory lock. It returns false if the reply came from a previous
+// leader, or is so old that the lock could expire before it is renewed. That can happen after a long lock wait or a
+// pause of the process. The first renewal is scheduled only after lockRenewInterval, because most locks are
+// released sooner.
 func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	k := &b.keys
 	k.mu.Lock()
@@ -123,8 +132,8 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	return true
 }
 
-// heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. overdue reports that a
-// grant is past its lifetime, so that only the leader can confirm that the lock is still held.
+// heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. The result overdue is
+// true if a lock has not been renewed in time but may still be valid, so that only the leader can confirm it.
 func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool, err error) {
 	var expired []ownedKey
 	b.keys.mu.Lock()
@@ -145,8 +154,8 @@ func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool
 	return list, overdue, nil
 }
 
-// UnlockKey releases a lock that was taken with LockKey. If its grant has expired, the session is first notified of
-// the loss.
+// UnlockKey releases a lock that was taken with LockKey. If the lease on the lock has already expired, UnlockKey
+// first notifies the session that the lock was lost.
 func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	b.keys.mu.Lock()
@@ -161,7 +170,7 @@ func (b *Backend) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 		g.onLost()
 	}
 	if round != nil {
-		<-round // Wait, or the renewal in progress could reacquire the lock after its release.
+		<-round // Wait for the renewal in progress. Otherwise it could reacquire the lock after the release below.
 	}
 	b.releaseKey(k)
 }
@@ -189,7 +198,8 @@ func (k *keys) signal() {
 	}
 }
 
-// where returns the locks that are not lost and whose grants satisfy match. k.mu must be held.
+// where returns the advisory locks for which the function match returns true. It omits locks that are marked as
+// lost. k.mu must be held.
 func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
 	for _, held := range k.held {
 		for key, g := range held {
@@ -201,8 +211,8 @@ func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
 	return list
 }
 
-// lose marks locks as lost and notifies their sessions. A lost lock stays in k.held until its session unlocks it,
-// so that the session cannot commit.
+// lose marks advisory locks as lost and notifies their sessions. A lost lock stays in k.held until its session
+// unlocks it. The session's next commit therefore finds the lost lock and fails.
 func (k *keys) lose(list []ownedKey) {
 	for _, key := range list {
 		k.mu.Lock()
@@ -218,8 +228,8 @@ func (k *keys) lose(list []ownedKey) {
 	}
 }
 
-// maintainKeys renews this node's advisory locks until the Backend is closed. It notifies each new leader once the
-// node has reclaimed all of them.
+// maintainKeys renews this node's advisory locks until the Backend is closed. After a leader change, it reacquires
+// all of the locks from the new leader, and then tells that leader that it has finished.
 func (b *Backend) maintainKeys() {
 	var reported *route
 	for {
@@ -249,8 +259,8 @@ func (b *Backend) maintainKeys() {
 	}
 }
 
-// renewAllKeys renews all advisory locks. held reports whether there are any. After an error, the locks whose
-// grants have expired are marked as lost.
+// renewAllKeys renews all advisory locks of this node's sessions, and reports whether there are any. If the renewal
+// fails, the locks whose leases have expired are marked as lost.
 func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	k, now := &b.keys, b.node.Now()
 	limit := lockRenewInterval
@@ -259,7 +269,9 @@ func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	k.round = round
 	list := k.where(func(g *keyGrant) bool {
 		if g.until > now {
-			limit = min(limit, g.until-now) // Time out by the expiry, so that the session is notified promptly.
+			// Make the request time out no later than this lock expires, so that the session is promptly notified
+			// of a loss.
+			limit = min(limit, g.until-now)
 		}
 		return true
 	})
@@ -279,8 +291,8 @@ func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	return len(list) > 0, err
 }
 
-// renewKeys renews a list of locks with one request. A renewal is valid only if the reply arrives before the
-// previous grant expires. Otherwise another session may have held the lock in between.
+// renewKeys renews a list of advisory locks with one request. A lock counts as renewed only if the reply arrives
+// before its previous lease expires. Otherwise another session may have held the lock in between.
 func (b *Backend) renewKeys(r *route, list []ownedKey, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
@@ -315,7 +327,9 @@ func (b *Backend) reclaimKeys(ctx context.Context, owner uint64) error {
 			list[i] = ownedKey{uint32(owner), k.Key, k.Exclusive}
 		}
 		if ctx.Err() != nil || b.renewKeys(b.route.Load(), list, lockRenewInterval) != nil {
-			break // The leader will detect the missing locks when it checks the session's list.
+			// The error can be ignored. The session's next request lists its locks, and the leader then detects any
+			// that are missing.
+			break
 		}
 	}
 	return err
@@ -346,7 +360,8 @@ func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept 
 	return kept, p.body.end()
 }
 
-// reportReclaimed notifies a leader that this node has reclaimed all of its advisory locks.
+// reportReclaimed notifies a new leader that this node has reacquired all advisory locks that its sessions held
+// under the previous leader.
 func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 	switch {
 	case r.self:
@@ -364,8 +379,10 @@ func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 }
 
 // Depart notifies the leader at addr that this node holds no advisory locks. A leader that is shutting down calls
-// it after Close and the leadership transfer, so that its successor does not wait for it.
+// Depart after Close and after it has transferred leadership. The new leader then does not have to wait for this
+// node to reacquire its locks.
 func (b *Backend) Depart(ctx context.Context, addr string) {
-	// If this fails, the grace period simply runs its full length.
+	// If this fails, the new leader merely waits for its full grace period before it grants advisory locks to new
+	// holders.
 	_ = b.reportReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
 }

@@ -9,9 +9,10 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// This file contains the leader's side of the protocol in keys.go, and the wire encoding of lock keys.
+// This file contains the leader's side of the advisory lock protocol that keys.go describes, and the wire encoding
+// of engine.LockKey.
 
-// lockKey handles kindLockKey.
+// lockKey acquires a lock, such as an advisory lock, for a session on another node (request kindLockKey).
 func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	owner := s.gateways.owner(q.gateway, k.owner)
@@ -31,7 +32,8 @@ func (s *Server) lockKey(ctx context.Context, q *request) ([]byte, error) {
 	return appendBool(nil, got), nil
 }
 
-// renewKeys handles kindRenewKeys.
+// renewKeys renews or reacquires the advisory locks of another node's sessions (request kindRenewKeys). The reply
+// states for each lock whether its session holds it.
 func (s *Server) renewKeys(ctx context.Context, q *request) ([]byte, error) {
 	var answer []byte
 	for _, k := range q.keys {
@@ -44,10 +46,13 @@ func (s *Server) renewKeys(ctx context.Context, q *request) ([]byte, error) {
 	return answer, nil
 }
 
-// grantKey grants a lock to a session of a gateway, with a lease of allocator.LockLease.
+// grantKey acquires a lock for a session on another node. The lock is released automatically unless that node
+// renews it within allocator.LockLease.
 func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r allocator.KeyRequest) (bool, error) {
 	key := leasedKey{s.gateways.owner(gateway, k.owner), k.key, k.exclusive}
-	s.gateways.extendKey(gateway, key, false) // Prevent an earlier lease from expiring just after the lock is granted.
+	// If the session already has a lease on this lock, extend it first. Otherwise its timer could release the lock
+	// just after LockKey has granted it again.
+	s.gateways.extendKey(gateway, key, false)
 	got, err := s.node.LockKey(ctx, key.owner, k.key, r)
 	if got {
 		s.gateways.extendKey(gateway, key, true)
@@ -55,26 +60,29 @@ func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r all
 	return got, err
 }
 
-// unlockKey handles kindUnlockKey.
+// unlockKey releases a lock that a session on another node took with Server.lockKey (request kindUnlockKey).
 func (s *Server) unlockKey(_ context.Context, q *request) ([]byte, error) {
 	k := q.keys[0]
 	s.gateways.freeKey(leasedKey{s.gateways.owner(q.gateway, k.owner), k.key, k.exclusive})
 	return nil, nil
 }
 
-// reclaimed handles kindReclaimed.
+// reclaimed records that another node has reacquired all of its advisory locks after a leader change (request
+// kindReclaimed).
 func (s *Server) reclaimed(_ context.Context, q *request) ([]byte, error) {
 	return nil, s.node.KeysReclaimed(q.node)
 }
 
-// leasedKey is a key lock that a session on another node holds.
+// leasedKey is a lock, such as an advisory lock, that a session on another node holds for a limited, renewable
+// time.
 type leasedKey struct {
 	owner     uint64
 	key       engine.LockKey
 	exclusive bool
 }
 
-// extendKey restarts the lease timer of a lock. If the lock has no timer yet, one is started only if create is set.
+// extendKey restarts the timer that releases a remote session's lock when its lease expires. If the lock has no
+// timer yet, extendKey starts one only if the argument create is true.
 func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,7 +115,7 @@ func (g *gateways) freeKey(k leasedKey) {
 	g.node.UnlockKey(k.owner, k.key, k.exclusive)
 }
 
-// maxKeys is the maximum number of keys in one request.
+// maxKeys is the maximum number of advisory locks that one request can renew.
 const maxKeys = 1 << 10
 
 func appendKeys(b []byte, list []ownedKey) []byte {

@@ -20,11 +20,12 @@ type locks struct {
 	taken map[uint64]map[engine.SequenceID]takenLock
 }
 
-// takenLock records a transaction's lock on a sequence. at is the sequence's position when it was first locked.
+// takenLock records a transaction's lock on a sequence. The field at is the position that the sequence had when the
+// transaction first locked it.
 type takenLock struct {
 	at        engine.Position
 	from      *route
-	reclaimed bool // The lock may have been lost, and was granted again.
+	reclaimed bool // The lock was granted a second time, so it may have been lost in between.
 }
 
 // holder is a session that may hold sequence locks on a remote leader.
@@ -94,8 +95,8 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 	return b.caughtUp(ctx, index, err)
 }
 
-// note records that a sequence lock was granted. If the session had locked the sequence before, the original
-// position is kept.
+// note records that a sequence lock was granted. If the transaction had already locked the sequence, the record
+// keeps the sequence position from that first lock.
 func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,7 +109,7 @@ func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.taken[owner][id] = grant
 }
 
-// had reports whether owner's current transaction has locked a sequence.
+// had reports whether the current transaction of the session identified by owner has locked the sequence.
 func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,10 +117,10 @@ func (l *locks) had(owner uint64, id engine.SequenceID) bool {
 	return ok
 }
 
-// sequences lists the sequences that owner has locked, ordered by OID.
+// sequences lists the sequences that a session has locked, ordered by OID.
 func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
 	l.mu.Lock()
-	taken := l.taken[owner] // Only the owner changes this map, so it can be read without the mutex.
+	taken := l.taken[owner] // Only the session itself changes this inner map, so it can be read after the mutex is released.
 	l.mu.Unlock()
 	for id, x := range taken {
 		list = append(list, allocator.HeldSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
@@ -128,11 +129,11 @@ func (l *locks) sequences(owner uint64) (list []allocator.HeldSequence) {
 	return list
 }
 
-// Locks implements session.Backend.
+// Locks returns the locks that sessions hold or wait for. The list is empty unless this node is the leader.
 func (b *Backend) Locks() []engine.LockState { return b.node.Locks() }
 
-// Unlock releases all of owner's sequence locks. Locks on this node are released immediately, and locks on a remote
-// leader asynchronously.
+// Unlock releases all sequence locks of a session. Locks on this node are released immediately, and locks on a
+// remote leader asynchronously.
 func (b *Backend) Unlock(owner uint64) {
 	b.node.Unlock(owner)
 	b.locks.mu.Lock()
@@ -146,14 +147,14 @@ func (b *Backend) Unlock(owner uint64) {
 	go b.release(owner, h)
 }
 
-// begin waits for owner's previous asynchronous Unlock to finish. Otherwise that request could also release the
-// lock that is about to be acquired.
+// begin is called before a session requests a sequence lock. It waits until the session's previous asynchronous
+// Unlock has finished. Otherwise that unlock request could arrive late and release the new lock too.
 func (l *locks) begin(ctx context.Context, owner uint64) error {
 	l.mu.Lock()
 	h := l.owners[owner]
 	l.mu.Unlock()
 	if h == nil || h.released == nil {
-		return nil // Only the owner itself sets h.released, so this does not race.
+		return nil // Reading h.released without the mutex is safe, because only the calling session sets it.
 	}
 	select {
 	case <-h.released:
@@ -163,8 +164,8 @@ func (l *locks) begin(ctx context.Context, owner uint64) error {
 	}
 }
 
-// hold records that owner is about to request a lock from the remote leader r. It also starts attach, which lets
-// that leader detect a failure of this node.
+// hold records that a session is about to request a sequence lock from the remote leader r. It also starts the
+// Backend.attach goroutine, which keeps a call open so that the leader can detect a failure of this node.
 func (b *Backend) hold(owner uint64, r *route) {
 	r.attach.Do(func() { go b.attach(r) })
 	b.locks.mu.Lock()
@@ -194,8 +195,9 @@ func (b *Backend) attach(r *route) {
 	}
 }
 
-// release sends an unlock request to every leader that the session has asked for a lock. A leader that is no longer
-// the current route releases the locks by itself (see attach).
+// release sends an unlock request to every leader that the session has asked for a lock. It skips a leader that
+// this node no longer forwards to. That leader releases the locks by itself when this node's kindAttach call ends
+// (see Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	for _, r := range h.routes {
 		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {

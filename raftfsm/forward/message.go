@@ -13,55 +13,57 @@ import (
 // Kinds of request. For compatibility between releases, numbers are never reused and message formats never change.
 // A new format needs a new kind.
 const (
-	kindNext        byte = 1  // One fetch for each of many sessions; never waits for a lock.
-	kindNextAlone   byte = 2  // One fetch; waits for locks.
-	kindSetVal      byte = 3  // A codec.Entry with a SetVal; never waits for a lock.
-	kindCommit      byte = 4  // A codec.Entry with a Commit.
+	kindNext        byte = 1  // Allocate values for a batch of nextval calls from many sessions; never waits for a lock.
+	kindNextAlone   byte = 2  // Allocate values for one nextval call; waits for locks.
+	kindSetVal      byte = 3  // Execute a setval, encoded as a codec.Entry; never waits for a lock.
+	kindCommit      byte = 4  // Commit a transaction, encoded as a codec.Entry.
 	kindPosition    byte = 5  // Read a sequence's exact position.
 	kindOIDs        byte = 6  // Allocate OIDs.
-	kindLock        byte = 7  // See allocator.Lock.
-	kindAwaitUnlock byte = 8  // See allocator.AwaitUnlock.
+	kindLock        byte = 7  // Lock a sequence; see allocator.Lock.
+	kindAwaitUnlock byte = 8  // Wait until a sequence is unlocked; see allocator.AwaitUnlock.
 	kindUnlock      byte = 9  // Release a session's sequence locks.
-	kindAttach      byte = 10 // Stays open for as long as the gateway needs its sequence locks.
-	kindCheckpoint  byte = 11 // See node.Checkpoint.
+	kindAttach      byte = 10 // A call that the sender keeps open. When it ends, the leader releases the sender's sequence locks.
+	kindCheckpoint  byte = 11 // Compact the leader's Raft log; see node.Checkpoint.
 	kindApplied     byte = 12 // Read the leader's applied log index.
 	kindCacheLease  byte = 13 // Request a cache lease; returns a log index and a duration in ms.
-	kindAhead       byte = 14 // Refill a node cache; returns zero or one fetch.
-	kindLockKey     byte = 15 // See allocator.LockKey.
+	kindAhead       byte = 14 // Allocate a block of values for the sender's node cache; the reply may be empty.
+	kindLockKey     byte = 15 // Acquire a lock such as an advisory lock; see allocator.LockKey.
 	kindRenewKeys   byte = 16 // Renew or reclaim advisory locks.
 	kindUnlockKey   byte = 17 // Release a lock that was taken with kindLockKey.
-	kindBranch      byte = 18 // A codec.Entry with a CreateDatabase.
-	kindDropDB      byte = 19 // A codec.Entry with a DropDatabase.
-	kindReplaced    byte = 20 // Read a sequence's recently overwritten positions.
+	kindBranch      byte = 18 // Create a database; the command is encoded as a codec.Entry.
+	kindDropDB      byte = 19 // Drop a database; the command is encoded as a codec.Entry.
+	kindReplaced    byte = 20 // Read the positions that a sequence had before recent commands such as setval.
 	kindReturn      byte = 21 // Return unused values from a node cache; see allocator.Return.
-	kindRange       byte = 22 // See allocator.NextRange; waits for locks.
-	kindWorkers     byte = 23 // An engine.WorkerRequest.
-	kindReport      byte = 24 // A usage.Report; the reply is delayed by up to a second.
+	kindRange       byte = 22 // Allocate a range of consecutive values (see allocator.NextRange); waits for locks.
+	kindWorkers     byte = 23 // Lease, renew, release or list worker IDs; see engine.WorkerRequest.
+	kindReport      byte = 24 // Deliver usage statistics (a usage.Report); the reply is delayed by up to a second.
 	kindUses        byte = 25 // Read the usage statistics of a database's sequences.
-	kindLockRows    byte = 26 // An allocator.RowRequest.
-	kindExecute     byte = 27 // An allocator.Held, and a codec.Entry unless only the locks are checked.
-	kindReclaimed   byte = 28 // See allocator.KeysReclaimed.
+	kindLockRows    byte = 26 // Acquire, renew or release a transaction's table and row locks; see allocator.RowRequest.
+	// Verify the session's locks (an allocator.Held), and then execute the command (a codec.Entry) if there is one.
+	kindExecute byte = 27
+	// Report that the sender has reacquired its advisory locks from a new leader; see allocator.KeysReclaimed.
+	kindReclaimed byte = 28
 )
 
-// maxBatch is the maximum number of fetches in one kindNext request.
+// maxBatch is the maximum number of nextval calls that one kindNext request can cover.
 const maxBatch = 1 << 13
 
-// request is a decoded request of any kind. The first four fields are always sent. The others are sent only for the
-// kinds that their comments name.
+// request is a decoded request of any kind. The first four fields are always sent. Each of the other fields is sent
+// only for the kinds of request that its comment names.
 type request struct {
 	gateway uint64
-	// applied is the log index that the gateway has applied. The request refers to objects in the gateway's
-	// catalog, so the leader must first apply the same index.
+	// applied is the log index that the sending node has applied. The request refers to objects in the sender's
+	// catalog, so the leader must apply the log up to this index before it handles the request.
 	applied uint64
 	owner   uint32 // Process ID of the session.
 	id      engine.SequenceID
 
-	owners []uint64   // kindNext: the session of each fetch, sent as 32 bits.
+	owners []uint64   // For kindNext, the session that made each nextval call. Only the low 32 bits are sent.
 	entry  []byte     // The encoded codec.Entry, or for kindReport the report as JSON.
 	work   int        // Length of entry before compression; not sent.
 	count  uint32     // Number of OIDs or values, for kindOIDs and kindAhead.
 	size   uint64     // Number of values, for kindRange.
-	keys   []ownedKey // kindRenewKeys; exactly one for kindLockKey and kindUnlockKey.
+	keys   []ownedKey // The locks to renew for kindRenewKeys, or exactly one lock for kindLockKey and kindUnlockKey.
 	try    bool       // Do not wait for the lock; for kindLockKey.
 
 	returned []allocator.Returned // Unused cached values, for kindReturn.
@@ -147,9 +149,9 @@ type status byte
 
 const (
 	statusDone       status = 0 // Success; followed by a body that depends on the kind.
-	statusNotServing status = 1 // Not the leader, no effect; followed by the leader's address, if known.
-	statusBlocked    status = 2 // The sequence is locked; no effect.
-	statusRejected   status = 3 // Failure; followed by the error. Any command was not proposed.
+	statusNotServing status = 1 // The receiver is not the leader, and did nothing; followed by the leader's address, if known.
+	statusBlocked    status = 2 // The sequence is locked, so the request had no effect.
+	statusRejected   status = 3 // Failure; followed by the error. If the request had a command, it was not proposed.
 	statusUnknown    status = 4 // The command was proposed, and its outcome is unknown.
 )
 

@@ -13,24 +13,26 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// nodeCache holds values of a sequence with order=node (engine.OrderNode) that this node has fetched in advance. As
-// with a session cache, the values may be used only after AwaitCurrent, and only if they belong to the current
-// epoch.
+// nodeCache holds values that this node has fetched in advance, for a sequence with order=node (engine.OrderNode).
+// As with a session cache, the values may be used only after AwaitCurrent has confirmed that this node is up to
+// date. They must also belong to the current epoch, which means that no command such as setval has invalidated
+// them.
 //
 // Invariant: a node returns values in the order in which the leader allocated them. A session that finds the cache
-// empty therefore waits for the next refill. If the leader provides no refill, the session fetches a value
-// directly. That invalidates the cache and any refill in flight, because their values may be earlier.
+// empty therefore waits for the next refill. If the leader provides no refill, the session fetches a value directly
+// from the leader. That invalidates the cache and any refill in flight, because their values may precede the value
+// just returned.
 //
 // The leader needs no node cache, but first uses up any values that it cached as a follower.
 type nodeCache struct {
-	any    atomic.Bool // left is not 0; readable without mu.
+	any    atomic.Bool // Whether the cache holds any values. It can be read without holding mu.
 	mu     sync.Mutex
 	epoch  uint64
 	blocks []sequence.Block // Cached values, in allocation order.
 	left   uint64
 
 	pace      allocator.Pace
-	low       uint64        // Refill when left falls below this.
+	low       uint64        // A refill starts when fewer than this many cached values remain.
 	wanted    uint64        // Number of values that waiting sessions need.
 	refill    chan struct{} // Closed when the refill in flight finishes; nil if there is none.
 	serial    uint64        // Incremented to invalidate the refill in flight.
@@ -40,22 +42,23 @@ type nodeCache struct {
 }
 
 const (
-	// refillSpan is how long a refill should last under load. If the leader is far away, a refill is instead sized
-	// to last tripsAhead round trips. The next one is requested when half is used, so that half must outlast a
-	// round trip, with a margin for latency spikes.
+	// refillSpan is how long the values of one refill should last under load. If the leader is far away, a refill
+	// is instead sized to last for tripsAhead round trips. The next refill is requested when half of the values are
+	// used. The other half must last until the reply arrives, even during a latency spike.
 	refillSpan = 250 * time.Millisecond
 	tripsAhead = 8
 	// maxRefill is the maximum number of values in one refill. The leader applies its own limit as well.
 	maxRefill = 1 << 20
-	// refillPause is the delay before another refill is attempted after one that returned no values.
+	// refillPause is how long to wait before requesting values again after the leader provided none for the node
+	// cache.
 	refillPause = 100 * time.Millisecond
-	// refillTries is how many refills a session waits for before it asks the leader directly. Other sessions may
-	// use up a refill first.
+	// refillTries is how many refills of the node cache a session waits for before it asks the leader for a value
+	// directly. One refill may not be enough, because other sessions can take all of its values first.
 	refillTries = 4
 )
 
-// nextPerNode takes up to cache values from the node cache, waiting for a refill if necessary. If ok is false, the
-// caller must fetch values from the leader directly.
+// nextPerNode takes values from the node cache, waiting for a refill if necessary. The argument cache is the
+// maximum number of values to take. If ok is false, the caller must fetch values from the leader directly.
 func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequence.Block, epoch uint64, ok bool, err error) {
 	for range refillTries {
 		if s.cache.any.Load() {
@@ -80,7 +83,7 @@ func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequ
 }
 
 // confirmed waits until this node is up to date and no other session holds the sequence's lock. It returns the
-// epoch whose cached values may be used.
+// sequence's current epoch. Only values that were cached in that epoch may be used.
 func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
 	for {
 		if err := s.b.AwaitCurrent(ctx); err != nil {
@@ -159,14 +162,16 @@ func (s *Sequence) startRefill() {
 		case serial == k.serial && s.b.route.Load() == r:
 			s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
 			s.b.reporter.addCached(s)
-		default: // This node may have returned later values in the meantime.
+		// Discard the refill. This node may have returned later values in the meantime, so these would be out of
+		// order.
+		default:
 			s.Unused(0, f.Block, engine.SkippedByNode, true)
 		}
 	}()
 }
 
-// add appends a block to the cache. If the block and the cached values belong to different epochs, the older values
-// are discarded, and add returns their number. k.mu must be held.
+// add appends a block of values to the cache. If the block and the cached values belong to different epochs, only
+// the values of the newer epoch are kept, and add returns the number of discarded values. k.mu must be held.
 func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	switch {
 	case epoch < k.epoch:
@@ -181,8 +186,8 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	return discarded
 }
 
-// invalidateCache discards the node cache and any refill in flight. It is called when a session gets a later value
-// directly from the leader.
+// invalidateCache discards the node cache and any refill in flight. It is called when a session gets a value
+// directly from the leader, because the cached values would be out of order after that value.
 func (s *Sequence) invalidateCache() {
 	k := &s.cache
 	k.mu.Lock()
@@ -195,7 +200,8 @@ func (s *Sequence) invalidateCache() {
 	k.any.Store(false)
 }
 
-// fetchAhead makes one request to the leader for a refill. ok is false if it returned no values.
+// fetchAhead makes one request to the leader for values to refill the node cache. The result ok is false if the
+// leader provided none.
 func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok bool) {
 	ctx, cancel := s.b.callContext(r, false, 0)
 	defer cancel()
@@ -207,11 +213,13 @@ func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok 
 	if p.body.fetches(list) != nil || len(list) == 0 || list[0].Err != nil {
 		return f, false
 	}
-	s.b.await(s.b.ctx, list[0].Epoch, lagMax) // The values are unusable until this node has applied their epoch.
+	// The values cannot be used until this node has applied the command, such as setval, that started their epoch.
+	s.b.await(s.b.ctx, list[0].Epoch, lagMax)
 	return list[0], true
 }
 
-// ahead handles kindAhead. It replies with one block of values for the node cache, or with none.
+// ahead allocates values for another node's cache (request kindAhead). The reply contains one block of values, or
+// is empty.
 func (s *Server) ahead(ctx context.Context, q *request) ([]byte, error) {
 	seq, err := s.sequence(q.id)
 	if err != nil {

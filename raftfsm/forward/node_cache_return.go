@@ -10,17 +10,18 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// A node that shuts down returns its node caches to the leader. A clean shutdown therefore skips no values of an
-// order=node sequence, provided that the nodes that fetched later values return theirs too (see allocator.Return).
+// A node that shuts down gives its unused cached values back to the leader, so that a sequence with order=node has
+// no gap after a clean shutdown. The leader can reuse these values only if the nodes that fetched later values give
+// those back too (see allocator.Return).
 
 const (
-	// returnTimeout limits the time that a shutdown spends returning the node caches.
+	// returnTimeout limits the time that a shutdown spends giving unused cached values back to the leader.
 	returnTimeout = time.Second
 	// maxReturnedBlocks is the maximum number of blocks in one kindReturn request.
 	maxReturnedBlocks = 1 << 12
 )
 
-// returnCaches returns the values in all node caches to the leader.
+// returnCaches gives the unused values in this node's caches back to the leader, for all sequences.
 func (b *Backend) returnCaches() {
 	list := b.drainCaches()
 	if len(list) == 0 {
@@ -60,7 +61,7 @@ func (b *Backend) drainCaches() (list []allocator.Returned) {
 	return list
 }
 
-// returnValues passes returned blocks to the allocator on the leader.
+// returnValues passes blocks of unused cached values to the leader's allocator, which may allocate them again.
 func returnValues(n Node, list []allocator.Returned) {
 	for _, r := range list {
 		if s := n.Sequence(r.ID); s != nil {
@@ -69,7 +70,7 @@ func returnValues(n Node, list []allocator.Returned) {
 	}
 }
 
-// returned handles kindReturn.
+// returned takes back the unused cached values of a node that is shutting down (request kindReturn).
 func (s *Server) returned(_ context.Context, q *request) ([]byte, error) {
 	returnValues(s.node, q.returned)
 	return nil, nil

@@ -8,8 +8,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// windowMax is the maximum difference between the counters of the oldest and the newest request in flight. The
-// state machine remembers twice that many results for each gateway.
+// windowMax limits how far the serial numbers of this node's requests in flight may be apart. The limit ensures
+// that a retried request still finds its result: the state machine remembers the last 2*windowMax results for each
+// server process.
 const windowMax = 2048
 
 // requests assigns request IDs, and tracks which of them may still be retried.
@@ -17,10 +18,10 @@ type requests struct {
 	gateway uint64
 
 	mu     sync.Mutex
-	next   uint64 // The next counter to assign.
-	low    uint64 // All requests with a lower counter have finished.
+	next   uint64 // Serial number for the next request ID.
+	low    uint64 // All requests with a serial number below this one have finished.
 	active map[uint64]bool
-	moved  chan struct{} // Closed when low advances.
+	moved  chan struct{} // Closed when the oldest request in flight finishes.
 }
 
 func (q *requests) init(gateway uint64) {
@@ -28,8 +29,8 @@ func (q *requests) init(gateway uint64) {
 	q.active, q.moved = map[uint64]bool{}, make(chan struct{})
 }
 
-// begin returns the counter for a new request ID. It blocks while the oldest request in flight is windowMax
-// counters behind.
+// begin returns the serial number for a new request ID. It blocks while that number would be windowMax or more
+// ahead of the oldest request in flight.
 func (q *requests) begin(ctx context.Context) (uint64, error) {
 	for {
 		q.mu.Lock()
@@ -65,8 +66,8 @@ func (q *requests) end(counter uint64) {
 	}
 }
 
-// id returns the request ID for a counter. Its AckBelow field lets the state machine forget the results of finished
-// requests.
+// id returns the full request ID for a serial number. The ID's AckBelow field tells the state machine which
+// requests have finished, so that it can forget their results.
 func (q *requests) id(counter uint64) codec.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,21 +13,23 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// route identifies the leader to which requests are sent. When the leader changes, a new route is created and the
-// old one's superseded channel is closed.
+// route identifies the leader to which requests are sent. When the leader changes, a new route replaces the old
+// one.
 //
-// Calls in flight on the old route continue for drainTimeout. During a leadership transfer, the old leader answers
-// each of them with either its values or "not serving", and abandoning the calls would lose those values. A crashed
-// leader does not answer, but the wait costs nothing, because the election takes longer.
+// Calls in flight on the old route continue for drainTimeout. During a leadership transfer, the old leader still
+// answers each call, either with sequence values or with "not serving". Abandoning the calls would lose those
+// values. A crashed leader does not answer, but waiting for it costs nothing, because electing a new leader takes
+// longer than drainTimeout.
 type route struct {
-	self          bool
-	addr          string          // Cluster address of the leader; "" if it is unknown or is this node.
-	client        Client          // Nil if addr is "".
-	superseded    chan struct{}   // Closed when a new route replaces this one.
-	ctx           context.Context // Context for calls; canceled drainTimeout after the route is superseded.
+	self       bool
+	addr       string        // Cluster address of the leader; "" if it is unknown or is this node.
+	client     Client        // Nil if addr is "".
+	superseded chan struct{} // Closed when a new route replaces this one.
+	// Context for calls to this leader. It is canceled when drainTimeout has passed since the route was replaced.
+	ctx           context.Context
 	end           context.CancelFunc
 	attach        sync.Once
-	old           atomic.Bool // The leader runs a release without kindExecute and kindReclaimed.
+	old           atomic.Bool // The leader runs an older release, which does not support the requests kindExecute and kindReclaimed.
 	noCacheLeases atomic.Bool // The leader runs a release without cache leases.
 }
 
@@ -73,7 +75,8 @@ func (b *Backend) updateRoute() {
 	b.setRoute(nil, addr, self)
 }
 
-// setRoute replaces the route. If old is not nil, it does so only if old is still the current route.
+// setRoute changes the leader to which requests are sent. If the argument old is not nil, the change is made only
+// if that route is still the current one.
 func (b *Backend) setRoute(old *route, addr string, self bool) {
 	b.routing.Lock()
 	defer b.routing.Unlock()
@@ -164,14 +167,15 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	return p, nil
 }
 
-// Backoff between attempts. A route change cuts the delay short, but only for the first maxEarlyRetries attempts,
-// because nodes that disagree about the leader could otherwise redirect a request in a tight loop.
+// These constants control the backoff between attempts of a request. A change of leader cuts the delay short, but
+// only for the first maxEarlyRetries attempts. Without that limit, nodes that disagree about the leader could
+// redirect a request to each other in a tight loop.
 const (
 	backoffMin      = 2 * time.Millisecond
 	backoffMax      = 25 * time.Millisecond
 	maxEarlyRetries = 4
-	// lagMax limits how long a reply is delayed for this node to catch up with the leader, in cases where catching
-	// up is not required for correctness.
+	// lagMax is how long this node waits to catch up with the leader before it uses a reply anyway. It applies only
+	// where catching up is not required for correctness.
 	lagMax = time.Second
 )
 
@@ -215,9 +219,10 @@ type operation struct {
 	waits   bool                            // The operation may wait indefinitely for other sessions, so it has no timeout.
 	changes bool                            // The operation changes replicated state, so its outcome can be unknown.
 	before  func(*route) error              // If set, called before each attempt; an error aborts that attempt.
-	inDoubt bool                            // Set by run if a failed attempt may have had an effect.
-	// unblock waits for the release of the lock that blocked the operation. If it is nil, run returns
-	// allocator.ErrBlocked. lost reports whether an earlier attempt may have had an effect.
+	inDoubt bool                            // Set by Backend.run if a failed attempt may have had an effect.
+	// unblock waits for the release of the lock that blocked the operation. Its argument lost is true if an earlier
+	// attempt may have had an effect. If unblock is nil, Backend.run returns allocator.ErrBlocked instead of
+	// waiting.
 	unblock func(ctx context.Context, lost bool) error
 }
 
@@ -236,7 +241,9 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 		began := time.Now()
 		err := b.attempt(ctx, r, o)
 		if o.waits && time.Since(began) > b.callTimeout {
-			t.attempts = 0 // The time was spent waiting on a live leader, so restart the timeout.
+			// The attempt spent its time waiting for a lock on a live leader. That time does not count toward
+			// maxWait, so start counting again.
+			t.attempts = 0
 		}
 		switch kindOf(err) {
 		case failedFinal:
@@ -260,9 +267,9 @@ func (b *Backend) run(ctx context.Context, o *operation) error {
 	}
 }
 
-// outcome returns the final error of an operation. If an earlier attempt at a change may have had an effect, the
-// failure of the last attempt proves nothing, so the outcome is unknown. The same applies if the leader's reply
-// could not be decoded.
+// outcome returns the error to report for an operation whose last attempt ended with err. For an operation that
+// changes state, it reports an unknown outcome in two cases: an earlier attempt may have taken effect, or the
+// leader's reply could not be decoded.
 func (o *operation) outcome(t *retryState, err error) error {
 	if err != nil && o.changes && (t.lost || errors.Is(err, errMalformed)) {
 		return sqlstate.UnknownOutcome(err)
@@ -299,8 +306,8 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	select {
 	case got = <-done:
 	case <-ctx.Done():
-		// Like a commit in PostgreSQL, a change cannot be canceled once it has been sent. It never waits for other
-		// sessions, so wait for its outcome.
+		// Like a commit in PostgreSQL, a change cannot be canceled once it has been sent, so wait for its outcome.
+		// The wait is short, because a change never blocks on other sessions.
 		if !o.changes {
 			cancel()
 		}
@@ -322,9 +329,9 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	return nil
 }
 
-// callContext returns the context for one call, which is canceled with the route's. Unless the call may wait for
-// other sessions, the context also has a timeout. The timeout grows with size, the uncompressed length of the
-// request's log entry, which must be sent, replicated and applied.
+// callContext returns the context for one call to the leader, derived from the route's context. Unless the call may
+// wait for other sessions, the context also has a timeout. The argument size is the uncompressed length of the
+// request's log entry. A larger entry gets a longer timeout, because it takes longer to send, replicate and apply.
 func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, context.CancelFunc) {
 	if waits {
 		return context.WithCancel(r.ctx)
@@ -333,8 +340,8 @@ func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, 
 }
 
 // await waits until this node has applied the log up to index, so that a session can read its own writes. It
-// reports whether the index was reached before ctx was canceled or limit expired. A false result does not undo the
-// change.
+// returns false if ctx is canceled or the time limit expires first. The session's write remains committed in that
+// case.
 func (b *Backend) await(ctx context.Context, index uint64, limit time.Duration) bool {
 	if b.node.Applied() >= index {
 		return true

@@ -19,36 +19,39 @@ import (
 type rowLocks struct {
 	tickets atomic.Uint64
 	mu      sync.Mutex
-	txs     map[uint64]*txLocks // Keyed by owner.
+	txs     map[uint64]*txLocks // The locks of each session's current transaction, keyed by session ID.
 }
 
 // txLocks holds the locks of one transaction, in order of acquisition.
 type txLocks struct {
 	owner uint64
 	timer *time.Timer // Calls renewRows periodically.
-	// renewing is a semaphore that is held while the locks are renewed or reclaimed. Releasing locks also takes it,
-	// so that a renewal in flight cannot reacquire them afterward.
+	// renewing is a semaphore that is held while the locks are being renewed or reacquired. Code that releases
+	// locks also takes the semaphore. Otherwise a renewal in flight could reacquire a lock that was just released.
 	renewing chan struct{}
 
 	mu           sync.Mutex
 	locks        []allocator.RowLock
-	next         map[engine.LockKey]uint32 // See allocator.RowLock.Next.
-	validThrough uint64                    // See allocator.RowAnswer.ValidThrough.
-	mustApply    uint64                    // Log index that this node must apply before it uses the next lock.
-	until        time.Duration             // Clock reading at which the lease on the locks expires.
-	inDoubt      bool                      // The leader may have granted a lock whose reply was lost.
-	lost         bool
-	reclaims     int // Number of times the locks were reclaimed.
+	next         map[engine.LockKey]uint32 // For each table, one more than the last row number assigned to this transaction.
+	validThrough uint64                    // Log index up to which the transaction is known to have held its locks.
+	// Log index that this node must apply before the transaction may use any further lock that it acquires.
+	mustApply uint64
+	until     time.Duration // Clock reading at which the lease on the locks expires.
+	inDoubt   bool          // The leader may have granted a lock whose reply was lost.
+	lost      bool
+	reclaims  int // Number of times the locks had to be reacquired because the leader did not know them.
 }
 
-// lockRenewal holds the renewing semaphore until done is called. It uses a channel instead of a mutex because
-// simulated time does not advance while a goroutine waits for a mutex.
+// lockRenewal acquires the semaphore s.renewing, and returns a function that releases it. The semaphore is a
+// channel instead of a mutex for the sake of tests: their simulated time does not advance while a goroutine waits
+// for a mutex.
 func (s *txLocks) lockRenewal() (done func()) {
 	s.renewing <- struct{}{}
 	return func() { <-s.renewing }
 }
 
-// top returns the ticket of the newest lock, or 0 if there is none. s.mu must be held.
+// top returns the serial number (ticket) of the request that acquired the transaction's newest lock, or 0 if there
+// is no lock. s.mu must be held.
 func (s *txLocks) top() uint64 {
 	if len(s.locks) == 0 {
 		return 0
@@ -78,7 +81,7 @@ func (r *rowLocks) renewAll() {
 	}
 }
 
-// txLocksOf returns an owner's txLocks, creating it if necessary.
+// txLocksOf returns the list of locks of a session's current transaction, creating an empty list if necessary.
 func (b *Backend) txLocksOf(owner uint64) *txLocks {
 	b.rows.mu.Lock()
 	defer b.rows.mu.Unlock()
@@ -90,7 +93,7 @@ func (b *Backend) txLocksOf(owner uint64) *txLocks {
 				s.timer.Reset(lockRenewInterval)
 				ctx, cancel := context.WithTimeout(b.ctx, lockRenewInterval)
 				defer cancel()
-				_ = b.renewRows(ctx, s) // A loss is reported at the session's next lock request or commit.
+				_ = b.renewRows(ctx, s) // If the locks were lost, the session finds out at its next lock request or commit.
 			}
 		})
 		b.rows.txs[owner] = s
@@ -101,9 +104,9 @@ func (b *Backend) txLocksOf(owner uint64) *txLocks {
 // LocksRows reports whether all members of the cluster support row-level locks.
 func (b *Backend) LocksRows() bool { return b.node.Format() >= codec.RowLocksFormat }
 
-// LockRows acquires a lock on a table, row or unique key for owner's transaction. When it returns, this node has
-// applied everything that earlier holders committed. If try is set, LockRows does not wait, and got is false if the
-// lock is unavailable.
+// LockRows acquires a lock on a table, row or unique key for a session's transaction. When it returns, this node
+// has applied everything that earlier holders of the lock committed. If the argument try is true, LockRows returns
+// false instead of waiting for an unavailable lock.
 func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (got bool, err error) {
 	s := b.txLocksOf(owner)
 	q := allocator.RowRequest{Do: allocator.RowsLock, Locks: []allocator.RowLock{{Key: key, Modes: modes}}}
@@ -128,7 +131,9 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
 	}
 	s.mu.Unlock()
-	if added && b.node.Now() >= until-lockRenewInterval { // After a long wait or a pause, the lock may have expired on the leader.
+	// The request took so long, because of a lock wait or a process pause, that the lock may have expired on the
+	// leader. Renew it to be sure.
+	if added && b.node.Now() >= until-lockRenewInterval {
 		if err = b.renewRows(ctx, s); err != nil {
 			s.mu.Lock()
 			s.locks, s.inDoubt = s.locks[:kept], true
@@ -139,7 +144,7 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 }
 
 // RowNumbers assigns n consecutive numbers for new rows of a table, and returns the first. No other transaction
-// gets the same numbers. Owner's transaction must hold a lock on the table.
+// gets the same numbers. The session's transaction must hold a lock on the table.
 func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error) {
 	s := b.txLocksOf(owner)
 	r, err := b.askWithLocks(ctx, s, &allocator.RowRequest{Do: allocator.RowsNumber, Locks: []allocator.RowLock{{Key: table}}, Count: n})
@@ -155,8 +160,8 @@ func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.Loc
 	return r.First, nil
 }
 
-// UnlockRows releases the locks of owner's transaction, except for the first kept locks that it acquired. If the
-// leader is unreachable, the locks are released when their lease expires.
+// UnlockRows releases the locks of a session's transaction. The argument kept is the number of its oldest locks to
+// retain. If the leader is unreachable, the locks are released when their lease expires.
 func (b *Backend) UnlockRows(owner uint64, kept int) {
 	s := b.rows.of(owner)
 	if s == nil {
@@ -178,8 +183,8 @@ func (b *Backend) UnlockRows(owner uint64, kept int) {
 	}
 }
 
-// askWithLocks sends a request that requires the transaction to still hold its locks. If the leader does not know
-// the locks, askWithLocks reclaims them and retries.
+// askWithLocks sends a request that succeeds only if the transaction still holds its existing locks. If the leader
+// does not know those locks, for example after a failover, askWithLocks reacquires them and retries.
 func (b *Backend) askWithLocks(ctx context.Context, s *txLocks, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
 	s.mu.Lock()
 	q.Top = s.top()
@@ -195,11 +200,13 @@ func (b *Backend) askWithLocks(ctx context.Context, s *txLocks, q *allocator.Row
 	return r, allocator.ErrLocksLost
 }
 
-// maxReclaims limits how many times one request or commit reclaims its locks and retries.
+// maxReclaims limits how many times one request or commit is attempted when the leader reports its locks as lost.
+// The locks are reacquired between attempts.
 const maxReclaims = 3
 
-// renewRows renews the locks of a transaction, and reclaims them if the leader does not know them. Reclaiming must
-// succeed before the locks' lease expires, because the previous leader may have released them after that.
+// renewRows renews the lease on a transaction's locks. If the leader does not know the locks, for example after a
+// failover, renewRows reacquires them. That must succeed before the old lease expires. After the expiry, the
+// previous leader may have given the locks to another session.
 func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	defer s.lockRenewal()()
 	s.mu.Lock()
@@ -240,7 +247,8 @@ func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	return nil
 }
 
-// askRows sends a RowRequest to the leader. Each attempt gets a new ticket.
+// askRows sends a RowRequest to the leader. Each attempt gets a new serial number (Ticket), so that the leader can
+// reject an earlier attempt that arrives late.
 func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowRequest) (r allocator.RowAnswer, err error) {
 	err = b.run(ctx, &operation{
 		kind: kindLockRows, waits: q.Do == allocator.RowsLock,
@@ -260,7 +268,7 @@ func (b *Backend) askRows(ctx context.Context, owner uint64, q *allocator.RowReq
 	return r, err
 }
 
-// renewTxLocks calls renewRows if the session has any transaction locks.
+// renewTxLocks renews the table and row locks of a session's transaction, if it has any.
 func (b *Backend) renewTxLocks(ctx context.Context, owner uint64) error {
 	if s := b.rows.of(owner); s != nil {
 		return b.renewRows(ctx, s)
@@ -278,8 +286,9 @@ func (s *txLocks) reclaimCount() int {
 	return s.reclaims
 }
 
-// committed records that the leader released the locks as part of a commit. If they were reclaimed concurrently
-// with the commit, they stay in the list so that UnlockRows releases them.
+// committed records that the leader released the transaction's locks as part of a commit. The argument reclaims is
+// the result of reclaimCount from before the commit. If that count has changed, a concurrent renewal has reacquired
+// the locks, so they stay in the list for UnlockRows to release.
 func (s *txLocks) committed(reclaims int) {
 	defer s.lockRenewal()()
 	s.mu.Lock()
@@ -289,7 +298,8 @@ func (s *txLocks) committed(reclaims int) {
 	}
 }
 
-// lockRows handles kindLockRows.
+// lockRows acquires, renews or releases table and row locks for a transaction on another node (request
+// kindLockRows).
 func (s *Server) lockRows(ctx context.Context, q *request) ([]byte, error) {
 	q.rows.Lease = allocator.LockLease
 	r, err := s.node.LockRows(ctx, s.gateways.owner(q.gateway, q.owner), q.rows)

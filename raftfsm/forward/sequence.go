@@ -19,8 +19,9 @@ type Sequence struct {
 	id    engine.SequenceID
 	local *allocator.Sequence
 	cache nodeCache
-	// unlockedAt is the value of node.Rechecked from just before the leader last confirmed that the sequence is
-	// unlocked.
+	// unlockedAt records when the leader last confirmed that the sequence is unlocked, as the log index that
+	// node.Rechecked returned just before the request. The confirmation is valid until node.Rechecked returns a
+	// different index.
 	unlockedAt atomic.Uint64
 
 	mu      sync.Mutex
@@ -55,7 +56,7 @@ func (b *Backend) Sequence(id engine.SequenceID) *Sequence {
 	return s
 }
 
-// sweepMin is the minimum number of handles at which sweep runs.
+// sweepMin is the number of sequence handles below which the handles of dropped sequences are not cleaned up.
 const sweepMin = 1024
 
 // sweep removes the handles of dropped sequences. b.mu must be held.
@@ -68,11 +69,12 @@ func (b *Backend) sweep() {
 	b.sweepAt = max(sweepMin, 2*len(b.sequences))
 }
 
-// Epoch returns the latest epoch that this node has applied. Cached values from any other epoch are invalid.
+// Epoch returns the sequence's current epoch as this node knows it. The epoch changes whenever a command such as
+// setval sets the position. Values that were cached in any other epoch are invalid.
 func (s *Sequence) Epoch() uint64 { return s.local.Epoch() }
 
-// Free reports whether the sequence is known not to be locked by another session. If it returns false, call
-// AwaitFree, which asks the leader.
+// Free returns true if this node knows that no other session holds the sequence's lock. A false result means locked
+// or unknown. The caller must then call AwaitFree, which asks the leader.
 func (s *Sequence) Free(owner uint64) bool {
 	if s.b.route.Load().self {
 		return s.local.Free(owner)
@@ -81,7 +83,7 @@ func (s *Sequence) Free(owner uint64) bool {
 }
 
 // AwaitFree waits until no other session holds the sequence's lock. The sequence may be locked again by the time it
-// returns, so the caller must repeat AwaitCurrent and Free.
+// returns, so the caller must then call the methods AwaitCurrent and Free again.
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {
@@ -100,9 +102,10 @@ func (s *Sequence) Next(ctx context.Context, owner uint64) (sequence.Block, uint
 // maxForwardedValues is the maximum number of values that one NextBlock call requests from a remote leader.
 const maxForwardedValues = 1024
 
-// NextBlock allocates values for a session that already has n nextval calls pending. It performs at least one
-// fetch, and continues until it has n values, or the next values are not immediately available or not contiguous.
-// On a follower, it takes a single request to the leader.
+// NextBlock allocates a contiguous block of values for a session that already has n nextval calls pending. The
+// block has at least as many values as the Next method would return. It is extended to n values as far as the
+// following values are contiguous and immediately available. On a follower, NextBlock needs only one request to the
+// leader.
 func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
@@ -121,7 +124,9 @@ func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Blo
 	if s.local.Uncached() {
 		want = int(min(n, maxForwardedValues))
 	}
-	if want > 1 && s.local.Cycles() { // Individual fetches could cross the wraparound, and the values after it would be skipped.
+	// Request a range, which stops at the sequence's limit. A batch of single values could wrap around, and the
+	// values after the wraparound would be lost because they do not fit into one block.
+	if want > 1 && s.local.Cycles() {
 		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
 		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // A leader running version 0.1.0 does not support ranges.
 			return block, epoch, err
@@ -135,7 +140,9 @@ func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Blo
 	if f.Err != nil {
 		return sequence.Block{}, 0, s.clientError(f.Err)
 	}
-	if s.local.PerNode() > 0 { // Check again: the order setting may have changed, or a refill may have started.
+	// Check again whether the sequence uses a node cache, because its order setting may have changed, or a refill
+	// may have started, while this request was in flight. Those cached values could now be out of order.
+	if s.local.PerNode() > 0 {
 		s.invalidateCache()
 	}
 	return f.Block, f.Epoch, nil
@@ -163,13 +170,15 @@ func (s *Sequence) NextRange(ctx context.Context, owner, n uint64) (sequence.Blo
 	return f.Block, f.Epoch, nil
 }
 
-// nextAlone performs one fetch outside a batch, for a session that must wait for a lock.
+// nextAlone allocates the values for one nextval call with a separate request. It is used when the sequence is
+// locked, because a batched request cannot wait for a lock.
 func (s *Sequence) nextAlone(ctx context.Context, owner uint64) allocator.Fetch {
 	return s.fetch(ctx, kindNextAlone, &request{id: s.id, owner: uint32(owner)},
 		func(ctx context.Context) (sequence.Block, uint64, error) { return s.local.Next(ctx, owner) })
 }
 
-// fetch performs one fetch, either locally or on the leader.
+// fetch allocates one block of values. It calls the function local if this node is the leader, and sends q to the
+// leader otherwise.
 func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 	local func(context.Context) (sequence.Block, uint64, error)) (f allocator.Fetch) {
 	f.Err = s.b.run(ctx, &operation{
@@ -204,7 +213,7 @@ func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.Stat
 	return r.Effects[0].Epoch, nil
 }
 
-// Position returns the exact position. It does not wait for locks.
+// Position returns the sequence's exact current position, which only the leader knows. It does not wait for locks.
 func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) {
 	err = s.b.run(ctx, &operation{
 		kind: kindPosition, request: func() *request { return &request{id: s.id} },
@@ -217,12 +226,13 @@ func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) 
 	return p, s.clientError(err)
 }
 
-// replacedTimeout limits the request for the position that a setval overwrote. It is short because the client is
-// waiting, and the client's result does not depend on the reply.
+// replacedTimeout is the timeout for asking the leader which position a sequence had before a setval. It is short
+// because the request delays the client, although the client's result does not depend on the reply.
 const replacedTimeout = time.Second
 
-// Replaced returns the exact position that the sequence had before the command that started the given epoch. It
-// returns false if that position is unknown or has been forgotten.
+// Replaced returns the position that the sequence had just before a command such as setval overwrote it. The
+// command is identified by the epoch that it started. Replaced returns false if that position is unknown or has
+// been forgotten.
 func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if state, ok := replacedBy(s.local.Replaced(), epoch); ok || s.b.route.Load().self {
 		return state, ok

@@ -23,7 +23,7 @@ type Server struct {
 	buffers  sync.Pool // Pool of *fastPathBuffers.
 }
 
-// NewServer returns the Server for a node.
+// NewServer returns a Server that executes forwarded requests on the node n.
 func NewServer(n Node) *Server {
 	s := &Server{node: n}
 	s.buffers.New = func() any { return &fastPathBuffers{} }
@@ -32,8 +32,8 @@ func NewServer(n Node) *Server {
 }
 
 // SetBackend lets the server recognize requests from its own node. A node that has just become the leader may
-// briefly forward requests to itself, and its sessions must have the same owner IDs as when they call the allocator
-// directly.
+// briefly forward requests to itself. Its sessions must then be identified by the same IDs as when they call the
+// allocator directly, or they would not be recognized as the holders of their own locks.
 func (s *Server) SetBackend(b *Backend) {
 	s.gateways.mu.Lock()
 	s.gateways.own = b.gateway
@@ -51,14 +51,15 @@ func (s *Server) Register(t *peer.Transport) {
 	})
 }
 
-// fastPathBuffers holds the reusable memory for one HandleFast call.
+// fastPathBuffers holds the reusable memory for one HandleQuick call.
 type fastPathBuffers struct {
 	request request
 	fetches []allocator.Fetch
 }
 
-// HandleFast is the non-blocking fast path for kindNext requests whose values are already reserved. It appends the
-// reply to b. If ok is false, the request must be passed to Handle.
+// HandleQuick is the non-blocking fast path for batched nextval requests (kindNext) whose values are already
+// reserved in the Raft log. It appends the reply to b. If ok is false, the request must be passed to the Handle
+// method.
 func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
 		return nil, false
@@ -81,8 +82,8 @@ func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
 	return appendFetches(p.appendTo(b), m.fetches), true
 }
 
-// readyTimeout is how long a request waits for a newly elected leader to start serving, and also for the leader to
-// catch up with the gateway's applied index.
+// readyTimeout is how long a forwarded request waits for a newly elected leader to start serving. It also limits
+// how long the request waits for the leader to apply the log entries that the sender has already applied.
 const readyTimeout = 2 * time.Second
 
 // Handle handles one request. ctx must be canceled when the caller cancels the request or its connection closes.
@@ -110,8 +111,8 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	return append(p.encode(), answer...), nil
 }
 
-// serving waits until this node starts serving, if it has been elected. It returns an error if this node is not the
-// leader.
+// serving returns nil if this node is the serving leader. If the node has been elected but is not serving yet, it
+// waits for up to readyTimeout. Otherwise it returns allocator.ErrNotServing.
 func (s *Server) serving(ctx context.Context) error {
 	if s.node.Serving() {
 		return nil
@@ -134,8 +135,8 @@ func (s *Server) serving(ctx context.Context) error {
 	}
 }
 
-// awaitApplied waits until this node has applied the log up to the gateway's index. A follower can be briefly ahead
-// of the leader's state machine.
+// awaitApplied waits until this node, the leader, has applied the log as far as the node that sent the request. The
+// wait is needed because a follower can apply a committed entry slightly before the leader does.
 func (s *Server) awaitApplied(ctx context.Context, index uint64) error {
 	if s.node.Applied() >= index {
 		return nil
@@ -232,7 +233,7 @@ func (s *Server) nextRange(ctx context.Context, q *request) ([]byte, error) {
 	})
 }
 
-// fetch performs one fetch for one session, and encodes the result.
+// fetch allocates one block of values for one session by calling the function take, and encodes the result.
 func (s *Server) fetch(q *request, take func(seq *allocator.Sequence, owner uint64) (sequence.Block, uint64, error)) ([]byte, error) {
 	seq, err := s.sequence(q.id)
 	if err != nil {
@@ -310,7 +311,8 @@ func (s *Server) unlock(_ context.Context, q *request) ([]byte, error) {
 	return nil, nil
 }
 
-// attach handles kindAttach. It blocks until the gateway cancels the call or its connection closes.
+// attach handles a kindAttach call, which another node keeps open to show that it is alive. It blocks until that
+// node cancels the call or its connection closes, and then releases the node's sequence locks.
 func (s *Server) attach(ctx context.Context, q *request) ([]byte, error) {
 	attachment := s.gateways.attach(q.gateway)
 	<-ctx.Done()
@@ -324,14 +326,14 @@ func (s *Server) checkpoint(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Checkpoint(ctx)
 }
 
-// applied handles kindApplied. The index is sent in the reply header, so the handler only confirms leadership: a
-// deposed leader's index could be stale.
+// applied handles a request for the leader's applied log index (kindApplied). Every reply header contains that
+// index, so the handler only confirms that this node is still the leader. A deposed leader's index could be stale.
 func (s *Server) applied(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Confirm(ctx)
 }
 
-// cacheLease handles kindCacheLease. It replies with the log index that the gateway must apply and the duration of
-// the lease.
+// cacheLease issues a cache lease to another node (request kindCacheLease). The reply contains the duration of the
+// lease, and the log index that the node must apply before it uses the lease.
 func (s *Server) cacheLease(ctx context.Context, q *request) ([]byte, error) {
 	index, d, err := s.node.IssueCacheLease(ctx, q.gateway, q.applied)
 	if err != nil {

@@ -18,31 +18,32 @@ import (
 )
 
 // The leader keeps the usage statistics of sequences (see package usage). Followers report the information that the
-// leader lacks: the details of their sessions, and the cached values that they have discarded. The reply contains
-// the changes to the leader's statistics, so every node has a copy.
+// leader lacks: the details of their sessions, and the cached values that they have discarded. The leader's reply
+// to each report contains the latest changes to the statistics, so every node has a copy of them.
 
 // reporter holds the statistics that this node has yet to report to the leader.
 type reporter struct {
-	who atomic.Pointer[func(session uint32) engine.Holder] // See Identify.
+	// Looks up a session's role, application and address; set by Backend.Identify.
+	who atomic.Pointer[func(session uint32) engine.Holder]
 
 	stop    context.CancelFunc // Stops shareUses.
 	stopped chan struct{}      // Closed when shareUses has returned.
 
 	mu     sync.Mutex
-	skips  usage.Report       // Skipped values that are not in a report yet.
+	skips  usage.Report       // Counts of skipped values that have not been put into a report yet.
 	cached map[*Sequence]bool // Sequences whose node cache may be non-empty.
 
 	// The remaining fields are used only by shareUses, and by reportLast after shareUses has returned.
 	last         usage.Report // The current report, which is resent until it is acknowledged.
-	sent         bool         // last has been sent but not acknowledged.
-	queuedEnd    uint64       // Position in the outbox just after the records in last.
-	life, serial uint64       // Version of the last copy of the statistics received.
+	sent         bool         // The current report has been sent but not acknowledged.
+	queuedEnd    uint64       // Position in the queue of allocation records up to which the current report covers the queue.
+	life, serial uint64       // Together they identify the version of the statistics that this node last received from the leader.
 }
 
 const (
 	// usesEvery is the interval at which the leader updates the statistics.
 	usesEvery = time.Second
-	// oldLeaderPause is the delay between reports if the leader's release does not support them.
+	// oldLeaderPause is the delay between usage reports while the leader runs an older release that rejects them.
 	oldLeaderPause = 10 * time.Second
 	// reportRetry is the delay before a report is resent during a leader change.
 	reportRetry = 50 * time.Millisecond
@@ -60,8 +61,8 @@ func (b *Backend) holder(session uint32) engine.Holder {
 	return engine.Holder{}
 }
 
-// Unused records that values were discarded from a session cache, or from the node cache if session is 0. counted
-// reports whether the statistics have counted them as allocated.
+// Unused records that values were discarded from a session's cache, or from the node cache if session is 0. The
+// argument counted is true if the usage statistics have already counted these values as allocated.
 func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool) {
 	if counted {
 		s.skip(b.Count(), why)
@@ -75,7 +76,8 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 	}
 }
 
-// skip counts n values as skipped in the statistics. Unlike Unused, it creates no allocation record.
+// skip counts n values as skipped in the usage statistics. Unlike the Unused method, it does not record them in the
+// allocation audit.
 func (s *Sequence) skip(n uint64, why engine.SkipReason) {
 	if s.b.usage == nil || n == 0 {
 		return
@@ -130,7 +132,7 @@ func (r *reporter) held() (list []usage.Skip) {
 	return list
 }
 
-// startReports starts shareUses. reportLast stops it.
+// startReports starts the goroutine that sends usage statistics to the leader. The reportLast method stops it.
 func (b *Backend) startReports() {
 	m := &b.reporter
 	m.addSkips(b.usage.TakeDeferred()...)
@@ -152,7 +154,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 		pause := usesEvery
 		switch {
 		case err == nil && !r.self:
-			continue // The leader has already delayed its reply, so do not sleep.
+			continue // Send the next report without sleeping. The leader paces the reports by delaying each reply.
 		case sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported:
 			pause = oldLeaderPause
 		case errors.Is(err, allocator.ErrNotServing):
@@ -169,7 +171,8 @@ func (b *Backend) shareUses(ctx context.Context) {
 }
 
 // share passes this node's counts of skipped values and its allocation records to the leader, which may be this
-// node. If last is set, the leader replies without its usual delay.
+// node. Normally the leader delays its reply by up to a second. If the argument last is true, it replies
+// immediately.
 func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	switch {
 	case r.self:
@@ -182,8 +185,9 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	return b.report(ctx, r, last)
 }
 
-// withdrawReport abandons an unacknowledged report, and queues its counts of skipped values again. Its allocation
-// records are still in the outbox.
+// withdrawReport abandons a usage report that the leader has not acknowledged, and queues its counts of skipped
+// values again. The report's allocation records need no such handling, because they stay queued until they are
+// acknowledged.
 func (b *Backend) withdrawReport() {
 	if m := &b.reporter; m.sent {
 		m.sent = false
@@ -205,9 +209,9 @@ func (b *Backend) countUses() {
 	}
 }
 
-// reportLast sends a node's final report during shutdown. The report has the remaining counts of skipped values and
-// allocation records, and states that the node caches are empty. Anything that cannot be delivered is saved with
-// the statistics and sent after the next start.
+// reportLast sends this node's final usage report to the leader during shutdown. The report contains the remaining
+// allocation records and counts of skipped values, and states that the node caches are empty. Anything that cannot
+// be delivered is saved with the statistics and sent after the next start.
 func (b *Backend) reportLast() {
 	if b.usage == nil {
 		return
@@ -219,7 +223,9 @@ func (b *Backend) reportLast() {
 	ctx, cancel := context.WithTimeout(b.ctx, returnTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		repeated := m.sent // An unacknowledged report is resent unchanged, so another one must follow it.
+		// If the previous report was not acknowledged, this round only resends it. Another round is then needed to
+		// send the newer data.
+		repeated := m.sent
 		err := b.share(ctx, b.route.Load(), true)
 		queued, _, _ := b.usage.Queued()
 		if len(queued) == 0 && (err != nil || !repeated) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
@@ -233,7 +239,8 @@ func (b *Backend) reportLast() {
 	b.usage.Defer(m.takeSkips())
 }
 
-// reportReply is the leader's reply to a report.
+// reportReply is the leader's reply to a usage report. It contains the changes to the leader's statistics, so that
+// the follower can update its copy.
 type reportReply struct {
 	usage.Copy
 	Who []uint32 // Sessions whose details the next report should include.
@@ -275,8 +282,9 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	return nil
 }
 
-// report handles kindReport. It delays the reply for up to a second (long polling). When a client queries the
-// statistics, the leader replies early, which makes the follower send a fresh report immediately.
+// report receives a follower's usage report (request kindReport). It delays the reply for up to a second (long
+// polling). When a client queries the statistics, the leader replies early, which makes the follower send a fresh
+// report immediately.
 func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	b := s.own
 	if b == nil || b.usage == nil {
@@ -288,7 +296,9 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	}
 	over := s.node.LeaderChanged()
 	gateway := s.gateways.owner(q.gateway, 0)
-	b.countUses() // First count the allocations that the report refers to.
+	// Update the allocation counts first, because the report may refer to values that were allocated since the last
+	// update.
+	b.countUses()
 	for session, h := range r.Names {
 		b.usage.Name(gateway|uint64(session), h)
 	}
@@ -316,8 +326,9 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// SequenceUses returns the usage statistics of a database's sequences, omitting those that have never been used. If
-// the leader runs a release without statistics, it returns this node's last copy, marked as estimated.
+// SequenceUses returns the usage statistics of a database's sequences, omitting sequences that have never been
+// used. If the leader runs an older release that keeps no statistics, SequenceUses returns this node's last copy of
+// them, marked as estimated.
 func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses []engine.SequenceUse, err error) {
 	if b.usage == nil {
 		return nil, nil
@@ -352,7 +363,9 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 	b.countUses()
 	complete := b.usage.Gather(ctx)
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
-		b.usage.Gather(ctx) // A second round gets the session details that the first one requested.
+		// The replies to the first round of reports asked the followers for the details of unidentified sessions.
+		// Collect a second round to receive those details.
+		b.usage.Gather(ctx)
 	}
 	if err := b.writeAudit(); err != nil {
 		return nil, err
@@ -382,8 +395,8 @@ func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// Replicated returns a sequence's replicated position. A sequence that SequenceUses does not list will continue
-// from this position.
+// Replicated returns the position of a sequence that is stored in the Raft log. Use it for a sequence that has no
+// usage statistics: such a sequence will continue from this position.
 func (b *Backend) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	return b.node.Replicated(id)
 }

@@ -15,7 +15,7 @@ func appendBytes[T ~string | ~[]byte](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// reader decodes a message. After an error, all methods return zero values and end reports the error.
+// reader decodes a message. After an error, all methods return zero values, and the method end reports the error.
 type reader struct {
 	b      []byte
 	failed bool

@@ -10,7 +10,8 @@ import (
 )
 
 // Workers leases, renews, releases or lists the worker IDs of a database. If the leader fails during a lease
-// request, the retry may lease a second ID. The first one becomes available again when it expires.
+// request, the retry may lease a second ID. The first ID then stays unused, and becomes available again when its
+// lease expires.
 func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) (ids []engine.LeasedID, err error) {
 	o := &operation{
 		kind:    kindWorkers,
@@ -23,7 +24,9 @@ func (b *Backend) Workers(ctx context.Context, database engine.OID, q engine.Wor
 		answer: func(p *reply) { ids = p.body.leasedIDs() },
 	}
 	if err = b.run(ctx, o); err == nil && q.Do == engine.WorkerRelease && len(ids) == 0 && o.inDoubt {
-		err = sqlstate.UnknownOutcome(nil) // The lease no longer exists, but an earlier attempt may have released it.
+		// The leader found no such lease. An earlier attempt of this request may have released it, so the outcome
+		// is unknown.
+		err = sqlstate.UnknownOutcome(nil)
 	}
 	return ids, err
 }
