@@ -7,15 +7,18 @@ import (
 	"seqd/engine/sequence"
 )
 
-// aheadDivisor limits a node cache refill to 1/8 of the values that remain before the sequence's limit, so that the
-// last values are not stranded on an idle node.
+// aheadDivisor limits how many values a node may take for its cache at once: at most 1/8 of the values that remain
+// before the sequence's limit. Otherwise an idle node could hold the last values while other nodes report the
+// sequence as exhausted.
 const aheadDivisor = 8
 
-// NextAhead allocates up to want values for a node cache. It allocates nothing, and returns a Fetch whose Increment
-// is 0, if the sequence does not have order=node, if it is close to its limit, or if pre-logging is disabled. It
-// waits for a reservation if necessary, but returns ErrBlocked instead of waiting for a lock.
+// NextAhead allocates a block of values for a node to cache. The argument want is the maximum number of values.
+// NextAhead waits for a reservation if necessary, but returns ErrBlocked instead of waiting for a lock. It returns
+// an empty block (Increment is 0) if the sequence does not have order=node, if it is close to its limit, or if
+// pre-logging is disabled.
 //
-// The values count as a single fetch, so last_value and log_cnt change as they would with a CACHE of that size.
+// The columns last_value and log_cnt change as they would for one nextval call with CACHE set to the size of the
+// block.
 func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 	s.mu.Lock()
 	if err := s.serving(); err != nil {

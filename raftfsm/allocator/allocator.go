@@ -43,13 +43,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// DefaultPrelogMax is the default limit on the number of values that a sequence reserves in advance. It lasts 250
-// ms at 16 million values per second, which is roughly the rate of batched requests on two cores. The Raft log is
-// therefore written only a few times per second at any load.
+// DefaultPrelogMax is the default limit on the number of values that a sequence reserves in advance. That many
+// values last for 250 ms at 16 million values per second, which is roughly the rate of batched requests on two
+// cores. The Raft log is therefore written only a few times per second at any load.
 //
-// Under lighter load a sequence reserves less: a crash skips about as many values as it uses in half a second. That
-// is at most one part in 10^12 of a bigint sequence. Sequences with a small range reserve less still (see
-// reserveDivisor).
+// Under lighter load a sequence reserves fewer values, so a crash skips only about as many as the sequence uses in
+// half a second. That is at most one part in 10^12 of the range of a bigint sequence. Sequences with a small range
+// reserve fewer still (see reserveDivisor).
 const DefaultPrelogMax = 1 << 22
 
 // ErrNotServing is returned when this node is not the leader. The request had no effect, and can be retried here or
@@ -59,7 +59,8 @@ var ErrNotServing = sqlstate.New(sqlstate.CannotConnectNow, "this node is not cu
 
 // Source provides read access to the replicated state. It does its own locking.
 type Source interface {
-	// Sequence returns a consistent view of a sequence's definition and replicated position.
+	// Sequence returns a sequence's definition and the position stored in the Raft log. Both are read from the same
+	// version of the state.
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
@@ -67,14 +68,14 @@ type Source interface {
 type Config struct {
 	Source Source
 	// Propose appends a command to the Raft log. It returns when the command has been applied on this node, or
-	// fails with an *sqlstate.Error. Once the command is proposed, Propose waits for the outcome even if the
-	// context is canceled, but only for a limited time.
+	// fails with an *sqlstate.Error. Once the command is proposed, canceling the context has no effect: Propose
+	// waits for the outcome until its own timeout expires.
 	Propose func(context.Context, engine.Command) (engine.Result, error)
 	// Now reads the monotonic clock that the leader lease uses.
 	Now func() time.Duration
-	// Lease reports whether the leader lease is valid at this moment; nil means that it always is. If the lease is
-	// not valid, the allocator proposes an engine.Reserve command, which renews the lease even if it reserves
-	// nothing.
+	// Lease reports whether the leader lease is valid at this moment. A nil function means that the lease is always
+	// valid. If the lease is not valid, the allocator proposes an engine.Reserve command, which renews the lease
+	// even if it reserves nothing.
 	Lease func() bool
 	// PrelogMax is the maximum number of values that a sequence reserves in advance. Zero disables pre-logging.
 	PrelogMax uint64
@@ -88,14 +89,14 @@ type Allocator struct {
 	now     func() time.Duration
 	lease   func() bool
 	prelog  uint64 // Config.PrelogMax.
-	logVals uint64 // Number of values that sequence.Next logs ahead.
+	logVals uint64 // Number of values that PostgreSQL would log ahead (32), capped at Config.PrelogMax.
 
 	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
-	confirmed   atomic.Int64  // Proposal time of the latest applied entry; see Confirmed.
+	confirmed   atomic.Int64  // Time at which this leader proposed its most recently applied log entry; see Confirmed.
 	checkpoints atomic.Uint64
 	stalled     atomic.Pointer[sqlstate.Error] // Why the Raft log cannot be written; see Stalled.
 
-	refills, reserved atomic.Uint64 // Counters for Refilled.
+	refills, reserved atomic.Uint64 // Total numbers of reservation entries and of reserved values; see the Refilled method.
 	recheck           atomic.Pointer[recheck]
 
 	mu        sync.RWMutex
@@ -104,12 +105,12 @@ type Allocator struct {
 	used       used
 	locks      locks
 	work       workQueue
-	commitTime time.Duration // Moving average of the commit latency of reservations. Only the flusher uses it.
-	inDoubt    bool          // A proposal has an unknown outcome and may still be applied. Only the flusher uses it.
-	idle       idleTracker   // Only the flusher uses it.
+	commitTime time.Duration // Moving average of the commit latency of reservations. Only the flush goroutine uses it.
+	inDoubt    bool          // A proposal has an unknown outcome and may still be applied. Only the flush goroutine uses it.
+	idle       idleTracker   // Finds idle sequences with large reservations. Only the flush goroutine uses it.
 
-	lastTerm atomic.Uint64      // Term of the latest leadership, even after Stop.
-	end      context.CancelFunc // Stops the flusher; nil if it is not running.
+	lastTerm atomic.Uint64      // Raft term in which this node last served as leader. Stop does not reset it.
+	end      context.CancelFunc // Stops the flush goroutine; nil if that goroutine is not running.
 	ended    chan struct{}
 }
 
@@ -138,7 +139,7 @@ func (a *Allocator) Start(term uint64) {
 	a.stalled.Store(nil)
 	a.recheck.Store(nil)
 	// After a failed leadership transfer, Start can be called again with the same term. The reserved values were
-	// released before the transfer, so force every handle to reload its position.
+	// given up before the transfer, so force every sequence to reload its position from the replicated state.
 	for _, s := range a.handles() {
 		s.mu.Lock()
 		s.term = 0
@@ -150,8 +151,8 @@ func (a *Allocator) Start(term uint64) {
 	go a.flush(ctx, a.ended)
 }
 
-// Stop ends the leadership. When it returns, no more values are allocated, all waiting requests have failed with
-// ErrNotServing, all locks are released, and no reservation is in flight.
+// Stop makes the allocator stop serving as the leader. When it returns, no more values are allocated, all waiting
+// requests have failed with ErrNotServing, all locks are released, and no reservation is in flight.
 func (a *Allocator) Stop() {
 	if a.end == nil {
 		return
@@ -170,9 +171,9 @@ func (a *Allocator) Stop() {
 	a.end = nil
 }
 
-// Release returns a command that sets each sequence's replicated position to its exact position, or nil if they
-// already match. Committing the command ensures that the next leader skips no values. Stop must be called first, so
-// that no value is allocated after the positions are read.
+// Release returns a command that gives back all reserved but unused values, or nil if there are none. The command
+// moves each sequence's replicated position back to the last value allocated, so that the next leader skips no
+// values. Stop must be called first, so that no value is allocated after the positions are read.
 func (a *Allocator) Release() *engine.Release {
 	c := &engine.Release{}
 	for _, s := range a.handles() {
@@ -188,11 +189,12 @@ func (a *Allocator) Release() *engine.Release {
 	return c
 }
 
-// Checkpoint makes the next nextval of every sequence restart its log_cnt, as a checkpoint does in PostgreSQL.
+// Checkpoint makes the next nextval call on each sequence reset the sequence's log_cnt, as a checkpoint does in
+// PostgreSQL.
 func (a *Allocator) Checkpoint() { a.checkpoints.Add(1) }
 
-// Stalled reports to the allocator that the Raft log cannot be written, for example because the disk is full.
-// Requests that need a new reservation fail with the error why until Stalled is called with nil. Values that are
+// Stalled notifies the allocator that the Raft log cannot be written, for example because the disk is full.
+// Requests that need a new reservation fail with the given error until Stalled is called with nil. Values that are
 // already reserved remain available.
 func (a *Allocator) Stalled(why *sqlstate.Error) {
 	a.stalled.Store(why)
@@ -216,7 +218,8 @@ func (a *Allocator) Sequence(id engine.SequenceID) *Sequence {
 	if s := a.sequences[id]; s != nil {
 		return s
 	}
-	// Look the sequence up while holding a.mu, so that a DROP that is applied afterward finds the handle.
+	// Hold a.mu from the lookup until the handle is stored. Otherwise a DROP could be applied in between, and would
+	// not find the handle to mark it as dropped.
 	def, pos, ok := a.source.Sequence(id)
 	if !ok {
 		return nil

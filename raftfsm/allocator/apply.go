@@ -51,16 +51,17 @@ func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Resul
 }
 
 // reserved handles one applied reservation, which adds a block of values to the sequence. A log entry may have
-// several blocks for one sequence. After the last one, the waiting requests are served in arrival order. s.mu must
-// be held.
+// several blocks for one sequence, and the argument last is true for the final one. After that block, the waiting
+// requests are served in arrival order. s.mu must be held.
 func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	if s.term == 0 || s.term != s.a.lastTerm.Load() {
-		return // The sequence has not been used in this leadership.
+		return // The sequence has not been used since this node became the leader.
 	}
 	if e.Kind == engine.EffectReserved && e.Epoch == s.epoch.Load() {
 		s.replicated, s.serial = sequence.State{LastValue: e.Block.Last, IsCalled: true}, index
-		// Invariant: a block is used only in the term that reserved it. If it arrives after Stop, only the
-		// replicated position is updated, so that Release can still free the values.
+		// Invariant: reserved values are allocated only in the Raft term that reserved them. If the reservation is
+		// applied after Allocator.Stop, only the replicated position is updated, so that Allocator.Release can
+		// still give the values back.
 		if term == s.a.term.Load() {
 			if len(s.ranges) == 0 {
 				s.alignTo(e.Block)
@@ -73,15 +74,16 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	}
 	s.inflight = false
 	if e.Kind == engine.EffectRejected && e.Epoch == s.epoch.Load() {
-		// This indicates a bug: plan only requests reservations that the state machine accepts.
+		// This indicates a bug, because Sequence.plan requests only reservations that the state machine should
+		// accept.
 		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "the Raft state machine rejected a reservation of values for sequence \"%s\"", s.def.Name))
 	}
 	s.serveQueue()
 }
 
-// wasReset handles a command that starts a new epoch. It moves the sequence to the new position and discards all
-// reserved values. For the statistics, the values between the old position and set count as skipped. s.mu must be
-// held.
+// wasReset handles a command that sets the sequence's position, such as setval. It starts a new epoch, moves the
+// sequence to the new position, and discards all reserved values. The usage statistics count the values from the
+// old position up to the argument set as skipped. s.mu must be held.
 func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.State) {
 	s.epoch.Store(e.Epoch)
 	s.redefine()
@@ -90,7 +92,9 @@ func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.S
 	}
 	s.replace(e.Epoch)
 	s.countSet(term, set)
-	s.reset(index, e.State) // Needed even after Stop, or Release would undo the change.
+	// Do this even after Allocator.Stop. Otherwise Allocator.Release would write the old position back to the Raft
+	// log.
+	s.reset(index, e.State)
 	if s.term == s.a.term.Load() {
 		s.serveQueue()
 	}

@@ -14,18 +14,18 @@ import (
 // had to wait, and had no effect.
 var ErrBlocked = errors.New("the sequence is locked by another session")
 
-// Fetch is the result of one fetch in a batch: a block of values and their epoch, or an error.
+// Fetch is the result of one nextval call in a batch: a block of up to CACHE values and their epoch, or an error.
 type Fetch struct {
 	Block sequence.Block
 	Epoch uint64
 	Err   error
 }
 
-// NextBatch performs one fetch for each element of owners, in order, and stores the results in out, which must have
-// the same length.
+// NextBatch serves a batch of nextval calls in order. Each element of owners identifies the session that made one
+// call. The results are stored in the slice out, which must have the same length.
 //
-// NextBatch waits for reservations but never for a lock, because the lock holder may be part of the same batch. An
-// owner that would have to wait for a lock gets ErrBlocked, and must retry with Next.
+// NextBatch waits for reservations but never for a lock, because the lock holder may be part of the same batch. A
+// session that would have to wait for a lock gets ErrBlocked, and must retry with the Next method.
 func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) {
 	s.mu.Lock()
 	if err := s.serving(); err != nil {
@@ -42,7 +42,8 @@ func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) 
 }
 
 // TryNextBatch is a non-blocking NextBatch. It returns false if any request might have to wait, and the caller must
-// then ignore out. owner is any one of the requesting sessions, and is used only for statistics.
+// then ignore the results. The argument owner identifies any one of the requesting sessions, and is used only for
+// statistics.
 func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +52,7 @@ func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	}
 	w := waiter{want: wantNext, seq: s, batch: out, owner: owner}
 	if !s.serveBatch(&w) {
-		return false // Any values that were already allocated are skipped.
+		return false // Any values that serveBatch has already allocated are discarded, which leaves a gap.
 	}
 	fail(w.batch, w.err)
 	if s.left < s.low && !s.inflight {
@@ -80,8 +81,8 @@ func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 	fail(w.batch, w.err)
 }
 
-// serveBatch fills as much of the batch as the reserved values allow, and reports whether the batch is finished. If
-// it finished with an error, w.err applies to the fetches that remain in w.batch.
+// serveBatch allocates values for as many calls in the batch as the reserved values allow, and reports whether the
+// batch is finished. If it finished with an error, w.err applies to all calls that remain in w.batch.
 func (s *Sequence) serveBatch(w *waiter) bool {
 	for len(w.batch) > 0 {
 		block, ok, err := s.take(w.size)
@@ -99,7 +100,8 @@ func (s *Sequence) serveBatch(w *waiter) bool {
 	return true
 }
 
-// nextUnderLock serves only the lock holder, if it is among the owners. All other owners get ErrBlocked.
+// nextUnderLock handles a batch of nextval calls while the sequence is locked. It serves only the calls of the
+// session that holds the lock. All other sessions get ErrBlocked.
 func (s *Sequence) nextUnderLock(owners []uint64, out []Fetch) {
 	for i, owner := range owners {
 		out[i] = Fetch{Err: ErrBlocked}
@@ -139,7 +141,7 @@ func fail(out []Fetch, err error) {
 }
 
 // TrySetVal is like SetVal, but returns ErrBlocked without proposing anything if it would have to wait for a lock.
-// It submits the command through propose, so that the caller can attach a request ID.
+// It submits the command through the function that the caller passes, so that the caller can attach a request ID.
 func (s *Sequence) TrySetVal(ctx context.Context, owner uint64, state sequence.State,
 	propose func(context.Context, engine.Command) (engine.Result, error)) (uint64, error) {
 	s.mu.Lock()
@@ -157,9 +159,9 @@ func (s *Sequence) TrySetVal(ctx context.Context, owner uint64, state sequence.S
 	return s.proposeSetVal(ctx, state, propose)
 }
 
-// proposeSetVal commits a SetVal command. The caller must have incremented s.setvals. The bounds are not checked
-// here: a retried request must get its original result from the state machine, even if the value has since become
-// out of bounds.
+// proposeSetVal commits a SetVal command. The caller must have incremented s.setvals. The new value is not checked
+// against MINVALUE and MAXVALUE here, because the request may be a retry. A retry must get its original result from
+// the state machine, even if the bounds have changed since.
 func (s *Sequence) proposeSetVal(ctx context.Context, state sequence.State,
 	propose func(context.Context, engine.Command) (engine.Result, error)) (uint64, error) {
 	r, err := propose(ctx, &engine.SetVal{ID: s.id, State: state})

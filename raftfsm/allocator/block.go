@@ -5,15 +5,15 @@ import (
 	"seqd/engine/sequence"
 )
 
-// takeBlock performs consecutive fetches until it has at least n values, and returns them as one block. It stops
-// early if the next fetch is not fully reserved or is not contiguous with the previous one.
+// takeBlock allocates CACHE values at a time until it has at least n values, and returns them as one block. It
+// stops early if the next CACHE values are not all reserved, or do not directly follow the previous values.
 func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) {
 	run, ok, err = s.take(0)
 	if !ok || err != nil || n <= 1 {
 		return run, ok, err
 	}
 	size := uint64(s.def.Params.Cache)
-	fetches := (n - 1) / size // Number of additional fetches needed.
+	fetches := (n - 1) / size // Number of additional groups of CACHE values that are needed to reach n.
 	for fetches > 0 && s.continuesAfter(run.Last) {
 		if taken := s.repeat(fetches); taken > 0 {
 			run.Last, fetches = s.state.LastValue, fetches-taken
@@ -27,18 +27,18 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 	return run, true, nil
 }
 
-// continuesAfter reports whether the reserved values start directly after last, and a full fetch fits before the
-// sequence's limit.
+// continuesAfter reports whether a block that ends at the given value can be extended. The reserved values must
+// start directly after that value, and at least CACHE values must remain before the sequence's limit.
 func (s *Sequence) continuesAfter(last int64) bool {
 	p := s.def.Params
 	return len(s.ranges) > 0 && p.StepsLeft(last) >= uint64(p.Cache) && s.ranges[0].First == last+p.Increment
 }
 
-// repeat performs up to n fetches in one step, and returns how many it performed. The result is the same as calling
-// take that many times.
+// repeat allocates up to n groups of CACHE values in one step, and returns the number of groups. The effect is the
+// same as calling Sequence.take once for each group.
 func (s *Sequence) repeat(n uint64) uint64 {
 	if s.def.Persistence == engine.Unlogged || s.checkpoint != s.a.checkpoints.Load() {
-		return 0 // The next fetch restarts log_cnt, which only take handles.
+		return 0 // The next allocation must reset log_cnt, and only Sequence.take implements that.
 	}
 	p, first := s.def.Params, &s.ranges[0]
 	reserved := first.Count()

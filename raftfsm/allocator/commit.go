@@ -11,12 +11,12 @@ import (
 
 // Commit proposes a transaction's changes.
 //
-// A sequence that is altered with engine.MoveNone or engine.MoveOn must continue from its exact position, so Commit
-// adds that position to the command. The flusher discards the sequence's reserved values, reads the position and
-// proposes the command in one step. No session can allocate from the sequence in between, even if the transaction
-// has lost its locks.
+// A sequence that is altered with engine.MoveNone or engine.MoveOn must continue from the last value allocated.
+// Only the leader knows that position, so Commit adds it to the command. The flush goroutine discards the
+// sequence's reserved values, reads the position and proposes the command in one step. No session can allocate from
+// the sequence in between, even if the transaction has lost its locks.
 //
-// Canceling ctx interrupts the wait for the flusher, but not the wait for the commit.
+// Canceling ctx interrupts the wait for the flush goroutine, but not the wait for the commit.
 func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 	propose func(*engine.Commit) (engine.Result, error)) (r engine.Result, err error) {
 	c = a.rejectStalePositions(owner, c)
@@ -44,7 +44,8 @@ func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
 	return r, err
 }
 
-// needingExact returns the handles of the sequences that c alters and that must continue from their exact position.
+// needingExact returns the sequences that the commit alters without giving them a new position. These sequences
+// must continue from the last value allocated.
 func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
@@ -58,12 +59,12 @@ func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 	return list
 }
 
-// rejectStalePositions checks that the transaction still holds the lock on each sequence whose position it read and
-// now writes back. If a lock was lost, other sessions may have allocated values since, so it returns a copy of c
-// that the state machine will reject. The leader cannot reject c directly, because an earlier attempt of the same
-// request may have been committed.
+// rejectStalePositions prevents a transaction from writing back an outdated sequence position. A transaction that
+// has read a position must hold the sequence's lock until it commits. If it has lost the lock, other sessions may
+// have allocated values since. In that case, the result is a copy of c that the state machine will reject. The
+// leader cannot reject c directly, because an earlier attempt of the same request may have been committed.
 //
-// Only log formats before 3 write positions back in this way (engine.MoveSeen).
+// Only log formats before version 3 write positions back in this way (engine.MoveSeen).
 func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine.Commit {
 	var writes []engine.Write
 	for i, w := range c.Writes {

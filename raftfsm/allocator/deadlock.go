@@ -12,15 +12,16 @@ import (
 // wait is a blocked lock request, which is a node in the wait-for graph. Its methods require locks.mu.
 type wait interface {
 	ownerID() uint64     // The blocked session.
-	blockers() []blocker // The sessions that currently block it.
+	blockers() []blocker // The sessions that currently block the request.
 	describe() string    // The lock mode and object, for error messages.
 }
 
 // blocker is a session that blocks another one.
 type blocker struct {
 	owner uint64
-	// covered means that the deadlock search can skip this blocker. Every session that it waits for is also a
-	// blocker of the same request, or is reachable through a blocker that is not covered.
+	// covered is true if the deadlock search can skip this blocker, because following it would find nothing new.
+	// Every session that this blocker waits for is already reached another way: directly from the same request, or
+	// through a blocker that is not skipped.
 	covered bool
 }
 
@@ -35,8 +36,9 @@ func (l *locks) block(w *waiter) *sqlstate.Error {
 	return nil
 }
 
-// addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. Checking here is
-// sufficient, because only a new wait can close a cycle: a session that is granted a lock stops waiting.
+// addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. No other deadlock check
+// is needed. Only a new wait can complete a cycle. Granting a lock cannot, because the session that gets the lock
+// stops waiting.
 func (l *locks) addWait(w wait) error {
 	for l.mayBlockOthers(w.ownerID()) {
 		cycle := l.findCycle(w)
@@ -54,8 +56,9 @@ func (l *locks) addWait(w wait) error {
 	return nil
 }
 
-// breakCycle looks for a table lock request in the cycle that is blocked only by earlier waiters, not by a holder.
-// It grants that request out of order and returns it. It returns nil if there is no such request.
+// breakCycle tries to resolve a deadlock without failing a request. It looks in the cycle for a table lock request
+// that is blocked only by earlier requests in the queue, not by a lock holder. It grants that request out of order
+// and returns it. It returns nil if there is no such request.
 func (l *locks) breakCycle(cycle []link) wait {
 	for _, step := range slices.Backward(cycle) { // Go backward, so that the newest request is tried last.
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
@@ -68,8 +71,9 @@ func (l *locks) breakCycle(cycle []link) wait {
 	return nil
 }
 
-// mayBlockOthers reports whether another session may be waiting for owner. If not, owner cannot be part of a
-// deadlock, and the search is skipped. This keeps long queues cheap, because most waiters hold no contended lock.
+// mayBlockOthers reports whether another session may be waiting for a lock that the given session holds. If not,
+// the session cannot be part of a deadlock, and the deadlock search is skipped. This makes joining a long lock
+// queue cheap, because most waiting sessions hold no contended lock.
 func (l *locks) mayBlockOthers(owner uint64) bool {
 	if len(l.held[owner]) > 0 {
 		return true
@@ -88,7 +92,8 @@ type link struct {
 	blocker uint64
 }
 
-// findCycle returns the shortest path in the wait-for graph from w back to its owner, or nil if there is none.
+// findCycle returns the shortest path in the wait-for graph from the request w back to the session that made it, or
+// nil if there is none.
 func (l *locks) findCycle(w wait) []link {
 	type step struct {
 		w      wait

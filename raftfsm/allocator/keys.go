@@ -23,20 +23,20 @@ type keyLock struct {
 	numbered bool   // This leader has assigned row numbers for the table.
 }
 
-// keyHold records the modes in which a session holds a key: single for those taken with LockKey, and tx for those
-// in its txLocks.
+// keyHold records the modes in which a session holds a lock. The field single has the modes that were acquired
+// individually with LockKey. The field tx has the modes that belong to the transaction's list of locks (txLocks).
 type keyHold struct{ single, tx engine.LockModes }
 
 func (h keyHold) modes() engine.LockModes { return h.single | h.tx }
 
-// keyWaiter is a request for the lock on a key.
+// keyWaiter is a request for an advisory lock, or for a lock on a table, row, unique key or name.
 type keyWaiter struct {
 	owner  uint64
 	modes  engine.LockModes
 	at     time.Duration // Time at which the request began to wait.
 	tx     *txLocks      // The transaction that gets the lock; nil for a LockKey request.
 	ticket uint64
-	again  bool // The request renews or reclaims a lock.
+	again  bool // The request renews a lock, or reacquires one after a leader change.
 
 	lock     *keyLock
 	finished bool
@@ -49,17 +49,18 @@ type KeyRequest struct {
 	Exclusive bool
 	// Try makes LockKey return false instead of waiting.
 	Try bool
-	// Again renews a key that the owner holds, or reclaims one that it held under the previous leader
-	// (see reclaim.go). Again implies Try.
+	// Again marks a request that renews a lock that the session holds, or reacquires a lock that it held under the
+	// previous leader (see reclaim.go). Such a request never waits, as if the Try field were set.
 	Again bool
 }
 
-// LockKey acquires the lock on a key for owner. With r.Try, it returns false if the lock is not available. A
-// session may hold the same key in both shared and exclusive mode. Repeated acquisitions are not counted, so the
-// caller must count them. Waiters are served in arrival order, and a deadlock fails with 40P01 (deadlock_detected).
+// LockKey acquires the lock on a key for the session identified by owner. If r.Try is set, it returns false instead
+// of waiting for an unavailable lock. A session may hold the same key in both shared and exclusive mode. Repeated
+// acquisitions are not counted, so the caller must count them. Waiters are served in arrival order, and a deadlock
+// fails with 40P01 (deadlock_detected).
 func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r KeyRequest) (bool, error) {
 	if err := a.Confirm(ctx); err != nil {
-		return false, err // A new leader may have granted the lock to another session.
+		return false, err // This node may have been deposed, and a new leader may have granted the lock to another session.
 	}
 	var timeout <-chan time.Time
 	for {
@@ -67,7 +68,9 @@ func (a *Allocator) LockKey(ctx context.Context, owner uint64, key engine.LockKe
 		switch {
 		case err != nil:
 			return false, err
-		case grace != nil: // During the grace period, a previous holder may still reclaim the key.
+		// This node has just become the leader. Wait, because a session that held the lock under the previous
+		// leader may still reacquire it.
+		case grace != nil:
 			if r.Try && timeout == nil {
 				timeout = time.After(tryGrace)
 			}
@@ -123,7 +126,7 @@ func (l *locks) await(ctx context.Context, w *keyWaiter) error {
 	return nil
 }
 
-// UnlockKey releases owner's shared or exclusive lock on a key.
+// UnlockKey releases a session's shared or exclusive lock on a key.
 func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
@@ -137,15 +140,15 @@ func (a *Allocator) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) 
 	a.locks.grantWaiters(k)
 }
 
-// holds reports whether owner holds a key that it took with LockKey.
+// holds reports whether a session holds a lock that it took with LockKey, in the given mode.
 func (l *locks) holds(owner uint64, key engine.LockKey, mode engine.LockModes) bool {
 	k := l.keys[key]
 	return k != nil && k.holders[owner].single&mode != 0
 }
 
-// acquireKey grants a lock or queues the request; use await to wait for w. If the lock is unavailable and the
-// request must not wait, w is nil. During the grace period acquireKey does nothing, and returns a channel that is
-// closed when the period ends.
+// acquireKey grants a lock or queues the request. The caller passes the result w to locks.await to wait for the
+// lock. If the lock is unavailable and the request must not wait, w is nil. During a new leader's grace period (see
+// StartGracePeriod), acquireKey does nothing, and returns a channel that is closed when the period ends.
 func (l *locks) acquireKey(a *Allocator, owner uint64, key engine.LockKey, r KeyRequest) (w *keyWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,7 +185,9 @@ func (l *locks) acquire(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWai
 		return nil, nil
 	}
 	at := len(k.queue)
-	if holds { // The other waiters may be waiting for this session, so it goes to the front.
+	// The session already holds the lock in another mode, so the queued requests may be waiting for it. Put it at
+	// the front of the queue to avoid a deadlock.
+	if holds {
 		at = 0
 	}
 	w.done = make(chan struct{})
@@ -194,7 +199,7 @@ func (l *locks) acquire(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWai
 	return w, nil
 }
 
-// compatible reports whether the modes that w requests are compatible with those of all other holders.
+// compatible reports whether the lock modes that w requests conflict with no mode that another session holds.
 func (k *keyLock) compatible(w *keyWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
@@ -209,13 +214,14 @@ func (k *keyLock) compatible(w *keyWaiter) bool {
 // request is blocked only by holders.
 func (k *keyLock) inOrder() bool { return k.key.Class != engine.LockRow }
 
-// blockedByQueue reports whether w must wait behind one of the earlier requests in before.
+// blockedByQueue reports whether w must wait because it conflicts with one of the given earlier requests.
 func blockedByQueue(w *keyWaiter, before []*keyWaiter) bool {
 	conflicts := w.modes.Conflicts()
 	return w.lock.inOrder() && slices.ContainsFunc(before, func(b *keyWaiter) bool { return b.modes&conflicts != 0 })
 }
 
-// setHold sets the modes in which owner holds a key. The zero keyHold removes owner from the holders.
+// setHold sets the modes in which a session holds a lock. If h is the zero value, the session is removed from the
+// lock's holders.
 func (l *locks) setHold(k *keyLock, owner uint64, h keyHold) {
 	for i := range k.holders[owner].modes().Each {
 		k.held[i]--
@@ -312,7 +318,8 @@ func (l *locks) withdraw(w *keyWaiter) bool {
 	return true
 }
 
-// resetKeys discards all key locks and fails their waiters when the leadership ends. l.mu must be held.
+// resetKeys is called when this node stops being the leader. It discards all locks in l.keys and fails the requests
+// that are waiting for them. l.mu must be held.
 func (l *locks) resetKeys() {
 	for key, k := range l.keys {
 		for _, w := range k.queue {
@@ -332,10 +339,11 @@ func (l *locks) resetKeys() {
 	l.reclaims.endGrace()
 }
 
-// ownerID implements wait.
+// ownerID returns the ID of the waiting session.
 func (w *keyWaiter) ownerID() uint64 { return w.owner }
 
-// blockers implements wait. Like PostgreSQL, it lists the holders first and then the earlier waiters.
+// blockers returns the sessions that block the request. Like PostgreSQL, it lists the lock holders first and then
+// the sessions that are ahead in the queue.
 func (w *keyWaiter) blockers() (list []blocker) {
 	k, conflicts := w.lock, w.modes.Conflicts()
 	list = w.holders()
@@ -343,8 +351,9 @@ func (w *keyWaiter) blockers() (list []blocker) {
 		return list
 	}
 	holders := len(list)
-	// Sessions that hold or request these modes are already in the list, or are reachable through an entry that is
-	// not covered.
+	// The variable listed tracks the lock modes that the deadlock search already accounts for. It will reach every
+	// session that holds or requests one of these modes. A queued request that conflicts only with these modes adds
+	// nothing new, so it is marked as covered.
 	listed := conflicts
 	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
 		if b.modes&conflicts != 0 {
@@ -371,7 +380,7 @@ func (w *keyWaiter) holders() (list []blocker) {
 	return list
 }
 
-// describe implements wait.
+// describe returns the requested lock mode and the locked object, for the detail of a deadlock error.
 func (w *keyWaiter) describe() string {
 	mode := w.modes
 	switch k := w.lock.key; k.Class {

@@ -5,40 +5,42 @@ import (
 	"time"
 )
 
-// A leader may have been deposed without knowing it, and its successor may already be serving. Before the leader
-// answers a request from memory, it must be sure that the answer can be ordered before everything that a successor
-// does. Either of two conditions proves this:
+// A leader may have been deposed without knowing it, and a new leader may already be serving. Before the leader
+// answers a request from memory, it must be sure that the request takes effect before any new leader starts to
+// serve. Either of two conditions proves this:
 //
 //   - The leader lease is valid while the sequence's mutex is held. The request takes effect at that clock reading.
 //     The values are allocated under the same mutex, so a pause of the process after the check does no harm.
-//   - A log entry of this leadership was proposed after the request began to wait, and has been applied. The
-//     request takes effect when that entry was committed. This condition needs no clock, so requests make progress
-//     even if commits take longer than the lease lasts.
+//   - This leader proposed a log entry after the request began to wait, and the entry has been applied. The request
+//     takes effect when that entry was committed. This condition needs no clock, so requests make progress even if
+//     commits take longer than the lease lasts.
 //
-// An entry that was proposed before the request began proves nothing: it may have been committed, and the
-// leadership lost, before the request arrived.
+// An entry that was proposed before the request began proves nothing. This node may have committed that entry and
+// then lost its leadership, all before the request arrived.
 
-// Confirmed notifies the allocator that a log entry of this leadership has been applied. asked is the clock reading
-// from before the entry was proposed. Confirmed must be called in log order, before Applied is called for the same
-// entry.
+// Confirmed notifies the allocator that a log entry that this leader proposed has been applied. This proves that
+// the node was still the leader when it proposed the entry. The argument is the clock reading from just before the
+// proposal. Confirmed must be called in log order, before the Applied method is called for the same entry.
 func (a *Allocator) Confirmed(asked time.Duration) {
 	if int64(asked) > a.confirmed.Load() {
 		a.confirmed.Store(int64(asked))
 	}
 }
 
-// mayServe reports whether a request that began to wait at the given time may be served from memory. It checks the
-// two conditions described at the top of this file.
+// mayServe reports whether a request that began to wait at the given time may be served from memory. That requires
+// a valid leader lease, or an applied log entry that was proposed after that time.
 func (a *Allocator) mayServe(at time.Duration) bool {
 	return int64(at) < a.confirmed.Load() || a.lease()
 }
 
-// unconfirmed reports whether w needs data from memory and must wait until leadership is confirmed.
+// unconfirmed reports whether the request w must wait for proof that this node is still the leader. Only requests
+// that read the sequence's position from memory need that proof.
 func (s *Sequence) unconfirmed(w *waiter) bool {
 	return (w.want == wantNext || (w.want == wantLock && !w.claimed)) && !s.a.mayServe(w.at)
 }
 
-// awaitsLease reports whether the first waiter that is not blocked by a lock is waiting for the leader lease.
+// awaitsLease reports whether the next request to be served is waiting for the leader lease to be renewed. It
+// ignores requests that are blocked by another session's lock.
 func (s *Sequence) awaitsLease() bool {
 	for _, w := range s.queue {
 		if s.locker == 0 || w.owner == s.locker {
@@ -56,19 +58,21 @@ func (s *Sequence) wasConfirmed() {
 	s.serveQueue()
 }
 
-// submit calls put to add work to the flusher's queue, and wakes the flusher.
+// submit adds work to the queue of the flush goroutine, and wakes that goroutine. The given function does the
+// adding, and runs with the queue's mutex held.
 func (a *Allocator) submit(put func(*workQueue)) {
 	a.work.mu.Lock()
 	put(&a.work)
 	a.work.mu.Unlock()
 	a.work.signal()
 	if a.term.Load() == 0 {
-		a.work.fail(ErrNotServing) // Stop may have drained the queue already.
+		a.work.fail(ErrNotServing) // The allocator has stopped, so nothing would ever take this work from the queue. Fail it now.
 	}
 }
 
-// Confirm returns nil if no successor of this leader can have served a request before the call. It returns
-// immediately if the leader lease is valid. Otherwise it waits until a newly proposed log entry has been applied.
+// Confirm checks that this node is still the leader. A nil result means that no newer leader can have served a
+// request before the call. Confirm returns immediately if the leader lease is valid. Otherwise it waits until a
+// newly proposed log entry has been applied.
 func (a *Allocator) Confirm(ctx context.Context) error {
 	if a.term.Load() != 0 && a.lease() {
 		return nil

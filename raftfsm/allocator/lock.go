@@ -10,24 +10,26 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// locks is the leader's lock table. It records the holders of sequence locks and key locks, and the wait-for graph.
-// A session executes one statement at a time, so it waits for at most one lock.
+// locks is the leader's lock table. It records who holds each lock, both on sequences and on keys (engine.LockKey),
+// and the wait-for graph for deadlock detection. A session executes one statement at a time, so it waits for at
+// most one lock.
 type locks struct {
-	mu       sync.Mutex
-	held     map[uint64][]*Sequence
-	waits    map[uint64]wait // The lock request that each owner is blocked on.
-	keys     map[engine.LockKey]*keyLock
-	owned    map[uint64]map[*keyLock]struct{} // The keys that each owner holds.
-	txs      map[uint64]*txLocks              // The transaction locks of each owner.
-	changed  [1024]uint64                     // Log indexes of recent commits, hashed by key; see changedAt.
+	mu    sync.Mutex
+	held  map[uint64][]*Sequence
+	waits map[uint64]wait // The lock request that each session is blocked on.
+	keys  map[engine.LockKey]*keyLock
+	owned map[uint64]map[*keyLock]struct{} // For each session, the entries of the keys map that it holds a lock on.
+	txs   map[uint64]*txLocks              // For each session, the table and row locks of its current transaction.
+	// Hash table from a lock key to the log index of the last commit by a holder of that lock; see changedAt.
+	changed  [1024]uint64
 	reclaims reclaims
 	// visited counts the blockers that deadlock searches have examined. Only tests read it.
 	visited uint64
 }
 
-// Lock prevents all other sessions from using a sequence until Unlock. It returns the exact position, which only
-// owner can change until then. Sequences may be locked in any order: a request that would cause a deadlock fails
-// with 40P01 (deadlock_detected).
+// Lock gives the session identified by owner exclusive use of a sequence until Unlock. It returns the sequence's
+// current position, which no other session can change until then. Sequences may be locked in any order: a request
+// that would cause a deadlock fails with 40P01 (deadlock_detected).
 func (a *Allocator) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	w, err := a.await(ctx, wantLock, owner, id)
 	if err != nil {
@@ -56,7 +58,8 @@ func (a *Allocator) await(ctx context.Context, what want, owner uint64, id engin
 	return w, s.wait(ctx, w)
 }
 
-// Unlock releases all sequence locks that owner holds. A pinned lock is released when it is unpinned.
+// Unlock releases all sequence locks that a session holds. If a command in flight still relies on a lock (see Pin),
+// that lock is released when the command finishes.
 func (a *Allocator) Unlock(owner uint64) {
 	a.locks.mu.Lock()
 	list := a.locks.held[owner]
@@ -91,7 +94,7 @@ func (s *Sequence) setLocked(owner uint64) {
 	s.lockedBy.Store(owner)
 }
 
-// claim makes owner the holder of the sequence's lock. s.mu must be held.
+// claim makes the given session the holder of the sequence's lock. s.mu must be held.
 func (l *locks) claim(owner uint64, s *Sequence) {
 	l.mu.Lock()
 	s.setLocked(owner)
@@ -99,18 +102,20 @@ func (l *locks) claim(owner uint64, s *Sequence) {
 	l.mu.Unlock()
 }
 
-// noteGrant records the position at which owner was granted the lock. s.mu must be held.
+// noteGrant records the position that the sequence had when the session was granted its lock. s.mu must be held.
 func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	switch {
 	case s.lock == nil:
 		s.lock, s.wasLocked = &sequenceLock{seq: s, at: at, first: !s.wasLocked}, true
-	case s.lock.released: // The owner's next transaction takes over a lock that is still pinned.
+	// The session has unlocked the sequence, but a command in flight has kept the lock held. The session's next
+	// transaction takes that lock over.
+	case s.lock.released:
 		s.lock.at, s.lock.released, s.lock.first = at, false, false
 		s.a.locks.claim(owner, s)
 	}
 }
 
-// release undoes claim. s.mu must be held.
+// release unlocks the sequence and removes it from the session's list of held locks. s.mu must be held.
 func (l *locks) release(owner uint64, s *Sequence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,17 +143,17 @@ func (l *locks) unblock(w *waiter) {
 	l.mu.Unlock()
 }
 
-// pid returns the process ID of an owner's session, which is the low 32 bits. For a session on another node, the
+// pid returns a session's process ID, which is the low 32 bits of its owner ID. For a session on another node, the
 // high 32 bits identify that node.
 func pid(owner uint64) uint32 { return uint32(owner) }
 
-// ownerID implements wait.
+// ownerID returns the ID of the waiting session.
 func (w *waiter) ownerID() uint64 { return w.owner }
 
-// blockers implements wait.
+// blockers returns the session that holds the sequence's lock.
 func (w *waiter) blockers() []blocker { return []blocker{{owner: w.seq.locker}} }
 
-// describe implements wait.
+// describe returns the requested lock mode and the sequence, for the detail of a deadlock error.
 func (w *waiter) describe() string {
 	return fmt.Sprintf("%s on relation %d of database %d", w.want.lockMode(), w.seq.id.Sequence, w.seq.id.Database)
 }

@@ -8,24 +8,26 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Pace adapts the size of a refill to the rate at which values are used. Under load, a refill is sized to last a
-// given time. Otherwise it is the 32 values that PostgreSQL logs ahead.
+// Pace decides how many values to reserve or cache at a time, based on the rate at which values are used. Under
+// load, such a refill is sized to last a given time. Without load, it has 32 values, the number that PostgreSQL
+// logs ahead.
 type Pace struct {
 	batch uint64 // Current refill size, in values.
-	used  uint64 // Values used since the last Step.
+	used  uint64 // Number of values used since the Step method was last called.
 	at    time.Duration
 	begun bool
 }
 
-// NewPace returns a Pace that starts at the 32 values that PostgreSQL logs ahead.
+// NewPace returns a Pace whose initial refill size is 32 values, the number that PostgreSQL logs ahead.
 func NewPace() Pace { return Pace{batch: sequence.LogVals} }
 
 // Use records that n values were allocated.
 func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
 
-// Step returns the size of the next refill, chosen to last for span at the rate measured since the previous Step.
-// The size is capped at limit, but is never less than 32. It at most doubles in each step, so that a short burst
-// does not count as load. It at most halves, unless a second has passed since the previous step.
+// Step returns the number of values for the next refill. They should last for the duration span, at the rate of use
+// measured since the previous call. The result is at most the given limit, but never less than 32. It at most
+// doubles from one call to the next, so that a short burst does not cause a large refill. It shrinks by at most
+// half, unless a second or more has passed since the previous call.
 func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 	if p.begun {
 		last := max(now-p.at, 1)

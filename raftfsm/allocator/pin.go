@@ -5,30 +5,31 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Locks exist only in the leader's memory, so a session can lose one without noticing: the leader may
-// change, or may stop hearing from the session's node. Every change that a session proposes therefore
-// lists all of the session's locks, and Pin is the one place that checks the list.
+// Locks exist only in the leader's memory, so a session can lose one without noticing: the leader may change, or
+// may stop hearing from the session's node. Every change that a session proposes therefore lists all of the
+// session's locks. Allocator.Pin is the one place that checks this list.
 
 // Held lists the locks that a session has been granted and has not released.
 type Held struct {
 	Owner uint64
-	// Top is the ticket of the transaction's newest lock on a table, row, unique key or name. It identifies the
-	// whole set of these locks (see rows.go), and is 0 if there are none.
+	// Top stands for all of the transaction's locks on tables, rows, unique keys and names. It is the serial number
+	// (ticket) of the request that acquired the newest of them, or 0 if there are none. The leader keeps these
+	// locks in order, so this one number identifies the whole list (see rows.go).
 	Top       uint64
 	Keys      []HeldKey
 	Sequences []HeldSequence
 }
 
-// HeldKey is a lock that was taken with LockKey.
+// HeldKey is a lock, such as an advisory lock, that a session took with Allocator.LockKey.
 type HeldKey struct {
 	Key       engine.LockKey
 	Exclusive bool
 }
 
-// HeldSequence is a lock that was taken with Lock.
+// HeldSequence is a lock on a sequence that a session took with Allocator.Lock.
 type HeldSequence struct {
 	ID engine.SequenceID
-	At engine.Position // Position that the transaction's first Lock call returned.
+	At engine.Position // Position that the sequence had when the transaction first locked it.
 	// Reclaimed reports that the lock was lost and reacquired. A reacquired lock is valid only if no other session
 	// has locked the sequence under this leader.
 	Reclaimed bool
@@ -37,7 +38,7 @@ type HeldSequence struct {
 // Empty reports whether the list has no locks.
 func (h *Held) Empty() bool { return h.Top == 0 && len(h.Keys) == 0 && len(h.Sequences) == 0 }
 
-// Unmoved reports whether the sequence is still at the position at which it was locked. If it is, no
+// Unmoved reports whether p is the position that the sequence had when the transaction first locked it. If so, no
 // other session has used the sequence since, even if the lock was lost and taken again.
 func (h HeldSequence) Unmoved(p engine.Position) bool {
 	return h.At.Epoch == p.Epoch && h.At.State.LastValue == p.State.LastValue && h.At.State.IsCalled == p.State.IsCalled
@@ -48,13 +49,13 @@ var ErrLocksLost = sqlstate.New(sqlstate.SerializationFailure, "could not serial
 	WithDetail("The cluster leader, which holds the locks, changed or could not be reached. Another session may have held the locks in the meantime.").
 	WithHint("The transaction might succeed if retried.")
 
-// Pin checks that a session holds all the locks in h, and keeps them held until unpin is called, even if the
-// session closes. c is the command that depends on the locks, or nil if there is none. If a lock was lost, Pin
-// returns ErrLocksLost, and c must not be executed.
+// Pin checks that a session holds all the locks in h, and keeps them held until the returned function is called,
+// even if the session closes. The argument c is the command that depends on the locks, or nil if there is none. If
+// a lock was lost, Pin returns ErrLocksLost, and c must not be executed.
 //
-// The caller must call unpin once c has been applied, or can no longer be applied in this term. The argument is the
-// log index if c succeeded, and 0 otherwise. A successful Commit also releases the transaction locks that h.Top
-// identifies.
+// The caller must call the returned function once c has been applied, or can no longer be applied in this term.
+// Pass the log index of c if it succeeded, and 0 otherwise. If c is a successful engine.Commit, that call also
+// releases the transaction's locks on tables, rows, unique keys and names.
 func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err error) {
 	commit, _ := c.(*engine.Commit)
 	if h.Empty() && (commit == nil || len(commit.Rows) == 0) {
@@ -82,12 +83,13 @@ func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err
 	return unpin, nil
 }
 
-// pinKeys pins the owner's txLocks. It temporarily adds the locks in h.Keys to them, so that UnlockKey cannot
-// release those before unpin.
+// pinKeys checks that a session still holds the locks that h.Top and h.Keys describe, and prevents their release
+// until locks.unpin is called. It temporarily adds the locks in h.Keys to the transaction's own list, so that
+// UnlockKey cannot release them early.
 //
-// A commit that changes rows without holding row locks (h.Top is 0) relies on table versions, which the state
-// machine checks. pinKeys also locks the tables of such a commit, so that it cannot overtake a transaction that
-// relies on row locks.
+// A commit may change rows without holding row locks (h.Top is 0). The state machine then detects conflicts by
+// comparing table versions. pinKeys locks the tables of such a commit, so that it cannot change rows that another
+// transaction has locked.
 func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 	l := &a.locks
 	l.mu.Lock()
@@ -118,8 +120,9 @@ func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 	return nil, ErrLocksLost
 }
 
-// unpin removes one pin from a transaction's locks. If ends is set and the command succeeded (index is not 0), all
-// of the locks are released with the last pin.
+// unpin is called when a command that relied on a transaction's locks has finished. The index is the command's log
+// index, or 0 if it failed. The argument ends is true if the command commits the transaction. After a successful
+// commit, all of the locks are released as soon as no other command relies on them.
 func (l *locks) unpin(s *txLocks, index uint64, ends bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,21 +138,23 @@ func (l *locks) unpin(s *txLocks, index uint64, ends bool) {
 		return
 	}
 	close(s.unpinned)
-	l.truncate(s, min(s.keep, len(s.locks))) // s.locks is empty if the leadership has ended.
+	l.truncate(s, min(s.keep, len(s.locks))) // The min call is needed because s.locks is emptied when this node stops being the leader.
 	l.renewOrForget(s, 0)
 }
 
 // sequenceLock represents one acquisition of a sequence's lock. The sequence's mutex guards it.
 type sequenceLock struct {
-	seq      *Sequence
-	at       engine.Position // Position of the sequence when the lock was granted.
-	first    bool            // This is the first time the sequence was locked in this leadership.
-	pins     int             // Number of commands in progress that rely on the lock.
-	released bool            // The owner has unlocked the sequence; the last unpin frees it.
+	seq   *Sequence
+	at    engine.Position // Position of the sequence when the lock was granted.
+	first bool            // No session had locked the sequence before under this leader.
+	pins  int             // Number of commands in progress that rely on the lock.
+	// The session has unlocked the sequence. The lock is freed when the last command that relies on it finishes.
+	released bool
 }
 
-// pinSequence pins the owner's lock on a sequence. It returns nil if the owner does not hold the lock,
-// or if the sequence was used or locked between the owner's first lock and its current one.
+// pinSequence prevents the release of a session's lock on a sequence until sequenceLock.unpin is called. It returns
+// nil if the session does not hold the lock. It also returns nil if the session lost and reacquired the lock, and
+// another session used or locked the sequence in between.
 func (a *Allocator) pinSequence(owner uint64, h HeldSequence) *sequenceLock {
 	s := a.handle(h.ID)
 	if s == nil {

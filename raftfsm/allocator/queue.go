@@ -38,17 +38,17 @@ type waiter struct {
 
 	// The following fields are guarded by seq.mu.
 	finished bool
-	blocked  bool // The request is blocked by another session's lock, and is in locks.waits.
-	claimed  bool // For wantLock: the lock is held, but a reservation or SetVal is still in flight.
+	blocked  bool // The request is blocked by another session's lock, and is in the wait-for graph (locks.waits).
+	claimed  bool // A lock request has taken the lock, but is still waiting for a reservation or setval in flight to finish.
 
 	done chan struct{} // Closed when the request finishes and its results are set.
 	err  error
-	// Fields for wantNext.
+	// These fields are used only by requests for values (wantNext).
 	size  uint64 // Number of values to fetch; 0 means the sequence's CACHE.
 	block sequence.Block
 	epoch uint64
-	batch []Fetch // The unfilled results of a batch request; nil for a single fetch.
-	// Result of wantLock.
+	batch []Fetch // For a batch of nextval calls, the result slots that are not filled yet; nil for a single call.
+	// The position of the sequence, returned by a successful lock request (wantLock).
 	position engine.Position
 }
 
@@ -60,8 +60,8 @@ func (w *waiter) finish(err error) {
 	close(w.done)
 }
 
-// enqueue appends a request to the queue, and then serves as much of the queue as possible. size is the number of
-// values to fetch; 0 means the sequence's CACHE. s.mu must be held.
+// enqueue appends a request to the sequence's queue, and then serves as many queued requests as possible. The
+// argument size is the number of values to allocate; 0 means the sequence's CACHE setting. s.mu must be held.
 func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (*waiter, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
@@ -143,7 +143,9 @@ func (s *Sequence) serveQueue() {
 			}
 		}
 		kept = append(kept, w)
-		if !w.claimed { // If w has taken the lock, continue in order to mark the other requests as blocked.
+		// Requests are served in order, so stop at the first one that has to wait. If w has just taken the lock,
+		// keep going instead, so that the remaining requests are marked as blocked by it.
+		if !w.claimed {
 			kept = append(kept, s.queue[i+1:]...)
 			break
 		}
@@ -172,7 +174,9 @@ func (s *Sequence) serve(w *waiter) bool {
 			return false
 		}
 		if w.size > 0 {
-			s.pace = pace // A range request does not predict the demand for single values.
+			// Restore the earlier rate measurement. One request for a large range says nothing about future demand,
+			// and should not enlarge later reservations.
+			s.pace = pace
 		}
 		w.block, w.epoch = block, s.epoch.Load()
 		s.use.lastOwner = w.owner
@@ -221,8 +225,8 @@ func (s *Sequence) failAll(err *sqlstate.Error) {
 	s.queue = nil
 }
 
-// failNext fails the requests that depended on a failed reservation: those that are waiting for values or for the
-// leader lease, and are not blocked by a lock.
+// failNext fails the queued requests that depended on a failed reservation. These are the requests that are waiting
+// for values or for the leader lease. Requests that are blocked by a lock stay queued.
 func (s *Sequence) failNext(err error) {
 	s.queue = slices.DeleteFunc(s.queue, func(w *waiter) bool {
 		if (w.want != wantNext && !s.unconfirmed(w)) || (s.locker != 0 && w.owner != s.locker) {

@@ -3,16 +3,18 @@ package allocator
 import "seqd/engine"
 
 // Values in session caches and node caches are returned without asking the leader. But while a transaction holds a
-// sequence's lock, no other session may get values from it.
+// sequence's lock, no other session may get values from that sequence.
 //
-// A lock therefore takes effect only when every node must ask the leader before it uses its cached values. An
-// engine.Recheck log entry makes all nodes ask again, once for each sequence, and the leader waits until they have
-// applied it or their cache leases have expired (see lease.CacheLeases). No new entry is needed if no node has
-// asked about the sequence since the previous one.
+// Before a lock takes effect, the leader must therefore stop all nodes from using their cached values. It commits
+// an engine.Recheck log entry for this. After a node applies that entry, it asks the leader whether a sequence is
+// locked before it next uses cached values of that sequence. The leader waits until every node has applied the
+// entry or its cache lease has expired (see lease.CacheLeases). No new entry is needed if no node has asked about
+// the sequence since the previous entry.
 //
-// Sessions on the leader check the lock directly, with Free.
+// Sessions on the leader check the lock directly, with Sequence.Free.
 
-// recheck describes the engine.Recheck entries that were applied in this leadership.
+// recheck describes the engine.Recheck entries that have been applied since this node became the leader. Each such
+// entry makes all nodes ask whether a sequence is locked before they use its cached values again.
 type recheck struct {
 	count uint64 // Number of entries applied.
 	index uint64 // Log index of the latest entry.
@@ -30,10 +32,12 @@ func (a *Allocator) rechecked(index, term uint64) {
 	a.recheck.Store(&now)
 }
 
-// NeedsRecheck is called after the sequence has been locked. needed reports whether a new engine.Recheck entry is
-// required to stop nodes from using their cached values. If it is not, index is the log index of the previous
-// entry, which the nodes must still have applied. cached is false if the sequence's values are never cached, in
-// which case there is nothing to wait for.
+// NeedsRecheck is called after the sequence has been locked, to find out how to stop nodes from using their cached
+// values. The results are:
+//   - needed: true if the caller must commit a new engine.Recheck entry.
+//   - cached: false if the sequence's values are never cached, so that there is nothing to do.
+//   - index: if no new entry is needed, the log index of the previous entry. The caller must wait until the nodes
+//     have applied it.
 func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,15 +51,16 @@ func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	return false, true, last.index
 }
 
-// noteUnlocked records that a node has been informed that the sequence is unlocked, so that the next lock needs a
-// new engine.Recheck entry. s.mu must be held.
+// noteUnlocked records that a node has been told that the sequence is unlocked. That node may now use its cached
+// values, so the next lock on the sequence needs a new engine.Recheck entry to stop it. s.mu must be held.
 func (s *Sequence) noteUnlocked() {
 	if last := s.a.recheck.Load(); last != nil {
 		s.unlockedAt = last.count
 	}
 }
 
-// Free reports whether the sequence is unlocked or is locked by owner. The result is meaningful only on the leader.
+// Free reports whether the sequence is unlocked or is locked by the given session itself. The result is meaningful
+// only on the leader.
 func (s *Sequence) Free(owner uint64) bool {
 	locker := s.lockedBy.Load()
 	return locker == 0 || locker == owner

@@ -6,45 +6,49 @@ import (
 	"seqd/engine"
 )
 
-// A new leader starts with an empty lock table, and nodes reclaim the locks that their sessions held under its
-// predecessor.
+// A new leader starts with an empty lock table. Each node then reclaims (reacquires) the locks that its sessions
+// held under the previous leader.
 //
 // Invariant: a lock is reclaimed only if no other session can have held it in between. Three checks ensure this:
 //
 //   - A node reclaims a lock only before the lock's lease expires (see package forward), so the previous leader
 //     cannot have released it.
-//   - The new leader accepts claims only during the first LockLease of its leadership (the reclaim window), and
-//     only for locks that it has not granted to another session. A lock that expired under this leader is therefore
-//     lost permanently.
+//   - The new leader accepts claims only for the duration LockLease after it starts to serve (the reclaim window),
+//     and only for locks that it has not granted to another session. A lock that expires under the new leader is
+//     therefore lost permanently.
 //   - No third leader may have served in between (see SetPredecessor).
 //
-// Advisory locks protect work that seqd cannot roll back, so they also get a grace period in which no other session
-// can take them.
+// Applications use advisory locks to protect work outside seqd, which cannot be rolled back if the lock is lost. A
+// new leader therefore also has a grace period, in which it grants advisory locks only to their previous holders.
 
 const (
 	// LockLease is how long a leader keeps the locks of a node that has stopped renewing them.
 	LockLease = 8 * time.Second
-	// maxGranted limits how many granted locks are remembered during the reclaim window. The window closes early
-	// when the limit is reached.
+	// maxGranted limits the memory that a new leader uses to remember the locks it has granted. It needs that
+	// record for as long as sessions may reacquire their locks from the previous leader. Once it has granted this
+	// many locks, it stops accepting such requests.
 	maxGranted = 1 << 16
-	// tryGrace is how long a try-lock request waits for the grace period to end before it reports the lock as
-	// unavailable. That is usually enough for all nodes to reclaim their locks.
+	// tryGrace is how long a non-blocking lock request waits for a new leader's grace period to end, before it
+	// reports the lock as unavailable. This is usually enough time for all nodes to reacquire their advisory locks,
+	// which ends the period.
 	tryGrace = time.Second
 )
 
-// reclaims is the state of the reclaim window and of the grace period. locks.mu guards it.
+// reclaims is the state with which a new leader lets sessions reacquire the locks that they held under the previous
+// leader. It is guarded by locks.mu.
 type reclaims struct {
-	// granted records the locks that this leader has granted to new holders. It is nil once the reclaim window has
-	// closed.
+	// granted records the locks that this leader has granted to new holders, so that previous holders cannot
+	// reacquire them. It is nil once this leader no longer lets sessions reacquire locks.
 	granted     map[engine.LockKey]engine.LockModes
-	until       time.Duration // Clock reading at which the window closes.
-	predecessor uint64        // Log index at which the previous leadership began.
+	until       time.Duration // Clock reading after which locks from the previous leader can no longer be reacquired.
+	predecessor uint64        // Log index at which the previous leader began to serve.
 
-	grace   chan struct{}       // Closed at the end of the grace period; nil outside it.
+	grace   chan struct{}       // Closed when advisory locks may be granted to new holders again; nil outside the grace period.
 	awaited map[string]struct{} // IDs of the nodes that have not yet reclaimed their advisory locks.
 }
 
-// openReclaims opens the reclaim window of a new leadership.
+// openReclaims starts the period in which sessions may reacquire the locks that they held under the previous
+// leader.
 func (l *locks) openReclaims(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,18 +71,19 @@ func (r *reclaims) allow(key engine.LockKey, modes engine.LockModes, now time.Du
 	return r.granted != nil && now < r.until && r.granted[key]&modes.Conflicts() == 0
 }
 
-// SetPredecessor sets the log index at which the previous leadership began. A transaction whose locks
-// were last confirmed before that index has missed a whole leadership, and cannot reclaim them. Call
-// SetPredecessor before Start.
+// SetPredecessor sets the log index at which the previous leader began to serve. A transaction whose locks were
+// last confirmed before that index cannot reacquire them. The previous leader never knew of those locks, and may
+// have granted them to other sessions. Call SetPredecessor before Start.
 func (a *Allocator) SetPredecessor(index uint64) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
 	a.locks.reclaims.predecessor = index
 }
 
-// StartGracePeriod begins the grace period, in which advisory locks are granted only to their previous holders. The
-// period ends when KeysReclaimed has been called for each of the nodes, or after LockLease. By then, an
-// unresponsive node has terminated its sessions that held locks. Call StartGracePeriod before Start.
+// StartGracePeriod begins a new leader's grace period, in which advisory locks are granted only to their previous
+// holders. The period ends when KeysReclaimed has been called for each of the given nodes, or after LockLease at
+// the latest. That timeout is safe, because a node that cannot reach the leader for so long terminates its sessions
+// that held advisory locks. Call StartGracePeriod before Start.
 func (a *Allocator) StartGracePeriod(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
 	l.mu.Lock()

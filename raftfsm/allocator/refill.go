@@ -11,22 +11,25 @@ import (
 )
 
 const (
-	// horizon is how long a reservation should last under load, so that the Raft log is written a few times per
-	// second at any rate.
+	// horizon is how long the values of one reservation should last under load. Sizing reservations by time keeps
+	// Raft log writes to a few per second, however fast values are used.
 	horizon = 250 * time.Millisecond
-	// When commits are slow, a reservation is sized to last commitsAhead commit latencies, up to horizonMax. The
-	// next one is requested when half is used, so that half must outlast a commit, with a margin for latency
-	// spikes.
+	// When commits are slow, a reservation is sized to last for commitsAhead times the commit latency, but no
+	// longer than horizonMax. The next reservation is requested when half of the values are used. The other half
+	// must last until that reservation is committed, even during a latency spike.
 	commitsAhead = 8
 	horizonMax   = 2 * time.Second
-	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit, so that
-	// a crash cannot exhaust a small sequence. The 32 values that PostgreSQL logs ahead are always allowed.
+	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit. A crash
+	// skips all reserved values, so a larger reservation could exhaust a small sequence. A reservation of 32
+	// values, the number that PostgreSQL logs ahead, is always allowed.
 	reserveDivisor = 1024
-	// maxItems is the maximum number of cycles of a short CYCLE sequence that one log entry reserves.
+	// maxItems is the maximum number of blocks that one log entry reserves for a sequence. Only a CYCLE sequence
+	// needs more than one block: it needs another each time it wraps around.
 	maxItems = 64
 )
 
-// workQueue holds the flusher's pending work. list contains the sequences that need a reservation.
+// workQueue holds the pending work of the flush goroutine. The field list contains the sequences that need a
+// reservation.
 type workQueue struct {
 	mu   sync.Mutex
 	list []*Sequence
@@ -58,15 +61,16 @@ func (d *workQueue) take() ([]*Sequence, []chan error, []*task) {
 	return list, confirms, tasks
 }
 
-// request asks the flusher to include the sequence in the next reservation. s.mu must be held.
+// request asks the flush goroutine to reserve more values for the sequence in its next log entry. s.mu must be
+// held.
 func (s *Sequence) request() {
 	s.inflight = true
 	s.a.work.add(s)
 }
 
-// flush is the main loop of the flusher goroutine. It proposes one log entry at a time, which covers all sequences
-// that requested a reservation while the previous entry was in flight. flush does not make the reserved values
-// available; Applied does that when the entry is applied.
+// flush is the main loop of the goroutine that proposes reservations (the flusher). It proposes one log entry at a
+// time. Each entry covers all sequences that requested a reservation while the previous entry was in flight. The
+// reserved values become available only when the state machine applies the entry and calls Allocator.Applied.
 func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 	defer close(done)
 	for {
@@ -99,7 +103,9 @@ func (a *Allocator) flush(ctx context.Context, done chan<- struct{}) {
 		if len(c.Items) == 0 && len(confirms) == 0 && len(unconfirmed) == 0 {
 			continue
 		}
-		_, err := a.propose(context.Background(), c) // Do not use ctx, because Release must know the outcome even after Stop.
+		// Do not use ctx, which Stop cancels. The proposal must finish, because Allocator.Release needs to know
+		// afterward whether these values were reserved.
+		_, err := a.propose(context.Background(), c)
 		answer(confirms, err)
 		a.inDoubt = err != nil
 		if err != nil {
@@ -141,7 +147,7 @@ func (a *Allocator) Refilled() (refills, values uint64) {
 }
 
 // failed reports err to the requests that were waiting for a failed reservation. If the outcome is unknown, the
-// reservation may still be applied, and Applied then adds its values as usual.
+// reservation may still be applied later. Its values then become available as usual.
 func (a *Allocator) failed(list []*Sequence, err error) {
 	for _, s := range list {
 		s.mu.Lock()
@@ -154,8 +160,9 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 }
 
 // plan appends the reservation that the sequence currently needs to items. The reservation covers the waiting
-// requests, plus the values that PostgreSQL would log ahead or, under load, enough values to last for horizon.
-// leaseOnly reports that the sequence needs no values, but needs a log entry to renew the leader lease.
+// requests and some values in advance. Under light load, that advance is the amount that PostgreSQL would log
+// ahead. Under heavy load, it is sized to last for the duration horizon. The result leaseOnly is true if the
+// sequence needs no values, but needs a log entry to renew the leader lease.
 func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, leaseOnly bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,14 +194,17 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 			return items, true
 		}
 		s.inflight = false
-		s.low = 0 // There is nothing more to reserve, so stop refilling in advance.
+		// There is nothing more to reserve, so request the next reservation only when a session is waiting for
+		// values.
+		s.low = 0
 		s.serveQueue()
 	}
 	return items, false
 }
 
-// demand returns the number of values that the queued requests will take, and the position after them. It stops at
-// the first request that is not for values, and ignores requests that are blocked by a lock.
+// demand returns the number of values that the queued requests will take, and the position that the sequence will
+// have afterward. It stops at the first request of another type, such as a lock request. It ignores requests that
+// are blocked by another session's lock.
 func (s *Sequence) demand() (total uint64, after sequence.State) {
 	after = s.state
 	force := s.checkpoint != s.a.checkpoints.Load()
@@ -217,7 +227,7 @@ func (s *Sequence) demand() (total uint64, after sequence.State) {
 	return total, after
 }
 
-// ahead returns how many values to reserve beyond the position at.
+// ahead returns how many values to reserve in advance, beyond the given position.
 func (s *Sequence) ahead(at sequence.State) uint64 {
 	n := min(uint64(at.LogCount), s.a.logVals)
 	if s.pace.batch <= sequence.LogVals {

@@ -9,14 +9,15 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Unused reserved values can be released by a log entry that moves the replicated position back.
+// The leader can give back (release) unused reserved values, with a log entry that moves the replicated position
+// back.
 //
-// Invariant: the values are removed from memory before the entry is proposed. Using them again requires a new
-// reservation, which follows the release in the log, so every allocated value is always covered by the replicated
-// position. While the node is serving, only the flusher releases values.
+// Invariant: the values are removed from memory before that entry is proposed. Using them again requires a new
+// reservation, which follows the release in the log. The replicated position therefore never falls before a value
+// that has been allocated. While the node is serving, only the flush goroutine releases values.
 
-// pendingRelease holds the values that were removed from a sequence, until the outcome of the log entry that
-// releases them is known.
+// pendingRelease holds reserved values that were removed from memory while a log entry gives them back. If that
+// entry fails, the values are restored from here.
 type pendingRelease struct {
 	seq   *Sequence
 	term  uint64
@@ -24,8 +25,9 @@ type pendingRelease struct {
 	cut   []sequence.Block
 }
 
-// trimReserved removes all but the next keep reserved values from memory. It returns the new replicated position to
-// propose, and a record with which the removal can be undone. s.mu must be held.
+// trimReserved removes reserved values from memory. The argument keep is the number of upcoming values to retain.
+// It returns the new replicated position to propose, and a record with which the removal can be undone. s.mu must
+// be held.
 func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease) {
 	g := pendingRelease{seq: s, term: s.term, epoch: s.epoch.Load()}
 	item := s.releaseItem()
@@ -48,8 +50,8 @@ func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease
 	return item, g
 }
 
-// undo restores the values that trimReserved removed. Call it only if the log entry has definitely not been
-// committed.
+// undo restores the reserved values that trimReserved removed. Call it only if the log entry that was to give them
+// back has definitely not been committed.
 func (g *pendingRelease) undo() {
 	s := g.seq
 	s.mu.Lock()
@@ -63,9 +65,9 @@ func (g *pendingRelease) undo() {
 	s.serveQueue()
 }
 
-// finishRelease handles the outcome of a log entry that releases values. If the entry definitely failed, the
-// sequences get their values back. If the outcome is unknown, the values stay discarded, because the entry may
-// still be applied.
+// finishRelease handles the outcome of a log entry that gives back unused reserved values. If the entry definitely
+// failed, the values are still reserved, so the sequences may use them again. If the outcome is unknown, the values
+// stay discarded, because the entry may still be applied.
 func (a *Allocator) finishRelease(list []pendingRelease, failed, unknown bool) {
 	a.inDoubt = a.inDoubt || unknown
 	if !failed || unknown {
@@ -76,16 +78,17 @@ func (a *Allocator) finishRelease(list []pendingRelease, failed, unknown bool) {
 	}
 }
 
-// released records a change of the replicated position within the same epoch, which means that this node or an
-// earlier leader released unused values.
+// released updates the replicated position after a log entry has given back unused reserved values. This node or an
+// earlier leader may have proposed the entry. Unlike setval, such an entry does not start a new epoch.
 func (s *Sequence) released(index uint64, e *engine.Effect) {
 	if s.term != 0 && s.term == s.a.lastTerm.Load() {
 		s.replicated, s.serial = e.State, index
 	}
 }
 
-// alignTo moves the exact position, if necessary, so that the next value is the first of the newly reserved block
-// b. The two differ only after a release with an unknown outcome, and the values in between are then skipped.
+// alignTo makes sure that the sequence's next value is the first value of the newly reserved block b. Normally it
+// already is. The exception is when reserved values were discarded for a log entry whose outcome was unknown.
+// alignTo then moves the position past those values.
 func (s *Sequence) alignTo(b sequence.Block) {
 	if next, _, err := sequence.Reserve(s.def.Params, s.state, 1); err != nil || next.First != b.First {
 		s.state = sequence.State{LastValue: b.First}
@@ -93,17 +96,18 @@ func (s *Sequence) alignTo(b sequence.Block) {
 }
 
 const (
-	// idleAfter is how long a sequence must be unused before it releases the extra values that it reserved under
-	// load. The flusher checks every idlePollInterval, so the release is logged within a second. After that, a
-	// crash skips no more values than in PostgreSQL.
+	// idleAfter is how long a sequence must be unused before it gives back the extra values that it reserved under
+	// load. Sequences are checked every idlePollInterval, so this is logged within a second of the last use. After
+	// that, a crash skips no more values than in PostgreSQL.
 	idleAfter        = 600 * time.Millisecond
 	idlePollInterval = idleAfter / 6
-	// maxIdleReleases is the maximum number of sequences that one log entry releases.
+	// maxIdleReleases is the maximum number of idle sequences whose unused reserved values are given back in one
+	// log entry.
 	maxIdleReleases = 10_000
 )
 
-// idleTracker detects when a sequence with a large reservation becomes idle. It stores each sequence's last
-// observed position and the time at which it was first observed. Only the flusher uses it.
+// idleTracker detects when a sequence with a large reservation becomes idle. For each such sequence, it stores the
+// position seen at the last check and how long that position has been unchanged. Only the flush goroutine uses it.
 type idleTracker struct {
 	seen map[*Sequence]observation
 	tick <-chan time.Time
@@ -114,7 +118,7 @@ type observation struct {
 	since time.Duration
 }
 
-// track starts tracking a sequence.
+// track starts checking a sequence periodically for idleness.
 func (q *idleTracker) track(s *Sequence) {
 	if _, known := q.seen[s]; known {
 		return
@@ -134,8 +138,8 @@ func (q *idleTracker) nextPoll() <-chan time.Time {
 	return q.tick
 }
 
-// releaseIdle releases the extra reserved values of all idle sequences in a single log entry. These sequences are
-// no longer tracked until their next large reservation.
+// releaseIdle gives back the extra reserved values of all idle sequences in a single log entry. Each of these
+// sequences is not checked for idleness again until its next large reservation.
 func (a *Allocator) releaseIdle() {
 	a.idle.tick = nil
 	if a.stalled.Load() != nil {

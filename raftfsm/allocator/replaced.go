@@ -8,12 +8,13 @@ type Replaced struct {
 	State sequence.State
 }
 
-// maxReplaced is the number of replaced positions that each sequence keeps. More than one is needed because several
-// sessions may call setval concurrently, and each then asks for the position that it replaced.
+// maxReplaced is the number of overwritten positions that each sequence remembers. More than one is needed because
+// several sessions may call setval concurrently, and each session then asks for the position that its own call
+// overwrote.
 const maxReplaced = 8
 
-// replace saves the exact position before the command at log index by overwrites it. The Raft log does not contain
-// this position.
+// replace saves the sequence's current position before a command such as setval overwrites it. The argument is the
+// command's log index. The position must be saved here because it exists only in memory, not in the Raft log.
 func (s *Sequence) replace(by uint64) {
 	if len(s.replaced) == maxReplaced {
 		s.replaced = append(s.replaced[:0], s.replaced[1:]...)
@@ -21,7 +22,8 @@ func (s *Sequence) replace(by uint64) {
 	s.replaced = append(s.replaced, Replaced{by, s.state})
 }
 
-// Replaced returns the most recent positions that were overwritten while this node was the leader.
+// Replaced returns the positions that the sequence had before the most recent commands such as setval. It covers
+// only commands that were applied while this node was the leader.
 func (s *Sequence) Replaced() []Replaced {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,8 +14,9 @@ type Returned struct {
 	Block sequence.Block
 }
 
-// maxReturned is the maximum number of returned blocks that a sequence keeps while it waits for later blocks to be
-// returned.
+// maxReturned is the maximum number of blocks of unused values that a sequence keeps after nodes have given them
+// back from their caches. Such a block is kept until all later blocks have been given back too, because only then
+// can it be reused.
 const maxReturned = 64
 
 // Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.
@@ -27,7 +28,8 @@ func (s *Sequence) Return(r Returned) {
 	if s.serving() != nil {
 		return
 	}
-	// No session received these values. They count as skipped unless rewind makes them available again.
+	// No session received these values, so remove them from the count of allocated values. They count as skipped
+	// unless Sequence.rewind makes them available again.
 	s.use.returned += int64(r.Block.Count())
 	s.count(-int64(r.Block.Count()))
 	if r.Epoch != s.epoch.Load() || s.locker != 0 || s.setvals > 0 || s.def.Params.Cycle ||

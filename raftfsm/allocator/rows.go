@@ -11,9 +11,11 @@ import (
 // A transaction's locks on tables, rows, unique keys and names are kept in order of acquisition, because ROLLBACK
 // TO SAVEPOINT releases the newest ones. Both the session's node and the leader keep this list. Each lock carries
 // the ticket (a serial number) of the request that acquired it, so the ticket of the newest lock identifies the
-// whole list. Every request, and the commit, includes that ticket, which lets the leader detect lost locks.
+// whole list. Every request, including the commit, sends that ticket. If the leader's list does not contain the
+// ticket, the locks were lost.
 //
-// Unique and foreign key constraints rely on these locks, because the state machine does not inspect rows. See Pin.
+// Unique and foreign key constraints rely on these locks, because the state machine does not inspect rows.
+// Allocator.Pin therefore verifies the locks before a commit is proposed.
 
 // RowAction is the operation that a RowRequest performs.
 type RowAction byte
@@ -23,42 +25,46 @@ const (
 	RowsLock    RowAction = 1 // Acquire Locks[0], waiting if necessary.
 	RowsTry     RowAction = 2 // Acquire Locks[0] if it is available.
 	RowsNumber  RowAction = 3 // Assign Count new row numbers in the table Locks[0].
-	RowsRelease RowAction = 4 // Only release the locks newer than Top.
+	RowsRelease RowAction = 4 // Release the locks that are newer than the lock that RowRequest.Top identifies.
 	RowsRenew   RowAction = 5 // Renew the lease on the transaction's locks.
-	RowsReclaim RowAction = 6 // Reacquire all Locks, which were lost after ValidThrough.
+	// Reacquire all locks in RowRequest.Locks because the leader does not know them, for example after a failover.
+	RowsReclaim RowAction = 6
 )
 
-// RowRequest is a request that concerns a transaction's locks. Every action except RowsRenew first releases the
-// locks newer than Top, so a lost reply cannot leak a lock.
+// RowRequest asks the leader to acquire, renew or release a transaction's locks, or to assign row numbers. Its Top
+// field identifies the newest lock that the sender knows of. Every action except RowsRenew first releases any newer
+// locks. This prevents a leak if the leader granted a lock but its reply was lost.
 type RowRequest struct {
 	Do RowAction
-	// Ticket increases with every request from a node. A request that arrives after a newer one of the same
-	// transaction is rejected.
+	// Ticket is a serial number that increases with every request from a node. The leader rejects a request if it
+	// has already seen a higher ticket from the same transaction.
 	Ticket       uint64
-	Top          uint64 // Ticket of the transaction's newest lock; 0 if it has none.
+	Top          uint64 // Ticket of the request that acquired the transaction's newest lock; 0 if it has no lock.
 	Locks        []RowLock
 	Count        uint32
-	ValidThrough uint64 // See RowAnswer.ValidThrough.
+	ValidThrough uint64 // Log index up to which the transaction is known to have held its locks; copied from the last RowAnswer.
 	// Lease is how long the leader keeps the locks without a further request; 0 means indefinitely.
 	Lease time.Duration
 }
 
-// RowLock is one of a transaction's locks.
+// RowLock is a transaction's lock on a table, row, unique key or name.
 type RowLock struct {
 	Key    engine.LockKey
 	Modes  engine.LockModes
 	Ticket uint64
-	// Next is, for a table lock, one more than the last row number assigned to the transaction; 0 if it has none.
+	// Next is used only for a table lock. It is one more than the last row number assigned to the transaction in
+	// that table, or 0 if none was assigned.
 	Next uint32
 }
 
-// RowAnswer is the reply to a RowRequest.
+// RowAnswer is the leader's reply to a RowRequest. It reports whether the transaction still holds its earlier
+// locks, and whether it got the requested lock or row numbers.
 type RowAnswer struct {
-	Lost  bool // The transaction no longer holds the locks up to Top; nothing was done.
+	Lost  bool // The transaction has lost its earlier locks, so the request was not executed.
 	Got   bool // The requested lock was granted.
 	First uint32
-	// ValidThrough is a log index up to which the transaction is known to have held its locks, so that no commit up
-	// to it conflicts with them.
+	// ValidThrough is a log index up to which the transaction is known to have held its locks. No other transaction
+	// can have committed a conflicting change between the granting of the locks and this index.
 	ValidThrough uint64
 	// MustApply is the log index that the node must apply in order to see the changes made by earlier holders of
 	// the lock.
@@ -74,26 +80,28 @@ type Log interface {
 // txLocks holds the locks of one transaction, in order of acquisition. locks.mu guards it.
 type txLocks struct {
 	owner  uint64
-	ticket uint64 // Ticket of the latest request.
+	ticket uint64 // Highest serial number of any request from this transaction.
 	locks  []txLock
 	waiter *keyWaiter
 	lease  *time.Timer
-	// pins counts the commands in flight that rely on these locks. When the last one finishes, unpinned is closed
-	// and only the first keep locks are retained.
+	// The field pins counts the commands in flight that rely on these locks. While it is not 0, no lock is
+	// released. When the last command finishes, the channel unpinned is closed and the deferred releases happen.
+	// The field keep is the number of oldest locks that remain held then.
 	pins     int
 	unpinned chan struct{}
 	keep     int
 }
 
-// txLock is one entry in txLocks. added contains the modes that the transaction did not already hold.
+// txLock is one entry in a transaction's list of locks. The field added contains the lock modes that this entry
+// contributed, excluding modes that the transaction already held.
 type txLock struct {
 	lock   *keyLock
 	added  engine.LockModes
 	ticket uint64
 }
 
-// height returns the number of locks up to and including the one whose ticket is top, or -1 if there is no such
-// lock.
+// height finds the lock with the given ticket (request serial number), and returns its 1-based position in the
+// transaction's list. It returns 0 if the ticket is 0, and -1 if there is no such lock.
 func (s *txLocks) height(top uint64) int {
 	if top == 0 {
 		return 0
@@ -106,7 +114,8 @@ func (s *txLocks) height(top uint64) int {
 	return -1
 }
 
-// LockRows executes a RowRequest for owner's transaction.
+// LockRows acquires, renews or releases table and row locks for a session's transaction, or assigns row numbers, as
+// q specifies.
 func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRequest) (r RowAnswer, err error) {
 	if q.Do == RowsRelease {
 		return r, a.releaseRows(owner, q)
@@ -144,14 +153,16 @@ func (a *Allocator) LockRows(ctx context.Context, log Log, owner uint64, q RowRe
 		}
 	}
 	if s.height(top) < 0 {
-		return RowAnswer{}, ErrNotServing // The retry will find out which locks remain.
+		// The locks were released in the meantime. This error makes the node retry, and the retry finds out which
+		// locks remain.
+		return RowAnswer{}, ErrNotServing
 	}
 	l.renewOrForget(s, q.Lease)
 	return r, nil
 }
 
-// lockTx acquires locks.mu and returns the owner's txLocks. Unless the request is only a renewal, it first waits
-// until no command in flight has the locks pinned. On error, locks.mu is not held.
+// lockTx acquires locks.mu and returns the locks of a session's transaction. Unless the request is only a renewal,
+// it first waits until no command in flight relies on those locks. On error, locks.mu is not held.
 func (a *Allocator) lockTx(ctx context.Context, owner uint64, q RowRequest) (*txLocks, error) {
 	l := &a.locks
 	for {
@@ -183,8 +194,8 @@ func (l *locks) txLocksOf(owner uint64) *txLocks {
 	return s
 }
 
-// request performs the part of a RowRequest that does not block. If a lock was granted or queued, it returns the
-// waiter to pass to await.
+// request performs the part of a RowRequest that does not block. If it granted a lock or queued a request for one,
+// it returns a keyWaiter, which the caller must pass to locks.await.
 func (l *locks) request(a *Allocator, log Log, s *txLocks, q RowRequest, r *RowAnswer) (*keyWaiter, error) {
 	height := s.height(q.Top)
 	switch {
@@ -218,9 +229,10 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 	return log.Contents().Rows(table.Database, engine.OID(table.Number))
 }
 
-// reclaim restores the locks that a transaction held under the previous leader. In addition to the conditions in
-// reclaim.go, it requires that no other transaction that locked one of the tables has committed since, or has been
-// assigned row numbers that may overlap with this transaction's.
+// reclaim restores the locks that a transaction held under the previous leader, and reports whether it succeeded.
+// In addition to the conditions in reclaim.go, each locked table must meet two more. No other transaction that
+// locked the table may have committed since q.ValidThrough. And if this transaction has row numbers in the table,
+// the new leader must not have assigned any yet, because they could overlap.
 func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
 	if q.ValidThrough < l.reclaims.predecessor {
 		return false
@@ -261,8 +273,9 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 	return nil
 }
 
-// truncate cancels the transaction's pending lock request and releases all but its first height locks. If the locks
-// are pinned, the release is deferred until they are unpinned.
+// truncate cancels the transaction's pending lock request and releases its newest locks. The argument height is the
+// number of oldest locks to retain. If a command in flight relies on the locks, the release is deferred until that
+// command finishes.
 func (l *locks) truncate(s *txLocks, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)
@@ -284,8 +297,9 @@ func (l *locks) truncate(s *txLocks, height int) {
 	s.locks = slices.Delete(s.locks, height, len(s.locks))
 }
 
-// renewOrForget removes s from the lock table if it is empty. Otherwise, if lease is not 0, it restarts the timer
-// that releases the transaction's locks.
+// renewOrForget removes a transaction from the lock table if it no longer holds or awaits any lock. Otherwise it
+// renews the transaction's lease: the locks are released after the given duration unless they are renewed again. A
+// duration of 0 leaves the current lease unchanged.
 func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 	switch {
 	case l.txs[s.owner] != s:
@@ -303,7 +317,9 @@ func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 		timer = time.AfterFunc(lease, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if s.lease == timer { // Otherwise the lease was renewed while this function waited for the mutex.
+			// If the timer has been replaced, the lease was renewed while this callback waited for the mutex, so
+			// keep the locks.
+			if s.lease == timer {
 				l.truncate(s, 0)
 				l.renewOrForget(s, 0)
 			}
@@ -312,8 +328,9 @@ func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 	}
 }
 
-// changedAt returns the slot that stores the log index of the last commit by a holder of key. Keys share slots, so
-// the index may be higher than necessary.
+// changedAt returns a pointer to the log index of the last commit by a transaction that held the lock on key. The
+// next holder's node must apply the log up to that index. The indexes are stored in a fixed-size hash table, so a
+// collision can make one higher than necessary, which only causes a longer wait.
 func (l *locks) changedAt(key engine.LockKey) *uint64 {
 	return &l.changed[(key.Number+31*uint64(key.Schema))%uint64(len(l.changed))]
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// task is a function for the flusher to run while no reservation is in flight.
+// task is a function that runs on the flush goroutine, so that no reservation is in flight while it runs.
 type task struct {
 	run  func()
 	done chan struct{}
@@ -17,8 +17,9 @@ func (e *task) end(err error) {
 	close(e.done)
 }
 
-// runOnFlusher runs a function on the flusher goroutine and waits for it to return. An error means that the
-// function was not started. Canceling ctx has no effect once the flusher has taken the task.
+// runOnFlusher runs a function on the goroutine that proposes reservations, and waits for the function to return.
+// An error means that the function was not started. Canceling ctx has no effect once that goroutine has taken the
+// function from its queue.
 func (a *Allocator) runOnFlusher(ctx context.Context, run func()) error {
 	e := &task{run: run, done: make(chan struct{})}
 	a.submit(func(d *workQueue) { d.tasks = append(d.tasks, e) })

@@ -8,28 +8,29 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Use holds a sequence's usage statistics since the previous call of Uses.
+// Use holds a sequence's usage statistics since the previous call of Allocator.Uses.
 type Use struct {
 	ID        engine.SequenceID
-	Position  engine.Position // The exact position.
-	Allocated int64           // Number of values allocated, minus those that node caches returned.
-	Returned  int64           // Number of returned values that could not be reused.
+	Position  engine.Position // The sequence's current position in the leader's memory.
+	Allocated int64           // Number of values allocated, minus the unused values that nodes gave back from their caches.
+	Returned  int64           // Number of values that nodes gave back from their caches and that could not be reused.
 	LastOwner uint64          // Session that received the last value; 0 if unknown.
 	// Set lists the ranges of values that setval or ALTER SEQUENCE skipped.
 	Set []engine.AllocationRecord
 }
 
-// use accumulates a sequence's statistics. It is guarded by Sequence.mu, which allocation holds anyway, and is
-// stored next to fields that every allocation writes, so counting is almost free.
+// use accumulates a sequence's usage statistics. Updating them costs almost nothing: they are guarded by
+// Sequence.mu, which every allocation already holds, and are stored next to fields that every allocation writes.
 type use struct {
 	allocated int64
-	returned  int64 // See Use.Returned.
+	returned  int64 // Number of values that nodes gave back from their caches and that could not be reused.
 	lastOwner uint64
 	set       []engine.AllocationRecord
-	listed    bool // The sequence is in Allocator.used.
+	listed    bool // The sequence is already in Allocator.used, the list of sequences with unreported statistics.
 }
 
-// used lists the sequences that have unreported statistics, so that Uses does not have to scan idle sequences.
+// used lists the sequences that have unreported statistics, so that Allocator.Uses does not have to scan idle
+// sequences.
 type used struct {
 	mu   sync.Mutex
 	list []*Sequence
@@ -50,9 +51,9 @@ func (s *Sequence) listUse() {
 	s.a.used.mu.Unlock()
 }
 
-// countSet records the values that a command skips by moving the position to to. term is the command's Raft term.
-// If the sequence has not returned a value yet (is_called is false), the command only sets its starting point, and
-// nothing counts as skipped. s.mu must be held.
+// countSet records the values that a command such as setval skips when it moves the sequence to a new position. The
+// arguments are the command's Raft term and the new position. If the sequence has not returned a value yet
+// (is_called is false), the command only sets its starting point, and nothing counts as skipped. s.mu must be held.
 func (s *Sequence) countSet(term uint64, to sequence.State) {
 	if term != s.term || term != s.a.term.Load() {
 		return // s.state is the exact position only while this node is the leader.
@@ -67,9 +68,10 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 }
 
-// setTo returns the positions to which a transaction set its sequences before it allocated values from them. Those
-// values must not be counted as skipped. For a sequence that is not in the map, the caller uses the transaction's
-// final position.
+// setTo returns the position to which a committing transaction set each sequence, for example with ALTER SEQUENCE
+// RESTART. The transaction may have allocated values after that, so its final position can be further ahead. The
+// statistics need the earlier position, in order not to count those allocated values as skipped. For a sequence
+// that is not in the map, the caller uses the final position.
 func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	commit, ok := c.(*engine.Commit)
 	if !ok {
@@ -87,7 +89,8 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	return all
 }
 
-// SetLastOwner records which session received the last value, for requests that do not pass an owner.
+// SetLastOwner records in the usage statistics which session received the last value. It is needed after NextAhead,
+// which is not told the session.
 func (s *Sequence) SetLastOwner(owner uint64) {
 	s.mu.Lock()
 	s.use.lastOwner = owner
