@@ -18,8 +18,8 @@ import (
 // its clock (call that time T) and asks the leader. The leader registers the node, and replies with the lease
 // duration D and the log index of the last invalidating change. The cache lease is valid from the moment the node
 // has applied that index until T + 0.8 D. Before the leader acknowledges an invalidating change, it waits for every
-// node that holds a cache lease: either the node reports in its next renewal that it has applied the change, or D
-// has passed since its last request.
+// node that holds a cache lease. The wait for a node ends when the node reports in a renewal that it has applied
+// the change, or when D has passed since the node's last request.
 //
 // The protocol handles the following cases:
 //
@@ -28,21 +28,22 @@ import (
 //     node knew of every acknowledged change.
 //   - A node is partitioned. Its cache lease expires after 0.8 D on its own clock, which is before D has passed on
 //     the leader's clock. The assumption about clock rates is the same as for the leader lease.
-//   - A leader has been deposed. A leader first registers the node, then checks its own leader lease, and then
-//     replies, so every cache lease was requested before the leader lease expired. The successor does not know
-//     these cache leases. It assumes that every node got one just as the old leader lease expired, and delays
+//   - A leader has been deposed. A leader first registers the node, then checks its own leader lease, and only then
+//     replies. Every cache lease was therefore requested before the leader lease expired. The next leader does not
+//     know these cache leases. It assumes that every node got one just as the old leader lease expired, and delays
 //     changes until D after that time.
-//   - The leader's own sessions check the leader lease instead, because no successor serves before it expires.
-//   - A single-node cluster never waits, not even after a restart. Before a cluster shrinks to one node, it waits
-//     for all cache leases to expire (see SetDisabled).
+//   - A session runs on the leader. It checks the leader lease instead of a cache lease, because no other leader
+//     serves before the leader lease expires.
+//   - The cluster has a single node. That node never waits for cache leases, not even after a restart. This is safe
+//     because a cluster waits for all cache leases to expire before it shrinks to one node (see SetDisabled).
 type CacheLeases struct {
 	now func() time.Duration
 
 	mu       sync.Mutex
 	disabled bool
 	unknown  time.Duration           // Time until which cache leases from earlier leaders may be in use.
-	nodes    map[uint64]*leaseholder // Keyed by gateway ID, which identifies one process of a node.
-	changed  chan struct{}           // Closed when a node reports a higher applied index.
+	nodes    map[uint64]*leaseholder // Keyed by the random ID of each node's server process (the gateway ID).
+	changed  chan struct{}           // Closed when a node reports that it has applied more of the Raft log.
 }
 
 // leaseholder is a node that may hold a cache lease.
@@ -56,8 +57,8 @@ func NewCacheLeases(now func() time.Duration) *CacheLeases {
 	return &CacheLeases{now: now, nodes: map[uint64]*leaseholder{}, changed: make(chan struct{})}
 }
 
-// Open is called when this node becomes the leader. Cache leases issued by earlier leaders may be in use until the
-// time unknown. The table keeps the leases that this node issued in its own earlier terms.
+// Open is called when this node becomes the leader. Its argument is the time until which cache leases issued by
+// earlier leaders may still be in use. The table keeps the leases that this node issued in its own earlier terms.
 func (g *CacheLeases) Open(unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,11 +79,12 @@ func (g *CacheLeases) Disabled() bool {
 	return g.disabled
 }
 
-// Register records that a node is about to get a cache lease of duration d, and the log index that the node has
-// applied. It returns false if issuing is disabled.
+// Register records that a node is about to get a cache lease of duration d. It also records the log index that the
+// node has applied. It returns false if issuing is disabled.
 //
-// The caller must read the index of the last invalidating change after this call. That order ensures that every
-// change is either covered by the index or finds the lease in the table.
+// The caller must read the log index of the last invalidating change only after this call. With that order, no
+// change can be missed. An earlier change is included in the index, which the node must apply. A later change finds
+// the lease in the table and waits for the node.
 func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -109,8 +111,9 @@ func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	return true
 }
 
-// Wait blocks until no node can still use state that the log entry at index invalidated. The entry must already
-// have been applied on this node. Wait returns false if stop is closed first.
+// Wait blocks until no node can still use the catalog or cached values that a log entry has invalidated. The entry
+// is identified by its index, and must already have been applied on this node. Wait returns false if the stop
+// channel is closed first.
 func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	pending, unknown := g.lagging(index)
 	for {
@@ -140,8 +143,9 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	}
 }
 
-// lagging returns the nodes that may not have applied index, with the expiry times of their cache leases. Leases
-// issued later can be ignored, because they become valid only once the node has applied index.
+// lagging returns the nodes that may not have applied the log entry at index, with the expiry times of their cache
+// leases. The caller can ignore leases that are issued after this call, because such a lease becomes valid only
+// once its node has applied the entry.
 func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

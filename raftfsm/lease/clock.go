@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// Clock measures the same time as BootClock at a tenth of the cost. BootClock is a system call, and a
-// node in a cluster reads the clock for every request.
+// Clock measures the same time as BootClock at a tenth of the cost. The cost matters because BootClock is a system
+// call, and a node in a cluster reads the clock for every request.
 //
-// The boot clock differs from the monotonic clock only by the time spent suspended, and the kernel adds
-// that time to the wall clock as well. So Clock extrapolates from one reading of the boot clock for as
-// long as the wall clock and the monotonic clock advance together. It takes a new reading when they do
-// not, which also happens when the date is set. The result never depends on the date, and never decreases.
+// The boot clock differs from the monotonic clock only by the time spent suspended, and the kernel adds that time
+// to the wall clock as well. As long as the wall clock and the monotonic clock advance together, no suspend has
+// occurred, and Clock extrapolates from one reading of the boot clock. When they diverge, after a suspend or
+// because the date was set, Clock reads the boot clock again. The result never depends on the date, and never
+// decreases.
 type Clock struct {
 	boot func() time.Duration
 	read func() instant
@@ -29,8 +30,8 @@ type calibration struct {
 	boot time.Duration
 }
 
-// tolerance is the maximum error of a calibration, and the shortest suspend that is detected. It is negligible
-// compared with the safety margin of a lease (240 ms).
+// tolerance is the maximum error of Clock relative to the boot clock, and the shortest machine suspend that Clock
+// detects. It is negligible compared with the safety margin of a lease (240 ms).
 const tolerance = time.Millisecond
 
 // NewClock returns a Clock that follows BootClock.
@@ -51,13 +52,14 @@ func (c *Clock) Now() time.Duration {
 	return c.calibrate()
 }
 
-// inStep reports whether both clocks have advanced by the same amount between two instants.
+// inStep reports whether the wall clock and the monotonic clock have advanced by the same amount between two
+// instants.
 func inStep(from, to instant) bool {
 	return (to.wall - from.wall - (to.monotonic - from.monotonic)).Abs() < tolerance
 }
 
-// calibrate reads the boot clock and stores a new calibration. It retries if the process was interrupted during the
-// reading.
+// calibrate reads the boot clock, and stores the reading as the base from which Clock extrapolates. It retries if
+// the process was interrupted during the reading.
 func (c *Clock) calibrate() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

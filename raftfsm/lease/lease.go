@@ -13,9 +13,9 @@
 // The assumptions are as follows:
 //   - Uniqueness and durability do not depend on clocks. Reservations and Raft terms guarantee them. The leader
 //     lease only guarantees the order of values.
-//   - Two clocks may each drift by up to 10% in opposite directions, because 0.8 D / 0.9 is less than D / 1.1.
-//     Clock offsets and jumps of the wall clock do not matter, because readings from different machines are never
-//     compared.
+//   - Clocks drift by at most 10%. In the worst case, the holder's slow clock lets it serve for 0.8 D / 0.9. That
+//     is still less than D / 1.1, the time that a new leader with a fast clock waits. Clock offsets and jumps of
+//     the wall clock do not matter, because readings from different machines are never compared.
 //   - The holder's clock must keep running while the machine is suspended (see BootClock).
 //   - A hypervisor must not stop the guest's clocks.
 //
@@ -45,7 +45,7 @@ func UsableFor(d time.Duration) time.Duration { return d * 8 / 10 }
 // Record is a leader lease as stored in the Raft log.
 type Record struct {
 	Holder string // Node ID of the holder; "" if no lease was ever taken.
-	Boot   string // Identifies the holder's machine boot or, failing that, its process.
+	Boot   string // Boot ID of the holder's machine, or an ID of the holder's process if there is no boot ID.
 	Term   uint64 // Raft term in which the holder was the leader.
 	// Millis is the duration in milliseconds. Zero means that the holder released the lease.
 	Millis uint64
@@ -59,7 +59,7 @@ type Holder struct {
 	now    func() time.Duration
 	exempt atomic.Bool
 	until  atomic.Int64 // Clock reading at which the lease expires; 0 if there is no lease.
-	used   atomic.Bool  // The lease has been used since the last call of Due.
+	used   atomic.Bool  // The lease has been used since the Due method was last called.
 
 	mu       sync.Mutex
 	term     uint64        // Current term as leader; 0 if not the leader.
@@ -67,11 +67,12 @@ type Holder struct {
 	lastUsed time.Duration
 }
 
-// NewHolder returns a Holder without a lease. The clock now must keep running during a suspend, as BootClock does.
+// NewHolder returns a Holder without a lease. The clock function must keep advancing while the machine is
+// suspended, as BootClock does.
 func NewHolder(now func() time.Duration) *Holder { return &Holder{now: now} }
 
-// Open is called when this node becomes the leader in a term. An exempt leader needs no lease: it is the only
-// voter, so no other node can be elected without its vote.
+// Open is called when this node becomes the leader in a term. The argument exempt is true if this node is the only
+// voter. Such a leader needs no lease, because no other node can be elected without its vote.
 func (h *Holder) Open(term uint64, exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,8 +81,9 @@ func (h *Holder) Open(term uint64, exempt bool) {
 	h.exempt.Store(exempt)
 }
 
-// Close is called when this node stops being the leader. Afterward Holds returns false, even if a lease entry that
-// was proposed earlier is still applied. The lease must not be released in the Raft log before Close.
+// Close is called when this node stops being the leader. Afterward the Holds method returns false, even if a lease
+// entry that was already in flight is applied later. Call Close before proposing the log entry that releases the
+// lease.
 func (h *Holder) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,8 +92,8 @@ func (h *Holder) Close() {
 	h.exempt.Store(false)
 }
 
-// Exempt sets whether the leader may serve without a lease. Before a second voter is added, the leader must give up
-// the exemption and acquire a lease.
+// Exempt sets whether the leader may serve without a lease, which is safe only while it is the only voter. Before a
+// second voter is added, the leader must give up the exemption and acquire a lease.
 func (h *Holder) Exempt(exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -101,8 +103,9 @@ func (h *Holder) Exempt(exempt bool) {
 // Exempted reports whether the leader may serve without a lease.
 func (h *Holder) Exempted() bool { return h.exempt.Load() }
 
-// Applied extends the lease after a lease entry has been applied. asked is the clock reading from before the entry
-// was proposed. Applied reports whether the entry is a lease of the current term; other entries are ignored.
+// Applied extends the lease after a lease entry has been applied. The argument asked is the clock reading from just
+// before the entry was proposed. Applied returns false and does nothing if the entry releases the lease or belongs
+// to another term.
 func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,8 +130,8 @@ func (h *Holder) Holds() bool {
 	return until != 0 && int64(h.now()) < until
 }
 
-// Due reports whether the lease should be renewed now: it was used within WarmFor, and at least the interval every
-// has passed since it was last requested. The caller polls Due regularly.
+// Due reports whether the lease should be renewed now. The argument every is the minimum interval between renewals.
+// A lease that has not been used within WarmFor is not renewed. The caller polls Due regularly.
 func (h *Holder) Due(every time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -5,25 +5,26 @@ import (
 	"time"
 )
 
-// Waiter computes how long a new leader must wait for its predecessor's lease to expire. Every node has one, which
-// is notified of every applied lease entry, including during replay of the Raft log.
+// Waiter computes how long a new leader must wait for the previous leader's lease to expire. Every node has a
+// Waiter and notifies it of every applied lease entry, including during replay of the Raft log.
 type Waiter struct {
 	now        func() time.Duration
 	node, boot string
 
 	mu     sync.Mutex
 	record Record
-	until  time.Duration // Local time by which the lease in record has certainly expired.
+	until  time.Duration // Local time by which the last applied lease has certainly expired.
 }
 
-// NewWaiter returns the Waiter for a node. boot identifies the current boot of the machine. now may be any
-// monotonic clock: a clock that stops during a suspend only lengthens the wait.
+// NewWaiter returns the Waiter for a node. The argument boot identifies the current boot of the machine. The clock
+// function may be any monotonic clock. A clock that stops while the machine is suspended is safe here, because it
+// only makes a new leader wait longer.
 func NewWaiter(node, boot string, now func() time.Duration) *Waiter {
 	return &Waiter{now: now, node: node, boot: boot}
 }
 
-// Applied records a lease entry and the time at which this node received it. Entries must be passed in log order. A
-// lease entry that follows a release in the log takes effect normally.
+// Applied records a lease entry and the time at which this node received it. Entries must be passed in log order.
+// An entry that releases the lease cancels only earlier entries, not later ones.
 //
 // After a snapshot is restored, Applied is called with the snapshot's lease and the current time, as if the lease
 // had just been requested.
@@ -35,16 +36,18 @@ func (w *Waiter) Applied(r Record, received time.Duration) {
 	case r.Millis == 0:
 		until = 0
 	case r.Holder == w.record.Holder && r.Boot == w.record.Boot:
-		until = max(until, w.until) // A renewal with a shorter duration must not shorten the wait.
+		// If a holder renews its lease with a shorter duration, its earlier lease may still be running, so keep the
+		// later expiry time.
+		until = max(until, w.until)
 	}
 	w.record, w.until = r, until
 }
 
 // Wait returns how much longer a new leader must wait before it may serve.
 //
-// A node does not wait for its own lease. That lease belonged either to this process, which has already stopped
-// serving, or to an earlier process since the same boot. The earlier process has exited, because this one holds the
-// lock on the data directory.
+// A node does not wait for its own lease, because nobody can still be using that lease. If this process held it,
+// this process has already stopped serving under it. If an earlier process on the same machine boot held it, that
+// process has exited, because this one holds the lock on the data directory.
 func (w *Waiter) Wait() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
