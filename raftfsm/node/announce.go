@@ -12,15 +12,16 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A member may restart with an address or version that differs from the one in the Raft log. It can still reach the
-// other members, whose addresses are in its own log, but the leader would keep dialing its old address. The member
-// therefore announces itself to the leader, which updates the Raft configuration in place. Removing and re-adding
-// the member would leave it without a vote for a while.
+// A member may restart with an address or version that differs from the one recorded in the Raft log. It can still
+// reach the other members, whose addresses are in its own log, but the leader would keep dialing its old address.
+// The member therefore announces itself to the leader, which updates the Raft configuration in place. The
+// alternative, removing the member and adding it again, would leave it without a vote for a while.
 
-// announceEvery is the interval between two announcements, in election timeouts.
+// announceEvery is the interval, in election timeouts, at which a node resends its changed address or version to
+// the leader.
 const announceEvery = 2
 
-// announce sends this node's address and version to the leader until the cluster has recorded them.
+// announce periodically sends this node's address and version to the leader, until the cluster has recorded them.
 func (n *Node) announce() {
 	tick := time.NewTicker(announceEvery * n.timing.Election)
 	defer tick.Stop()
@@ -71,7 +72,8 @@ func (n *Node) notifyLeader() (err error) {
 	return err
 }
 
-// Announce implements peer.Admin.
+// Announce records a member's new address and version. It runs on the leader, and first checks that the member
+// responds at that address.
 func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	n := a.n
 	term, err := n.awaitServing(ctx)

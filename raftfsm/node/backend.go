@@ -18,7 +18,7 @@ import (
 
 // This file contains the methods that sessions call on a node, either directly or through raftfsm/forward.
 
-// Catalog returns the most recently applied catalog.
+// Catalog returns the latest catalog that this node has applied from the Raft log.
 func (n *Node) Catalog() *engine.Catalog { return n.fsm.Catalog() }
 
 // Contents returns the most recently applied catalog together with the rows of its tables.
@@ -38,8 +38,8 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 
 // Execute proposes a command on behalf of a session that holds the locks in h, and returns the result of applying
 // it. If a lock was lost, the result's error is allocator.ErrLocksLost. The request may be retried, on this leader
-// or on another: the state machine executes it once and returns the same result every time. A Commit must already
-// have been converted to the cluster's format with codec.Fit.
+// or on another: the state machine executes it once and returns the same result every time. An engine.Commit must
+// already have been converted to the cluster's log format with codec.Fit.
 //
 // If the change invalidates state that other nodes cache, Execute returns only after each node has applied the
 // change or its cache lease has expired.
@@ -81,10 +81,11 @@ func (n *Node) CheckLocks(ctx context.Context, h allocator.Held) error {
 	return err
 }
 
-// Uses returns the sequence usage that this node has recorded as leader since the previous call.
+// Uses returns the usage statistics of sequences that this node has collected as leader since the previous call.
 func (n *Node) Uses() []allocator.Use { return n.allocator.Uses() }
 
-// Replicated returns the replicated position of a sequence, and reports whether the sequence exists.
+// Replicated returns the position of a sequence that is stored in the Raft log, which is where the sequence resumes
+// after a crash. It returns false if the sequence does not exist.
 func (n *Node) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	_, pos, ok := n.fsm.Sequence(id)
 	return pos, ok
@@ -98,7 +99,7 @@ func (n *Node) Workers(ctx context.Context, database engine.OID, q engine.Worker
 	return n.workers.Do(ctx, database, q)
 }
 
-// sweepWorkers periodically removes expired worker ID leases, until the leadership ends.
+// sweepWorkers periodically removes expired worker ID leases, until this node stops serving as leader.
 func (n *Node) sweepWorkers(l *leadership) {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -114,8 +115,8 @@ func (n *Node) sweepWorkers(l *leadership) {
 
 const sweepEvery = 10 * time.Second
 
-// Lock locks a sequence for owner and returns its exact position. No other session, on any node, can use the
-// sequence until Unlock is called.
+// Lock locks a sequence for the session identified by owner, and returns the sequence's current position. No other
+// session, on any node, can use the sequence until Unlock is called.
 func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	pos, err := n.allocator.Lock(ctx, owner, id)
 	if err == nil {
@@ -129,7 +130,7 @@ func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (en
 func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	s := n.allocator.Sequence(id)
 	if s == nil || n.grants.Disabled() || n.fsm.Format() < 3 {
-		return nil // There are no other nodes, or the cluster's format predates Recheck.
+		return nil // There are no other nodes, or the cluster's log format is too old to support engine.Recheck entries.
 	}
 	unheard, kept, index := s.NeedsRecheck()
 	if !kept || n.config.Seams.Mistakes.NoRecheck {
@@ -138,7 +139,8 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	if unheard {
 		r, err := n.propose(ctx, codec.Request{}, allocator.Held{}, &engine.Recheck{})
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-			return allocator.ErrNotServing // A Recheck changes nothing, so the caller can retry.
+			// An engine.Recheck entry changes no data, so the caller can safely retry even if it was committed.
+			return allocator.ErrNotServing
 		}
 		if err != nil {
 			return err
@@ -151,23 +153,24 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	return nil
 }
 
-// Rechecked returns the index of the last engine.Recheck that this node has applied, or of a snapshot that may have
-// contained one. After a Recheck, the node must check with the leader once per sequence before it returns values
-// from its node cache or session caches.
+// Rechecked returns the log index of the last engine.Recheck entry that this node has applied, or of a snapshot
+// that may have contained one. Such an entry announces that a sequence may have been locked. Before the node
+// returns cached values of any sequence again, it must ask the leader whether that sequence is locked.
 func (n *Node) Rechecked() uint64 { return n.rechecked.Load() }
 
-// AwaitUnlock waits until no session other than owner holds a lock on the sequence.
+// AwaitUnlock waits until no other session holds the sequence's lock. The argument owner identifies the calling
+// session.
 func (n *Node) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
 }
 
-// Unlock releases all of owner's locks.
+// Unlock releases all sequence locks of a session.
 func (n *Node) Unlock(owner uint64) { n.allocator.Unlock(owner) }
 
 // Locks lists the locks that are held or awaited. The list is empty unless this node is the leader.
 func (n *Node) Locks() []engine.LockState { return n.allocator.Locks() }
 
-// LockKey acquires an advisory lock for owner. See allocator.Allocator.LockKey.
+// LockKey acquires an advisory lock for a session. See allocator.Allocator.LockKey.
 func (n *Node) LockKey(ctx context.Context, owner uint64, key engine.LockKey, r allocator.KeyRequest) (bool, error) {
 	return n.allocator.LockKey(ctx, owner, key, r)
 }
@@ -177,24 +180,27 @@ func (n *Node) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
 
-// KeysReclaimed records that a node has reclaimed the advisory locks of its sessions.
+// KeysReclaimed records that a node has reacquired its sessions' advisory locks from this leader after a leader
+// change.
 func (n *Node) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
 
-// oids is the counter from which the leader assigns OIDs to new objects. Each leadership restarts it from the
-// catalog's next OID, because OIDs that were assigned but never committed are unused.
+// oids is the counter from which the leader assigns OIDs to new objects. Each new leader restarts the counter from
+// the catalog's next OID, because OIDs that were assigned but never committed are unused.
 //
-// However, a CREATE that is in progress during a leader change keeps its OID. Before it commits, the new leader
-// could assign the same OID to another object and drop that object again. To prevent this, each leadership of a
-// multi-node cluster starts in a different range.
+// However, a CREATE statement that is in progress during a leader change keeps the OID that it already has. Before
+// it commits, the new leader could assign the same OID to another object and drop that object again. The OID would
+// then be used twice without a conflict being detected. To prevent this, each new leader of a multi-node cluster
+// starts in a different range of OIDs.
 type oids struct {
 	mu   sync.Mutex
-	term uint64 // The term for which next is valid.
+	term uint64 // Raft term in which the counter was last restarted.
 	next engine.OID
 }
 
-// A leadership's first OID is the catalog's next OID plus oidRange × (1 + term mod oidRangeCount). This assumes
-// that fewer than oidRange CREATE statements are in progress at once, and that the leader changes fewer than
-// oidRangeCount times during any of them.
+// A new leader's first OID is the catalog's next OID plus oidRange × (1 + term mod oidRangeCount). This avoids
+// OIDs that an earlier leader gave to CREATE statements that are still in progress, under two assumptions. Fewer
+// than oidRange such statements are in progress at once, and the leader changes fewer than oidRangeCount times
+// during any one of them.
 const (
 	oidRange      = 1 << 10
 	oidRangeCount = 16
@@ -243,8 +249,8 @@ func (n *Node) snapshot() error {
 	return err
 }
 
-// Confirm returns nil if this node was the leader at some point during the call. Serving does not prove this,
-// because a deposed leader may not have learned of its successor yet.
+// Confirm returns nil if this node was the leader at some point during the call. A true result from the Serving
+// method does not prove this, because a deposed leader may not have learned of the new leader yet.
 func (n *Node) Confirm(ctx context.Context) error { return n.allocator.Confirm(ctx) }
 
 // Applied returns the index of the last log entry applied on this node.
@@ -292,9 +298,9 @@ func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowReques
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 
-// Announce makes followers learn promptly that the log is committed up to index. Otherwise Raft would send the
-// commit index only with the next entry, or after Timing.Commit. A session on a follower that holds a row lock
-// would block all other sessions for that long.
+// Announce makes followers learn promptly that the log is committed up to index. Without this call, Raft would send
+// the commit index only with the next entry, or after the delay Timing.Commit. A session on a follower may be
+// waiting for that index while it holds a row lock, and would block other sessions for the whole delay.
 func (n *Node) Announce(index uint64) {
 	if last := n.announced.Load(); index > last && n.announced.CompareAndSwap(last, index) {
 		go n.raft.Barrier(n.timing.Commit) // Append an empty entry without waiting for it.

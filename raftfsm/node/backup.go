@@ -13,15 +13,15 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A backup is captured in constant time and then sent in parts, one per request. It contains the replicated
-// positions, which are past every value that any node returned before the backup started. This holds because a
-// value is returned only after it has been reserved in the Raft log, and because the node catches up with the
-// leader before it captures the backup.
+// A backup is captured in constant time and then sent in chunks, one per request. It contains the sequence
+// positions from the Raft log. A sequence that resumes from such a position repeats no value that any node returned
+// before the backup started. This holds because a value is returned only after it has been reserved in the Raft
+// log, and because the node catches up with the leader before it captures the backup.
 
 const (
-	backupPart = 1 << 20 // bytes
-	// backupsMax is the maximum number of concurrent backups. A backup is aborted if its next part is not requested
-	// within backupIdleTimeout.
+	backupPart = 1 << 20 // Size of one chunk of a backup, in bytes.
+	// backupsMax is the maximum number of concurrent backups. A backup is aborted if the client does not request
+	// its next chunk within backupIdleTimeout.
 	backupsMax        = 8
 	backupIdleTimeout = 30 * time.Second
 )
@@ -40,7 +40,7 @@ type backupSource struct {
 var errBackupOver = sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the backup has ended or timed out").
 	WithHint("Start a new backup.")
 
-// Index implements peer.Admin.
+// Index returns the leader's applied log index, after confirming that this node is still the leader.
 func (a admin) Index(ctx context.Context) (uint64, error) {
 	if _, err := a.n.awaitServing(ctx); err != nil {
 		return 0, err
@@ -64,7 +64,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 	return n.WaitApplied(ctx, index)
 }
 
-// Backup implements peer.Admin.
+// Backup returns the next chunk of the backup that r.Token identifies. If the token is 0, it starts a new backup.
 func (a admin) Backup(ctx context.Context, r peer.BackupRequest) (peer.BackupPart, error) {
 	if r.Token != 0 {
 		return a.n.backups.part(r.Token)
@@ -77,7 +77,7 @@ func (a admin) Backup(ctx context.Context, r peer.BackupRequest) (peer.BackupPar
 	info := codec.BackupInfo{Created: uint64(now.Unix()), Node: a.n.identity.Node}
 	if statistics := a.n.config.Usage; statistics != nil {
 		if a.n.Serving() {
-			statistics.Count(a.n.Uses) // Include the usage of the current second.
+			statistics.Count(a.n.Uses) // The statistics are updated only once per second, so add the latest usage now.
 		}
 		info.Rates = statistics.Rates(h.Cluster, a.n.fsm, now)
 	}

@@ -11,10 +11,10 @@ import (
 	"os"
 )
 
-// This file validates a bolt file that may be corrupt. bolt itself maps the file into memory and trusts its
-// contents, so a corrupt file can make it panic or read past the mapping. Worse, bolt may silently fall back to the
-// older of its two meta pages. The Raft log would then lack its newest entries, and seqd would return duplicate
-// values.
+// This file validates a bolt database file that may be corrupt. The bolt library maps the file into memory and
+// trusts its contents, so a corrupt file can make it panic or read past the mapping. Worse, if the newer of its two
+// meta pages is corrupt, bolt silently falls back to the older one. The Raft log would then lack its newest
+// entries, and seqd would return duplicate values.
 
 // Constants of the file format of go.etcd.io/bbolt, which uses the machine's native byte order.
 const (
@@ -48,7 +48,7 @@ type boltFile struct {
 	visit func(bucket string, key, value []byte) error
 }
 
-// checkBolt validates the entire tree of a bolt file, and calls visit for every record.
+// checkBolt validates the entire B+tree of a bolt file, and calls the given function for every key-value pair.
 func checkBolt(path string, visit func(bucket string, key, value []byte) error) error {
 	in, err := os.Open(path)
 	if err != nil {
@@ -69,8 +69,8 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
 
-// readMetas reads both meta pages and returns an error unless both are intact. A crash cannot leave a meta page
-// half written, because its data fits in one sector.
+// readMetas reads both meta pages and returns an error unless both are intact. This does not reject a file after an
+// ordinary crash: a meta page cannot be left half written, because its data fits in one disk sector.
 func (f *boltFile) readMetas() error {
 	first, err := f.readMeta(0, 0)
 	if err != nil {
@@ -111,8 +111,8 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	return m, nil
 }
 
-// page validates the subtree rooted at page id. The subtree's keys must be in [low, below), where nil means
-// unbounded.
+// page validates the subtree whose root is the page with the given ID. The last two arguments are the inclusive
+// lower bound and the exclusive upper bound for the subtree's keys. A nil bound means no limit.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
 	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
 		return fmt.Errorf("%w: invalid reference to page %d", errDamagedFile, id)
@@ -148,7 +148,8 @@ func (f *boltFile) read(b []byte, id uint64) error {
 	return nil
 }
 
-// elements validates and visits the elements of a page. The page may be inlined in a bucket.
+// elements validates and visits the elements of a bolt page. The page may also be an inline page, which bolt stores
+// inside the value of a small bucket.
 func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byte) error {
 	order := binary.NativeEndian
 	flags, count := order.Uint16(b[8:]), uint64(order.Uint16(b[10:]))

@@ -17,9 +17,9 @@ import (
 )
 
 // bootstrap writes the Raft log and the snapshot for a new one-node cluster with the given state. The files look as
-// if the node had just compacted its log. The state's sequences have already been advanced by newBootstrapState.
-// Advancing them with a later log entry would be unsafe, because a crash could lose that entry and cause duplicate
-// values.
+// if the node had just compacted its log. The sequences in the state must already have been advanced past the
+// values that the old cluster may have returned (see newBootstrapState). Advancing them with a later log entry
+// would be unsafe, because a crash could lose that entry and cause duplicate values.
 func (d *dataDir) bootstrap(state *bootstrapState) error {
 	snapshots, err := openSnapshots(d.path, keepSnapshots, hclog.NewNullLogger())
 	if err != nil {
@@ -53,20 +53,21 @@ type bootstrapState struct {
 	header  codec.Header
 	store   *engine.Store
 	largest uint64 // Size of the old cluster's largest reservation, in values.
-	address string // The first node's address, until it advertises a new one.
+	address string // Address of the new cluster's only node, used until that node advertises another.
 	skipped *skip.Report
 	lease   lease.Record
 }
 
 // newBootstrapState derives a new cluster's initial state from the state of an old cluster. It advances every
-// sequence as if the next log entry had done so.
+// sequence as the plan specifies, to skip values that the old cluster may have returned. This change counts as the
+// log entry that follows the old state.
 func newBootstrapState(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *bootstrapState {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
 	return &bootstrapState{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
 }
 
-// cluster returns the replicated state that is kept outside the engine. The old cluster's members and request
-// results are omitted.
+// cluster returns the part of the new cluster's replicated state that is not in the engine.Store, such as the
+// format version. It omits the old cluster's members and its saved results for retried requests.
 func (f *bootstrapState) cluster() *codec.Cluster {
 	return &codec.Cluster{Format: codec.EntryVersion, Largest: f.largest, Lease: f.lease}
 }

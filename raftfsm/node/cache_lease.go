@@ -10,16 +10,17 @@ import (
 
 // This file implements the leader's side of cache leases. See package lease for the protocol.
 
-// IssueCacheLease issues a cache lease, which lets a gateway use its catalog and cached values without contacting the leader.
-// A gateway is one run of a node's process, and applied is the last index that it has applied. The cache lease
-// takes effect once the gateway has applied the returned index. It expires slightly less than d (see lease.UsableFor)
-// after the gateway sent its request, by the gateway's clock. Only a leader that holds the leader lease can issue a
-// cache lease.
+// IssueCacheLease issues a cache lease, which lets another node use its catalog and cached values without
+// contacting the leader. The argument gateway identifies that node's server process, and the argument applied is
+// the last log index that it has applied. The cache lease takes effect once that node has applied the returned
+// index. By that node's clock, the lease lasts slightly less than d from the moment it sent its request (see
+// lease.UsableFor). Only a leader that holds the leader lease can issue a cache lease.
 func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
-	// The order matters. The cache lease is recorded before the leader lease is confirmed, because the next leader
-	// waits only for cache leases recorded before this leader lease ended. It is also recorded before the index is
-	// read, so that any change applied later waits for this gateway.
+	// The order of the following steps matters. The cache lease is registered before the leader lease is confirmed,
+	// because the next leader waits only for cache leases that were registered before this leader's lease ended. It
+	// is also registered before the index of the last change is read, so that any later change waits for the
+	// requesting node.
 	if n.gate.current() == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
@@ -32,8 +33,8 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	return index, d, nil
 }
 
-// awaitApplied waits until every node has either applied index or lost its cache lease. It returns false if this
-// node shuts down first.
+// awaitApplied waits until every node has either applied the log up to index or lost its cache lease. It returns
+// false if this node shuts down first.
 func (n *Node) awaitApplied(index uint64) bool {
 	if n.grants.Left() > 0 {
 		n.Announce(index)
@@ -47,23 +48,25 @@ func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
 // Now returns the time of a monotonic clock that keeps running while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }
 
-// LastInvalidation returns the index of the last log entry that changed the catalog or ended an epoch. next is
-// closed when another such entry is applied.
+// LastInvalidation returns the index of the last log entry that changed the catalog or invalidated cached values,
+// as setval does. The returned channel is closed when another such entry is applied.
 func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
-// openGrants initializes the table of cache leases for a new leadership. serve calls it after the previous leader's
-// lease has expired.
+// openGrants initializes the table of cache leases when this node becomes the leader. Node.serve calls it after the
+// previous leader's lease has expired.
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
 	n.grants.SetDisabled(alone)
 	if alone {
-		return // No other node has a cache lease: the last peer was removed only after its cache lease expired.
+		// No other node can have a cache lease, because a cluster shrinks to one node only after all cache leases
+		// have expired.
+		return
 	}
 	n.grants.Open(n.waiter.Ended() + n.timing.Lease)
 }
 
 // awaitGrants stops issuing cache leases and waits until all existing ones have expired. If ctx is canceled first,
-// it resumes issuing them.
+// the node resumes issuing cache leases.
 func (n *Node) awaitGrants(ctx context.Context) error {
 	n.grants.SetDisabled(true)
 	for left := n.grants.Left(); left > 0; left = n.grants.Left() {
@@ -97,7 +100,9 @@ func (v *invalidations) last() (uint64, <-chan struct{}) {
 func (v *invalidations) notify(index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.index = max(v.index, index) // A large transaction can finish after later entries.
+	// Keep the highest index. A large transaction is applied in the background, so it can be reported after later
+	// log entries.
+	v.index = max(v.index, index)
 	if v.next != nil {
 		close(v.next)
 		v.next = nil

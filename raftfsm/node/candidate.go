@@ -3,9 +3,9 @@ package node
 import "github.com/hashicorp/raft"
 
 // demoteStuckCandidate turns this node back into a follower if it is a Raft candidate that also has a known leader.
-// Such a candidate rejects all vote requests because it has a leader, and it never notices that the leader has
-// failed because only followers time out on heartbeats. If the other nodes need its vote, the cluster has no leader
-// until the old one returns.
+// Such a candidate rejects all vote requests, because it has a leader. It also never notices a failure of that
+// leader, because only followers time out on heartbeats. If the other nodes need its vote, the cluster has no
+// leader until the old one returns.
 //
 // hashicorp/raft reaches this state in two ways: a candidate installs a snapshot from its own term, or the target
 // of a leadership transfer hears from a leader of its own term. Normally the next heartbeat makes the node a
@@ -16,7 +16,9 @@ func (t *transport) demoteStuckCandidate() {
 	if r == nil {
 		return
 	}
-	term := r.CurrentTerm() // Read the term before the state, so that the heartbeat cannot carry a later term.
+	// Read the term first. If it were read after the checks below, the synthetic heartbeat could carry a newer term
+	// than the one that was checked.
+	term := r.CurrentTerm()
 	if r.State() != raft.Candidate {
 		return
 	}

@@ -15,22 +15,23 @@ import (
 )
 
 // A node that was started standalone has its own one-node cluster. If it is restarted with Config.Join, the
-// operator expects it to be part of the cluster at those addresses. It must not run independently of that
-// cluster, because both would return the same values. Before Open returns, the node therefore decides which cluster
-// it belongs to:
+// operator expects it to be part of the cluster at those addresses. It must not run independently of that cluster,
+// because both would return the same values. Before Open returns, the node therefore decides which cluster it
+// belongs to:
 //
 //   - If another cluster is running at those addresses, a node without data discards its own cluster and joins that
 //     one. A node with data refuses to start.
 //   - If all expected nodes are running and none has a cluster, the node keeps its cluster, and the others will
 //     join it.
-//   - Otherwise the node waits. However, if its cluster once had other members, it continues alone, because it
-//     already is in the intended cluster.
+//   - Otherwise the node waits. The exception is a node whose cluster once had other members. That cluster already
+//     is the intended one, so the node continues alone.
 //
 // Until it has decided, the node rejects join requests, so that no other node joins a cluster that may be
 // discarded.
 
-// mustChooseCluster reports whether the node has to run chooseCluster before it serves. A node that has just
-// bootstrapped or joined a cluster does not.
+// mustChooseCluster reports whether the node must check, before it serves, whether it should join the cluster at
+// the --join addresses instead of keeping its own. A node that has just bootstrapped or joined a cluster does not
+// need to check.
 func (n *Node) mustChooseCluster() bool {
 	return n.config.Peer != nil && len(n.config.Join) > 0 && n.storage != nil && !n.storage.isFresh() && !n.joining && n.config.Seams.Disk == nil
 }
@@ -45,7 +46,9 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	if len(n.servers()) > 1 {
 		return "", nil
 	}
-	anonymous, err := n.config.Peer.Anonymous() // The other nodes may belong to a different cluster.
+	// Connect without a cluster ID. The other nodes may belong to a different cluster, and would then refuse the
+	// connection.
+	anonymous, err := n.config.Peer.Anonymous()
 	if err != nil {
 		return "", err
 	}
@@ -79,8 +82,9 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	}
 }
 
-// otherCluster returns the error for a node that holds data and finds another running cluster at addr. If the
-// node's data came from a cluster, the error must not advise running without --join.
+// otherCluster returns the error for a node that holds data and finds another running cluster at addr. The argument
+// fromCluster is true if the node's data came from a multi-node cluster, a restore or a recovery. The error then
+// does not suggest running without --join, because both clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
 		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over from a cluster. Do not remove --join: this node and the running cluster could then return the same values. To keep the running cluster, start this node "+
@@ -95,8 +99,8 @@ func (n *Node) restored() bool {
 	return err == nil
 }
 
-// expected returns the number of nodes, including this one, that must be running before this node keeps its cluster
-// for the others to join.
+// expected returns how many nodes the cluster is meant to have, including this one. If that many are running and
+// none of the others has a cluster, this node keeps its own cluster and lets them join it.
 func (n *Node) expected(s probeResult) int {
 	if n.config.BootstrapExpect > 0 {
 		return n.config.BootstrapExpect
@@ -104,13 +108,15 @@ func (n *Node) expected(s probeResult) int {
 	return s.others + 1
 }
 
-// hadOthers reports whether this node's cluster ever had other voters. It checks for a leader lease record, which
-// only a cluster with several voters writes. Recover also writes one, so a recovered cluster counts too.
+// hadOthers reports whether this node's cluster ever had other voters. It looks for a leader lease in the
+// replicated state, because only a cluster with several voters uses one. Survivor.Recover also stores a lease, so
+// the result is true for a recovered cluster too.
 func (n *Node) hadOthers() bool {
 	if n.fsm.Lease().Holder != "" {
 		return true
 	}
-	// Release 0.1.0 wrote no lease record on recovery.
+	// A recovery by release 0.1.0 stored no lease, so also look for the directory in which a recovery keeps the old
+	// files.
 	_, err := os.Stat(filepath.Join(n.config.DataDir, beforeRecovery(n.identity.Cluster)))
 	return err == nil
 }
@@ -118,7 +124,7 @@ func (n *Node) hadOthers() bool {
 // probeResult summarizes the responses from the addresses in Config.Join.
 type probeResult struct {
 	others      int    // Number of addresses that do not belong to this node.
-	newcomers   int    // Number of nodes that are looking for a cluster.
+	newcomers   int    // Number of responding nodes that do not belong to any cluster yet.
 	cluster, at string // ID and address of another running cluster, if one was found.
 	copy        string // Address of another process that has this node's identity, if any.
 	err         error  // Errors from the addresses that did not respond.
@@ -159,12 +165,13 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 	return s
 }
 
-// errChoosingCluster rejects join requests until chooseCluster has finished.
+// errChoosingCluster rejects a join request while this node has not yet decided whether to keep its own cluster or
+// join another.
 var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was standalone when it last ran, and is still looking for the nodes in its --join list")
 
-// ErrForgot is returned by Open when the node has discarded its own empty cluster in order to join another. The
-// caller must call Open again with the same configuration and a new Peer, because the old Peer's connections carry
-// the old identity.
+// ErrForgot is returned by Open when the node has deleted its one-node cluster, which held no data, in order to
+// join another cluster. The caller must call Open again with the same configuration, except for a new Config.Peer
+// transport. The connections of the old transport still carry the old cluster ID.
 var ErrForgot = errors.New("the node has reset its unused data directory in order to join an existing cluster, and must be opened again")
 
 // Open starts a node. A standalone node returns once it is serving, and a joining node returns once it has received

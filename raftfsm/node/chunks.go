@@ -9,8 +9,9 @@ import (
 )
 
 // The Raft log processes entries in order, so writing and replicating a 100 MB entry would block every session that
-// needs a reservation. A large transaction is therefore split into chunks, between which other entries can be
-// logged. The transaction takes effect atomically when its last entry is applied.
+// is waiting for sequence values to be reserved. A large transaction is therefore split into chunks, each in its
+// own log entry, so that other entries can be logged in between. The transaction takes effect atomically when its
+// last entry is applied.
 
 const (
 	chunksFormat = 3
@@ -40,7 +41,7 @@ func (c *Config) isLarge(commit *engine.Commit) bool {
 	return c.firstChunk(commit.Writes) < len(commit.Writes) || size > chunkRowBytes
 }
 
-// firstChunk returns how many of the leading writes fit in one entry.
+// firstChunk returns how many catalog writes, counted from the start of the slice, fit in one log entry.
 func (c *Config) firstChunk(writes []engine.Write) int {
 	writes, size := writes[:min(len(writes), c.chunkWrites())], 0
 	for i, w := range writes {
@@ -100,7 +101,7 @@ func divideRows(list []engine.ChangeRows) (chunks [][]engine.ChangeRows) {
 	return append(chunks, chunk)
 }
 
-// logChunks proposes a large transaction as several entries. Only one large transaction is proposed at a time.
+// logChunks proposes a large transaction as several log entries. Only one large transaction is proposed at a time.
 func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if err := checkRowSizes(c.Rows); err != nil {
 		return r, err
@@ -125,7 +126,9 @@ func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 		}
 		if _, err := n.log(codec.Entry{Term: e.Term, Chunk: chunk}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-				err = allocator.ErrNotServing // A chunk changes nothing by itself, so the transaction has certainly not committed.
+				// It does not matter whether this chunk was logged. The transaction takes effect only with its last
+				// entry, so it has certainly not committed.
+				err = allocator.ErrNotServing
 			}
 			return r, err
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cleanUp removes incomplete and corrupt snapshots, and logs any corruption that caused no data loss.
+// cleanUp removes incomplete and corrupt snapshots from the data directory. It also logs a warning for each
+// harmless corruption that the startup check found.
 func (c *contents) cleanUp(d *dataDir, logger *slog.Logger) error {
 	for _, note := range c.notes {
 		logger.Warn("found recoverable damage in the data directory", "damage", note)
@@ -35,9 +36,9 @@ func (c *contents) cleanUp(d *dataDir, logger *slog.Logger) error {
 	return nil
 }
 
-// cleanUpLog deletes the log entries that verify found to be obsolete. Entries that a snapshot from the leader has
-// replaced may never have been committed. If they were kept and this node later became leader, it would send them
-// to lagging followers.
+// cleanUpLog deletes the Raft log entries that the startup check (the function verify) found to be obsolete.
+// Entries that a snapshot from the leader has replaced may never have been committed. If they were kept and this
+// node later became leader, it would send them to lagging followers.
 func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	if c == nil {
 		return nil
@@ -55,10 +56,12 @@ func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	return logs.DeleteRange(from, to)
 }
 
-// entrySizes returns the index of the last entry that cleanUpLog keeps, and the sizes of all kept entries.
+// entrySizes describes the Raft log entries that remain after the cleanup at startup. It returns the index of the
+// last entry, and the size of each entry in bytes.
 func (c *contents) entrySizes() (last uint64, sizes []int) {
 	if c == nil || c.first == 0 {
 		return 0, nil
 	}
-	return c.last, c.sizes[max(0, len(c.sizes)-int(c.last-c.first+1)):] // A simulated disk has no sizes.
+	// The max call guards against an empty c.sizes, which occurs with a simulated disk.
+	return c.last, c.sizes[max(0, len(c.sizes)-int(c.last-c.first+1)):]
 }

@@ -47,7 +47,7 @@ type dataDir struct {
 	path     string
 	lock     *os.File
 	identity identity
-	fresh    bool // The directory is new, and is not valid until finish is called.
+	fresh    bool // The directory is new, and is not valid until dataDir.finish has written its identity file.
 	joining  bool // The node has joined a cluster but may not have received any data from it yet.
 }
 
@@ -150,7 +150,7 @@ func (d *dataDir) identify(node string) error {
 	case node != "" && node != id.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass the same --node-id to seqd restore when you restore a backup", d.path, id.Node, node)
 	}
-	_ = os.Remove(d.file(initFile)) // Left over if the process exited right after writing the identity file.
+	_ = os.Remove(d.file(initFile)) // This marker file is left over if an earlier process exited right after writing the identity file.
 	_, err = os.Stat(d.file(joiningFile))
 	d.joining = err == nil
 	return nil
@@ -174,8 +174,8 @@ func (d *dataDir) isFresh() bool { return d.fresh }
 
 func (d *dataDir) setIdentity(id identity) { d.identity = id }
 
-// finish makes a new directory valid by writing its identity file. If joining is true, the node has joined a
-// cluster, and its Raft log is allowed to be empty until markJoined is called.
+// finish makes a new data directory valid by writing its identity file. The argument is true if the node has just
+// joined an existing cluster. Its Raft log is then allowed to be empty until markJoined is called.
 func (d *dataDir) finish(joining bool) error {
 	if joining {
 		if err := os.WriteFile(d.file(joiningFile), nil, 0o600); err != nil {
@@ -193,7 +193,8 @@ func (d *dataDir) finish(joining bool) error {
 		return err
 	}
 	_, err = f.Write(append(b, '\n'))
-	// The identity makes the directory valid, so the other files and the path must be durable first.
+	// The identity file makes the directory valid. Before it is renamed into place, sync the directory's other
+	// files and its parent directories.
 	err = errors.Join(err, f.Sync(), f.Close(), syncDir(d.path), syncParents(d.path))
 	if err == nil {
 		err = os.Rename(tmp, d.file(identityFile))
@@ -236,9 +237,9 @@ var syncDir = func(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// syncParents makes the path to a directory durable. It syncs every ancestor, because any of them may be
-// new, whether this process, an interrupted start or the operator created it. It skips ancestors that this
-// user cannot read and those on file systems that cannot sync.
+// syncParents makes sure that the path to a directory survives a power failure. It syncs every ancestor directory,
+// because any of them may have been created recently: by this process, by an interrupted earlier start, or by the
+// operator. It skips ancestors that this user cannot read, and ancestors on file systems that cannot sync.
 func syncParents(path string) error {
 	path, err := filepath.Abs(path)
 	if err == nil {

@@ -12,8 +12,8 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// hasErrno reports whether err was caused by one of the given errnos. It also matches the error text, because bolt
-// and raft format system errors into strings, where errors.Is cannot find them.
+// hasErrno reports whether err was caused by one of the given errnos. It also matches the error text, because the
+// bolt and raft libraries format system errors into strings, where errors.Is cannot find them.
 func hasErrno(err error, causes ...syscall.Errno) bool {
 	if err == nil {
 		return false
@@ -44,8 +44,9 @@ var errOtherCluster = errors.New("the file belongs to another cluster")
 // replaceAdvice is the advice for a data directory that cannot be repaired.
 const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. Otherwise, restore the data directory from a backup"
 
-// unusableFile returns the error, with advice, for a file in the data directory that cannot be used. It advises
-// replacing the directory only if the file is corrupt, because all other causes can be fixed.
+// unusableFile returns the error for a file in the data directory that cannot be used, including advice on what to
+// do. The error advises replacing the data directory only if the file is corrupt, because all other causes can be
+// fixed without losing data.
 func unusableFile(path string, err error) error {
 	var newer *codec.VersionError
 	advice := replaceAdvice

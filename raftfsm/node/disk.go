@@ -9,8 +9,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// The Raft log must leave some of the file system free, because compacting the log and writing a snapshot both need
-// space. The reserve is reserveBytes or 1/reserveFraction of the file system, whichever is smaller.
+// Writes to the Raft log must leave some space free on the file system, because compacting the log and writing a
+// snapshot both need space. The space to keep free is reserveBytes or 1/reserveFraction of the file system,
+// whichever is smaller.
 const (
 	reserveBytes       = 64 << 20
 	reserveFraction    = 20 // 5%
@@ -36,8 +37,8 @@ func freeSpace(dir string) (free, total uint64, err error) {
 	return st.Bavail * size, st.Blocks * size, nil
 }
 
-// Space returns the free and total bytes of the file system that holds the data directory. ok is false if the node
-// has no data directory or the file system cannot be queried.
+// Space returns the free and total bytes of the file system that holds the data directory. The result ok is false
+// if the node has no data directory or the file system cannot be queried.
 func (n *Node) Space() (free, total uint64, ok bool) {
 	if n.disk == nil {
 		return 0, 0, false
@@ -46,8 +47,8 @@ func (n *Node) Space() (free, total uint64, ok bool) {
 	return free, total, err == nil
 }
 
-// check returns SQLSTATE 53100 (disk_full) if too little space is free. If the file system cannot be queried, check
-// returns nil and leaves it to the write to fail.
+// check returns SQLSTATE 53100 (disk_full) if too little disk space is free. If the file system cannot be queried,
+// it returns nil, so that the write is attempted anyway.
 func (g *diskGuard) check() error {
 	if g == nil {
 		return nil

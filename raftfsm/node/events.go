@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// events logs the loss of the leader and unreachable followers. It logs each condition once when it starts and once
-// when it ends, whereas hashicorp/raft logs it several times per second. Only the goroutine of handleObservations
-// uses it.
+// events logs two conditions: the cluster has no leader, and a follower is unreachable. It logs each condition once
+// when it starts and once when it ends, whereas hashicorp/raft logs it several times per second. Only the
+// handleObservations goroutine uses this type.
 type events struct {
 	log    *slog.Logger
 	node   raft.ServerID
@@ -55,8 +55,9 @@ func (e *events) leads(leader raft.ServerID) {
 	e.leader = leader
 }
 
-// onlyForDebugging lists the warnings of hashicorp/raft that are demoted to DEBUG. Some duplicate a clearer message
-// from events. The others accompany every leader change and are useful only for debugging elections.
+// onlyForDebugging lists the warnings of hashicorp/raft that are logged at DEBUG level instead. Some of them
+// duplicate a clearer message that seqd logs itself. The others accompany every leader change and are useful only
+// for debugging elections.
 var onlyForDebugging = map[string]bool{
 	"failed to contact": true,
 	"failed to contact quorum of nodes, stepping down":           true,

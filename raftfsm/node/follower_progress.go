@@ -17,7 +17,7 @@ type followerProgress struct {
 
 type progress struct {
 	heard  time.Time
-	since  time.Time     // Start of the current streak of successful requests; zero after a failure.
+	since  time.Time     // Time since which every request to the follower has got a response; zero after a failed request.
 	index  uint64        // Index of the last entry known to be in the follower's log.
 	commit uint64        // The highest commit index that the follower has acknowledged.
 	rtt    time.Duration // Estimate of the recent minimum round-trip time.
@@ -54,11 +54,13 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 	r.nodes[id] = x
 }
 
-// farRTT is the round-trip time above which a follower is considered distant.
+// farRTT is the round-trip time above which a follower counts as distant. Redundant AppendEntries requests are not
+// sent to distant followers.
 const farRTT = 10 * time.Millisecond
 
-// isRedundant reports whether the transport can skip a request: the follower is distant, it has responded within
-// the given window, and the request carries neither new entries nor a new commit index.
+// isRedundant reports whether an AppendEntries request can be skipped. All three conditions must hold: the request
+// carries neither new entries nor a new commit index, the round trip to the follower is longer than farRTT, and the
+// follower has responded within the given duration.
 func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRequest, window time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false
@@ -67,7 +69,8 @@ func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRe
 	return x.rtt > farRTT && !x.since.IsZero() && time.Since(x.heard) < window && x.index == a.PrevLogEntry && x.commit == a.LeaderCommitIndex
 }
 
-// failed records that a request got no response. The follower may have restarted and lost its commit index.
+// failed records that a request to a follower got no response. It forgets which commit index the follower knows,
+// because the follower may have restarted and lost it.
 func (r *followerProgress) failed(id raft.ServerID, a *raft.AppendEntriesRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,7 +80,8 @@ func (r *followerProgress) failed(id raft.ServerID, a *raft.AppendEntriesRequest
 	}
 }
 
-// of returns the progress of a follower in the given term, or the zero value if it is unknown.
+// of returns what this leader knows about a follower's replication in the given term, or the zero value if
+// it knows nothing.
 func (r *followerProgress) of(term uint64, id raft.ServerID) progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()

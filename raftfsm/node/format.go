@@ -8,13 +8,15 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// A node stops if it encounters a command or field that it does not understand, so a new command or field may be
-// proposed only when every member supports it. The cluster's format is the newest format version that all members
-// support. The leader raises it with a log entry, after asking every member for its current version. Versions
-// reported earlier are not trusted, because a member may have been downgraded since. The format never decreases. An
-// unreachable member blocks the upgrade until it returns or is removed.
+// A node stops if it finds a command or field in the Raft log that it does not understand. A new command or field
+// may therefore be proposed only when every member supports it. The cluster's format version is the newest log
+// format that all members support. The leader raises it with a log entry, after asking every member which version
+// it supports. The leader does not rely on versions that were reported earlier, because a member may have been
+// downgraded since. The format version never decreases. An unreachable member prevents it from being raised, until
+// that member returns or is removed.
 
-// formatEvery is the number of ticks of manageMembership between attempts to raise the format.
+// formatEvery controls how often the leader tries to raise the cluster's format version: once in every formatEvery
+// iterations of the manageMembership loop.
 const formatEvery = 6
 
 // Format returns the cluster's format version, according to the log entries applied on this node.
@@ -25,8 +27,8 @@ func (n *Node) Format() uint64 {
 	return n.fsm.Format()
 }
 
-// raiseFormat raises the cluster's format to the newest version that all members support. If a member prevents an
-// upgrade, the error names it.
+// raiseFormat raises the cluster's log format to the newest version that all members support. If a member prevents
+// an upgrade, the error names that member.
 func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	now := n.fsm.Format()
 	if now >= uint64(n.config.maxFormat()) {
@@ -40,8 +42,8 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	return errors.Join(failed, err)
 }
 
-// commonFormat asks every member for its version and returns the lowest. It returns 0 if any member does not
-// respond.
+// commonFormat returns the newest log format version that all members support, by asking each of them. It returns 0
+// if any member does not respond.
 func (n *Node) commonFormat() (common uint64, err error) {
 	common = uint64(n.config.maxFormat())
 	for _, x := range n.servers() {
@@ -65,8 +67,8 @@ func (n *Node) commonFormat() (common uint64, err error) {
 	return common, err
 }
 
-// require returns an error unless the cluster has at least the given format. It first tries to raise the format if
-// necessary.
+// require returns an error unless the cluster uses at least the given log format version. If the version is too
+// low, it first tries to raise it.
 func (n *Node) require(format, term uint64) error {
 	if n.fsm.Format() >= format {
 		return nil

@@ -12,14 +12,14 @@ import (
 )
 
 // When the cluster cannot make progress, every node reports it: in the server log, on /readyz for load balancers,
-// and in the errors of statements that time out. The leader detects the condition from its commit index, and
-// followers ask the leader.
+// and in the errors of statements that time out. The leader detects the condition when its commit index stops
+// advancing, and followers ask the leader.
 //
-// A leader that sends heartbeats but cannot commit prevents the followers from electing a working leader, so it
-// steps down. This recovers from networks that drop large messages, from a stuck Raft state, and from unforeseen
-// causes.
+// A leader that sends heartbeats but cannot commit would prevent the followers from electing a working leader. Such
+// a leader therefore steps down. Stepping down lets the cluster recover from a network that drops large messages,
+// from a stuck Raft state, and from unforeseen causes.
 
-// These durations are in election timeouts.
+// These durations are expressed as multiples of the election timeout.
 const (
 	// unavailableAfter is how long the cluster may make no progress before it is reported as unavailable. It is
 	// longer than an election takes.
@@ -73,10 +73,10 @@ type healthMonitor struct {
 	term   uint64
 	moved  time.Time // Last time the commit index advanced, or no entry was pending.
 	led    time.Time // Last time the cluster had a leader.
-	full   bool      // The disk guard was rejecting writes at the last check.
+	full   bool      // At the last check, writes were being rejected because the disk was almost full.
 }
 
-// logDiskState logs a message when the disk guard starts or stops rejecting writes.
+// logDiskState logs a message when the node starts or stops rejecting writes because its disk is almost full.
 func (w *healthMonitor) logDiskState() {
 	full := w.n.disk.check() != nil
 	switch logger := w.n.config.Logger; {
@@ -111,8 +111,9 @@ func (w *healthMonitor) check() string {
 	return ""
 }
 
-// checkLeader runs on the leader. It returns a reason if pending entries are not being committed, and "" otherwise.
-// If that lasts longer than resignAfter, the leader steps down.
+// checkLeader checks the health of this node while it is the leader. It returns a description of the problem if
+// pending log entries are not being committed, and "" otherwise. If nothing is committed for resignAfter election
+// timeouts, the leader steps down.
 func (w *healthMonitor) checkLeader() string {
 	n, now := w.n, time.Now()
 	term, last, commit := n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
@@ -130,8 +131,9 @@ func (w *healthMonitor) checkLeader() string {
 	return ""
 }
 
-// resign permanently gives up this node's leadership of a term. The transport stops sending that term's
-// AppendEntries requests, so Raft steps down and the other nodes elect a new leader.
+// resign makes this node step down as the leader of the given term. From then on, the transport sends no
+// AppendEntries requests of that term, not even heartbeats. Raft therefore steps down, and the other nodes elect a
+// new leader.
 func (n *Node) resign(term uint64, why string) {
 	if n.trans.resigned.Swap(term) != term {
 		n.config.Logger.Warn("stepping down as leader", "term", term, "reason", why)
@@ -153,7 +155,8 @@ func (n *Node) askLeaderHealth(addr string) string {
 	return why
 }
 
-// UnavailableReason implements peer.Admin.
+// UnavailableReason tells another node why the cluster is unavailable. It returns "" if this node knows of no
+// reason.
 func (a admin) UnavailableReason(context.Context) (string, error) {
 	if !a.n.started.Load() {
 		return "", errors.New("the node has not joined a cluster yet")

@@ -9,15 +9,16 @@ import (
 )
 
 // installable is a log store that makes hashicorp/raft discard the old log after it installs a snapshot from the
-// leader. By default raft keeps the last entries, although some of them may never have been committed. If this node
-// later became leader, it would send them to lagging followers as if they were committed.
+// leader. By default the library keeps the last entries, although some of them may never have been committed. If
+// this node later became leader, it would send them to lagging followers as if they were committed.
 //
-// However, raft still caches the index of the last entry that it wrote. That is a problem if this node was a
-// partitioned leader and appended entries beyond the snapshot's index: raft would compare the new leader's entries
-// with the deleted ones, fail, and request the snapshot again forever. installable therefore returns a placeholder
-// for each deleted entry. A placeholder has term 0, so it conflicts with any entry from the leader, and raft
-// overwrites it like any uncommitted entry. The deleted entries give this node no advantage in elections, because
-// the snapshot was committed in a later term and a quorum has an entry of that term.
+// Discarding the log causes a second problem, because the library still caches the index of the last entry that it
+// wrote. Suppose this node was a partitioned leader and appended entries beyond the snapshot's index. The library
+// would try to compare the new leader's entries with the deleted ones, fail, and request the snapshot again
+// forever. This store therefore returns a placeholder for each deleted entry. A placeholder has term 0, so it
+// conflicts with any entry from the leader and is overwritten like any uncommitted entry. The cached index gives
+// this node no advantage in elections, because the snapshot was committed in a later term than the deleted entries,
+// and a quorum has an entry of that term.
 type installable struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
@@ -36,9 +37,9 @@ func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installa
 	return s, err
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. raft calls it only after installing a snapshot, to decide whether
-// to delete the entire log. The result is true unless the log continues from the snapshot's last entry, which may
-// itself have been compacted away.
+// IsMonotonic implements raft.MonotonicLogStore. The raft library calls it only after installing a snapshot, and
+// deletes the entire log if the result is true. The result is false if the log is consistent with the snapshot:
+// either it contains the snapshot's last entry, or it starts after that entry.
 func (s *installable) IsMonotonic() bool {
 	list, err := s.snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -65,15 +66,17 @@ func (s *installable) IsMonotonic() bool {
 	return true
 }
 
-// endsWith reports whether the snapshot's last entry has the given index and term. The transport uses it to keep
-// raft from looking up that entry in the log, which starts after it.
+// endsWith reports whether the last entry that the snapshot covers has the given index and term. The transport uses
+// this to stop the raft library from looking for that entry in the log. The lookup would fail, because the log
+// starts after the snapshot.
 func (s *installable) endsWith(index, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return index == s.end.Index && term == s.end.Term
 }
 
-// GetLog implements raft.LogStore.
+// GetLog implements raft.LogStore. For an entry beyond the snapshot that was deleted when the snapshot was
+// installed, it returns a placeholder with term 0.
 func (s *installable) GetLog(index uint64, l *raft.Log) error {
 	err := s.LogStore.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) {
@@ -90,7 +93,8 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Storing the first entries after the snapshot removes the placeholders.
+// StoreLogs implements raft.LogStore. Once new entries follow an installed snapshot, GetLog stops returning
+// placeholders for the deleted entries.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	s.mu.Lock()
 	hasPlaceholders, next := s.lastPlaceholder > 0, s.end.Index+1

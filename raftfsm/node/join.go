@@ -26,9 +26,9 @@ func retryDelay(err error, last time.Duration) time.Duration {
 	return joinRetryMin
 }
 
-// joinOrBootstrap makes a new node join one of the clusters in Config.Join, or bootstrap a new cluster. With
-// BootstrapExpect, the nodes wait until the expected number are running. The node with the lowest ID then
-// bootstraps the cluster, and the others join it.
+// joinOrBootstrap makes a new node join the cluster at one of the addresses in Config.Join, or bootstrap a new
+// cluster. If Config.BootstrapExpect is set and no cluster exists, the nodes wait until that many of them are
+// running. The node with the lowest ID then bootstraps the cluster, and the others join it.
 func (n *Node) joinOrBootstrap(ctx context.Context) error {
 	what := "looking for a cluster to join at " + strings.Join(n.config.Join, ", ")
 	if n.config.BootstrapExpect > 0 {
@@ -61,7 +61,7 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 	var failed error
 	for _, addr := range n.config.Join {
 		if addr == n.config.Peer.Addr() {
-			continue // All nodes may share one list, which then includes this node.
+			continue // Skip this node's own address, which is in the list if all nodes use the same --join option.
 		}
 		ask, cancel := context.WithTimeout(ctx, 4*askTimeout)
 		reply, err := n.config.Peer.Admin(addr).Join(ask, peer.JoinRequest{
@@ -100,7 +100,8 @@ func (n *Node) shouldBootstrap(ctx context.Context) bool {
 	return len(there) >= n.config.BootstrapExpect
 }
 
-// publishIdentity passes this node's identity to its storage and to the cluster port.
+// publishIdentity passes this node's cluster ID and node ID to its storage, and to the transport of the cluster
+// port for use in handshakes.
 func (n *Node) publishIdentity() {
 	if n.storage != nil {
 		n.storage.setIdentity(n.identity)
@@ -110,8 +111,8 @@ func (n *Node) publishIdentity() {
 	}
 }
 
-// awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks it
-// ready.
+// awaitInitialState waits until a node that has just joined has received the cluster's state, and then marks the
+// node as ready.
 func (n *Node) awaitInitialState(ctx context.Context) {
 	defer n.beginWait("waiting to receive the cluster's data after joining").end()
 	for ctx.Err() == nil {
@@ -133,5 +134,5 @@ func (n *Node) awaitInitialState(ctx context.Context) {
 	}
 }
 
-// markReady unblocks Open.
+// markReady marks the node as ready, which lets the function Open return.
 func (n *Node) markReady() { n.once.Do(func() { close(n.ready) }) }

@@ -12,11 +12,12 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A standalone node that holds no data can be told to join another cluster. It shuts down, discards its own
-// cluster, and restarts as if it had been started with --join. This way, only one code path joins a cluster.
+// A standalone node that holds no data can be told to join another cluster while it is running. It then shuts down,
+// discards its own one-node cluster, and restarts as if it had been started with --join. Because of the restart,
+// this case needs no separate code for joining a cluster.
 
-// Enter implements peer.Admin. It checks that this node can move to the other cluster, and then calls Config.Enter
-// to do so.
+// Enter handles an administrator's request that this standalone node join another cluster. It checks that the node
+// can do so, and then calls Config.Enter, which restarts the node.
 func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply, error) {
 	n := a.n
 	reply := peer.EnterReply{Node: n.identity.Node}
@@ -74,15 +75,17 @@ func (n *Node) Blank() bool {
 	return have != nil && bytes.Equal(have, content(fresh))
 }
 
-// Forget resets a data directory, so that the next start treats it as new. The node must be stopped, and Blank must
-// have returned true for it.
+// Forget resets a data directory, so that the next start treats it as new. The node must be stopped, and must hold
+// no data (see Node.Blank).
 func Forget(path string) error {
 	d, err := openDataDir(path, "")
 	if err != nil {
 		return err
 	}
 	defer d.close()
-	err = os.WriteFile(d.file(initFile), nil, 0o600) // The next start removes the remaining files.
+	// With this marker and no identity file, the next start treats the directory as half initialized and removes
+	// the remaining files.
+	err = os.WriteFile(d.file(initFile), nil, 0o600)
 	if err == nil {
 		err = os.Remove(d.file(identityFile))
 	}

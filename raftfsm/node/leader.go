@@ -13,21 +13,21 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// A leadership lasts from this node's election until the node stops serving.
+// A leadership is the period from this node's election until the node stops serving.
 //
-// Invariant: a new leader serves no request and proposes no command, including setval and Commit, until the
-// previous leader's lease has expired. Otherwise the previous leader could return values that are older than a
-// change acknowledged by the new one. For the same reason, the new leader does not propose its own lease any
-// earlier.
+// Invariant: a new leader serves no request and proposes no command, including setval and commits, until the
+// previous leader's lease has expired. Otherwise the previous leader could still return values that a change
+// acknowledged by the new leader has invalidated. For the same reason, the new leader does not propose its own
+// lease until then.
 //
-// A sole voter needs no leader lease. No other node can be elected until this node adds a voter, and promote
-// acquires a lease before doing that. A sole voter still waits for another node's lease to expire, because that
-// node may have been removed while it was serving.
+// A cluster's only voter needs no leader lease, because no other node can be elected until this node adds a voter.
+// Node.promote acquires a lease before it adds one. The only voter still waits for another node's lease to expire,
+// because that node may have been removed from the cluster while it was serving.
 
 // leadership is one continuous period during which this node serves as leader, within one term.
 type leadership struct {
 	term  uint64
-	stop  chan struct{} // Closed when the leadership ends, to stop its background goroutines.
+	stop  chan struct{} // Closed when this node stops serving as leader, to stop the background goroutines of this period.
 	tasks sync.WaitGroup
 }
 
@@ -39,7 +39,8 @@ func (n *Node) leadershipLoop() {
 	for {
 		select {
 		case leads := <-n.raft.LeaderCh():
-			// Notifications may be coalesced, so always end the previous leadership first.
+			// Raft may merge a loss of leadership and a new election into one notification, so always stop serving
+			// first.
 			n.stopServing()
 			if leads {
 				n.serve()
@@ -52,8 +53,8 @@ func (n *Node) leadershipLoop() {
 	}
 }
 
-// onLeadershipLoop runs do on the leadership goroutine, so that it is serialized with leadership changes, and
-// returns its error.
+// onLeadershipLoop runs the given function on the leadershipLoop goroutine, and returns its error. That goroutine
+// also handles leadership changes, so none is handled while the function runs.
 func (n *Node) onLeadershipLoop(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	select {
@@ -64,9 +65,11 @@ func (n *Node) onLeadershipLoop(ctx context.Context, do func() error) error {
 		return raft.ErrRaftShutdown
 	}
 	select {
-	case err := <-done: // Once do has started, ctx cannot cancel it.
+	case err := <-done: // Once the function has started, canceling ctx has no effect.
 		return err
-	case <-n.left: // The loop exited first, possibly because Config.Fatal did not return.
+	// The leadershipLoop goroutine has exited. It may have done so without finishing the function, if Config.Fatal
+	// did not return.
+	case <-n.left:
 	}
 	select {
 	case err := <-done:
@@ -81,8 +84,9 @@ func (n *Node) leads(term uint64) bool {
 	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
-// serve starts a leadership once three conditions hold: all earlier log entries are applied, the previous leader's
-// lease has expired, and this node has remained the leader of the same term throughout.
+// serve makes this newly elected node start serving as the leader. It first waits until all earlier log entries are
+// applied and the previous leader's lease has expired. It gives up if this node does not remain the leader of the
+// same term throughout.
 func (n *Node) serve() {
 	term, elected := n.raft.CurrentTerm(), time.Now()
 	if !n.applyAll(term) {
@@ -93,7 +97,9 @@ func (n *Node) serve() {
 		return // The node lost leadership or is shutting down.
 	}
 	waited := time.Now()
-	last := n.waiter.Record() // A leader that stops cleanly ends its lease in the entry that commits the exact positions.
+	// Find out whether the previous leader stopped cleanly. Such a leader releases its lease in the same log entry
+	// that saves the exact sequence positions.
+	last := n.waiter.Record()
 	released := last.Holder != "" && last.Millis == 0 && !n.onlyVoter()
 	n.allocator.SetPredecessor(n.succession.began.Load())
 	if !n.takeLease(term) {
@@ -129,8 +135,9 @@ func (n *Node) serve() {
 const retryAfter = 10 * time.Millisecond
 
 // applyAll waits until all earlier log entries are applied, and reports whether it succeeded. It retries for as
-// long as this node is the leader, because nothing else would make the node start serving. If raft keeps rejecting
-// the barrier (hashicorp/raft issue 696), the node steps down so that another node can take over.
+// long as this node is the leader, because giving up would leave the cluster with a leader that never serves. If
+// the raft library keeps rejecting the Barrier call (hashicorp/raft issue 696), the node steps down so that another
+// node can take over.
 func (n *Node) applyAll(term uint64) bool {
 	for begun := time.Now(); n.leads(term); {
 		err := n.await(func() error { return n.raft.Barrier(0).Error() }, n.leave)
@@ -171,8 +178,8 @@ func (n *Node) waitForLease(term uint64) bool {
 	return false
 }
 
-// takeLease acquires the leader lease for the term. A sole voter is exempt and needs no log entry. takeLease
-// returns false if the node loses leadership or shuts down first.
+// takeLease acquires the leader lease for the term. A cluster's only voter needs no lease, so it writes no log
+// entry. The result is false if the node loses leadership or shuts down first.
 func (n *Node) takeLease(term uint64) bool {
 	alone := n.onlyVoter()
 	n.holder.Open(term, alone || n.config.Seams.Mistakes.NoLease)
@@ -194,8 +201,8 @@ func (n *Node) takeLease(term uint64) bool {
 	return false
 }
 
-// newLease returns a leader lease for this node that starts now. Package lease requires that the clock be read
-// before the entry is proposed, which is why it is read here.
+// newLease returns a leader lease for this node that starts now. The start time is read here, before the lease is
+// proposed, so that this node's view of the lease never ends later than the other nodes' view.
 func (n *Node) newLease(term uint64) *codec.Lease {
 	l := n.endedLease(term)
 	l.Millis, l.Asked = uint64(n.timing.Lease/time.Millisecond), uint64(n.clock())
@@ -229,9 +236,9 @@ func (n *Node) renewLease(l *leadership) {
 	}
 }
 
-// stopServing ends the current leadership and returns its term, or 0 if the node was not serving. After it returns,
-// no values are served from memory. Only proposals of SetVal and Commit can still be in flight; awaitProposals
-// waits for them.
+// stopServing makes this node stop serving as the leader. It returns the term that ended, or 0 if the node was not
+// serving. After it returns, no values are served from memory. Only setval and commit proposals can still be in
+// flight, and the caller can wait for them with awaitProposals.
 func (n *Node) stopServing() (term uint64) {
 	n.gate.close()
 	n.holder.Close()
@@ -252,11 +259,12 @@ func (n *Node) stopServing() (term uint64) {
 	return term
 }
 
-// release commits the exact positions and releases the leader lease. The node must already have stopped serving, or
-// two leaders could serve at once. release does not wait for disk space.
+// release commits the exact position of every sequence, so that no reserved values are skipped, and gives up the
+// leader lease. The node must already have stopped serving, or two leaders could serve at once. If the disk is
+// full, release returns without waiting for the commit.
 //
-// over is closed when Raft has finished processing the entry. The node must not resume serving before then, because
-// the entry would move sequences back to positions that the node has already passed.
+// The returned channel is closed when Raft has finished processing the log entry. The node must not resume serving
+// before then, because the entry would move sequences back to values that the node has returned in the meantime.
 func (n *Node) release(term uint64) (over <-chan struct{}) {
 	done := make(chan struct{})
 	e := codec.Entry{Term: term}

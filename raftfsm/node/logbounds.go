@@ -10,16 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft limits its log by the number of entries, but an entry can have any size. This file adds limits in
-// bytes, based on a budget. The budget is logBudget or the size of the newest snapshot, whichever is larger, so
-// that writing snapshots never costs much more than writing the log.
+// hashicorp/raft limits its log by the number of entries, but an entry can have any size. This file adds a limit in
+// bytes, called the budget. The budget is logBudget or the size of the newest snapshot, whichever is larger. It
+// grows with the snapshot so that writing snapshots never costs much more than writing the log. Two rules apply:
 //
 //   - After a snapshot, the log keeps only the newest entries that fit in the budget.
-//   - A snapshot is taken when the applied entries that it would remove exceed the budget.
+//   - A snapshot is taken as soon as it would allow more than the budget to be removed from the log.
 //
 // The log therefore holds at most twice the budget, plus the entries written during a snapshot.
 const (
-	logBudget       = 32 << 20 // bytes
+	logBudget       = 32 << 20 // Minimum size limit for the Raft log, in bytes.
 	logCacheBytes   = 16 << 20
 	logCacheEntries = 1024
 
@@ -31,24 +31,27 @@ const (
 // boundedLog is a log store that knows the size of its entries and caches the newest ones.
 type boundedLog struct {
 	raft.LogStore
-	// onChange is called with mu held when the result of trailing changes. It is nil until Raft has started.
+	// onChange is called, with mu held, when the number of entries that a snapshot may leave in the log changes. It
+	// is nil until Raft has started.
 	onChange func(trailing uint64)
 	full     chan struct{} // Signals that the log may need a snapshot.
 
 	mu       sync.Mutex
-	first    uint64    // Log index of slots[0].
-	slots    []logSlot // One slot for each of the newest consecutive log entries.
-	budget   int64     // bytes
+	first    uint64    // Log index of the entry that slots[0] describes.
+	slots    []logSlot // The sizes, and possibly cached copies, of the newest consecutive log entries.
+	budget   int64     // Size limit in bytes for the entries that the log keeps after a snapshot.
 	reported uint64    // The value last passed to onChange.
 }
 
 type logSlot struct {
-	start, end int64     // Byte offsets of the entry within the concatenation of all entries.
+	// Byte offsets that the entry would have if all entries were concatenated. They give the size of any range of
+	// entries by subtraction.
+	start, end int64
 	cached     *raft.Log // The entry, or nil if it is not cached.
 }
 
-// newBoundedLog wraps a log store. sizes lists the sizes in bytes of the store's newest entries, ending at index
-// last.
+// newBoundedLog wraps a log store. The last two arguments describe the entries that the store already has: the
+// index of its last entry, and the sizes in bytes of its newest entries, oldest first.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int) *boundedLog {
 	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, first: last + 1 - uint64(len(sizes))}
 	for _, size := range sizes {
@@ -65,19 +68,20 @@ func (b *boundedLog) add(size int, l *raft.Log) {
 	b.slots = append(b.slots, logSlot{start, start + int64(size), l})
 }
 
-// position returns the number of slots that precede the given log index.
+// position converts a log index to an index into b.slots, clamped to the range from 0 to len(b.slots).
 func (b *boundedLog) position(index uint64) int {
 	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
 }
 
-// older returns the number of old slots that must be dropped for the rest to fit in limit bytes. The newest slot is
-// always kept, because raft reads that entry for every message that it sends.
+// older returns how many of the oldest log entries must be dropped for the rest to fit in the given number of
+// bytes. The newest entry is always kept, because the raft library reads it for every message that it sends.
 func (b *boundedLog) older(limit int64) int {
 	last := len(b.slots) - 1
 	return sort.Search(max(last, 0), func(i int) bool { return b.slots[last].end-b.slots[i].start <= limit })
 }
 
-// trailing returns the number of entries that a snapshot may leave in the log, or 0 if all of them fit.
+// trailing returns how many of the newest log entries fit in the size limit, and may therefore stay in the log
+// after a snapshot. It returns 0 if all entries fit.
 func (b *boundedLog) trailing() uint64 {
 	if n := b.older(b.budget); n > 0 {
 		return uint64(len(b.slots) - n)
@@ -85,13 +89,15 @@ func (b *boundedLog) trailing() uint64 {
 	return 0
 }
 
-// overBudget reports whether a snapshot at index would remove more bytes from the log than the budget.
+// overBudget reports whether a snapshot at the given log index would allow more than b.budget bytes to be removed
+// from the log.
 func (b *boundedLog) overBudget(index uint64) bool {
 	n := min(b.older(b.budget), b.position(index+1))
 	return n > 0 && b.slots[n-1].end-b.slots[0].start > b.budget
 }
 
-// changed must be called, with mu held, after every change to slots or budget.
+// changed updates the number of entries that Raft keeps after a snapshot, and requests a snapshot if the log is too
+// large. It must be called, with mu held, after every change to b.slots or b.budget.
 func (b *boundedLog) changed() {
 	if n := b.trailing(); n != b.reported && b.onChange != nil {
 		b.reported = n
@@ -116,7 +122,9 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range logs {
-		if l.Index != b.first+uint64(len(b.slots)) { // The log resumes after a gap left by a snapshot from the leader.
+		// The new entry does not follow the previous one, because a snapshot from the leader replaced the entries
+		// in between. Forget the old entries.
+		if l.Index != b.first+uint64(len(b.slots)) {
 			b.first, b.slots = l.Index, nil
 		}
 		b.add(len(l.Data), l)
@@ -144,7 +152,8 @@ func (b *boundedLog) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. raft deletes only at the start or at the end of the log.
+// DeleteRange implements raft.LogStore. It relies on the raft library deleting entries only at the start or at the
+// end of the log.
 func (b *boundedLog) DeleteRange(first, last uint64) error {
 	b.mu.Lock()
 	from, to := b.position(first), b.position(last+1)
@@ -159,7 +168,8 @@ func (b *boundedLog) DeleteRange(first, last uint64) error {
 	return b.LogStore.DeleteRange(first, last)
 }
 
-// setBudget changes the budget. If the log still exceeds it, full is signaled again.
+// setBudget changes the size limit of the log. If the log is too large for the new limit, it requests a snapshot
+// through the channel b.full.
 func (b *boundedLog) setBudget(budget int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -174,7 +184,7 @@ func (b *boundedLog) needsSnapshot(applied uint64) bool {
 	return b.overBudget(applied)
 }
 
-// boundLog makes raft keep the log within its budget until the node stops.
+// boundLog starts enforcing the size limit of the Raft log, which continues until the node stops.
 func (n *Node) boundLog() {
 	b, config := n.bounded, n.raft.ReloadableConfig()
 	most := config.TrailingLogs
@@ -184,7 +194,7 @@ func (n *Node) boundLog() {
 		if trailing > 0 {
 			config.TrailingLogs = min(most, trailing)
 		}
-		_ = n.raft.ReloadConfig(config) // Every value of TrailingLogs is valid.
+		_ = n.raft.ReloadConfig(config) // This cannot fail, because every value of TrailingLogs is valid.
 	}
 	b.changed()
 	b.mu.Unlock()
@@ -212,7 +222,8 @@ func (n *Node) compactWhenFull() {
 	}
 }
 
-// compactLog takes a snapshot if the log needs one, and returns false if that did not shorten the log.
+// compactLog takes a snapshot if the Raft log is too large. It returns false if a snapshot was needed but the log
+// did not get shorter.
 func (n *Node) compactLog() bool {
 	b := n.bounded
 	b.setBudget(n.logBudget())
@@ -220,13 +231,14 @@ func (n *Node) compactLog() bool {
 		return true
 	}
 	before, _ := b.FirstIndex()
-	_ = n.snapshot()           // raft logs the error.
-	b.setBudget(n.logBudget()) // The new snapshot may have another size.
+	_ = n.snapshot()           // The raft library logs any error.
+	b.setBudget(n.logBudget()) // The size limit depends on the size of the newest snapshot, so compute it again.
 	after, _ := b.FirstIndex()
 	return after != before
 }
 
-// logBudget returns the current budget in bytes.
+// logBudget returns the current size limit of the Raft log in bytes. It is never less than the size of the newest
+// snapshot.
 func (n *Node) logBudget() int64 {
 	budget := n.config.leastLogBudget()
 	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {

@@ -9,8 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger adapts slog to the logger interface of hashicorp/raft. raft's INFO messages describe normal operation
-// and interest only developers, so they are logged at DEBUG, as are the warnings in onlyForDebugging.
+// raftLogger adapts slog to the logger interface of hashicorp/raft. The library's INFO messages describe normal
+// operation and interest only developers, so they are logged at DEBUG level. So are the warnings that
+// onlyForDebugging lists.
 type raftLogger struct {
 	out  *slog.Logger
 	name string

@@ -51,7 +51,9 @@ func onlyVoter(servers []raft.Server, node string) bool {
 
 func (n *Node) notLeader() error {
 	id, addr, self := n.Leader()
-	if id == "" || self { // No leader is known, or this node is about to start or stop serving.
+	// Do not redirect the caller. Either no leader is known, or this node is the Raft leader but is not serving at
+	// the moment.
+	if id == "" || self {
 		addr = ""
 	}
 	return &peer.NotLeader{LeaderAddr: addr}
@@ -70,8 +72,8 @@ func (n *Node) NodeAt(addr string) string {
 	return ""
 }
 
-// manageMembership runs on the leader. It promotes nodes that have caught up and raises the cluster's format, until
-// the leadership ends.
+// manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
+// have caught up, and raises the cluster's format version once all members support a newer one.
 func (n *Node) manageMembership(l *leadership) {
 	if n.config.Peer == nil {
 		return
@@ -98,11 +100,12 @@ func (n *Node) manageMembership(l *leadership) {
 func (n *Node) registerSelf(l *leadership) {
 	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.maxFormat()), Voter: true}
 	if !slices.Contains(n.fsm.Members(), self) {
-		// On failure, the next leadership retries.
+		// If this fails, the node tries again the next time it becomes the leader.
 		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
 	}
 	for _, x := range n.servers() {
-		// A node that was first started without a cluster port has its ID as its address.
+		// Correct this node's address in the Raft configuration. If the node was first started without a cluster
+		// port, its node ID is stored there in place of an address.
 		if string(x.ID) == self.ID && string(x.Address) != self.Address {
 			_ = n.await(func() error {
 				return n.raft.AddVoter(x.ID, raft.ServerAddress(self.Address), 0, enqueueTimeout).Error()
@@ -111,7 +114,8 @@ func (n *Node) registerSelf(l *leadership) {
 	}
 }
 
-// promoteNext promotes at most one joining node that has caught up to voter.
+// promoteNext looks for a joining node that has caught up with the log, and makes it a voter. It promotes at most
+// one node per call.
 func (n *Node) promoteNext(l *leadership) {
 	members := n.fsm.Members()
 	for _, x := range n.servers() {
@@ -131,8 +135,8 @@ func (n *Node) promoteNext(l *leadership) {
 	}
 }
 
-// promote makes a node a voter. A voter can be elected, so this node must first acquire the leader lease if it was
-// exempt.
+// promote makes a node a voter. If this node has been the only voter, it has served without a leader lease. It must
+// then acquire one first, because the new voter could be elected.
 func (n *Node) promote(l *leadership, x raft.Server) error {
 	if n.holder.Exempted() && !n.config.Seams.Mistakes.NoLease {
 		n.holder.Exempt(false)
@@ -144,8 +148,8 @@ func (n *Node) promote(l *leadership, x raft.Server) error {
 	return n.await(func() error { return n.raft.AddVoter(x.ID, x.Address, 0, enqueueTimeout).Error() }, l.stop)
 }
 
-// Join implements peer.Admin. It adds the node as a non-voter until it has caught up, so that adding it cannot
-// cause a loss of quorum.
+// Join adds a node to the cluster. The node starts as a non-voter and is promoted only after it has caught up, so
+// that adding it cannot cause a loss of quorum.
 func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
 	n := a.n
 	term, err := n.awaitServing(ctx)
@@ -176,17 +180,19 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %q: %w", r.ID, err)
 	}
-	n.grants.SetDisabled(false) // Allow cache leases only now that the node is a member; see openGrants.
+	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
+	n.grants.SetDisabled(false)
 	return peer.JoinReply{ClusterID: n.identity.Cluster, Nodes: n.nodes()}, nil
 }
 
-// prepareJoin rejects a node that cannot be added. It also removes a non-voter with the same address, which an
-// interrupted join may have left behind.
+// prepareJoin returns an error if a node cannot be added to the cluster. It also removes any non-voter that has the
+// new node's address, because an interrupted join may have left one behind.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	for _, x := range n.servers() {
 		switch {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
-			// The node may have voted before it lost its data, and could vote twice in one term.
+			// A voter that asks to join has lost its data, including the record of its votes. If it were accepted,
+			// it could vote twice in one term.
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is already a member", r.ID).
 				WithHint("If it has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
@@ -210,7 +216,7 @@ func (n *Node) notServing() error {
 }
 
 // awaitServing returns the term in which this node is serving as leader. If another node is the leader, the error
-// contains its address. During an election, awaitServing waits a limited time for the result.
+// contains that node's address. During an election, awaitServing waits a limited time for the result.
 func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 	if !n.started.Load() {
 		return 0, allocator.ErrNotServing
@@ -236,7 +242,7 @@ func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Remove implements peer.Admin.
+// Remove removes the node with the given ID from the cluster.
 func (a admin) Remove(ctx context.Context, id string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
@@ -266,7 +272,9 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		term := n.leadership.term
 		last := len(n.servers()) == 2
-		if last { // A single-node cluster does not wait for cache leases, so they must expire first.
+		// Only one node will remain. A single-node cluster never waits for cache leases, so let the departing
+		// node's lease expire first.
+		if last {
 			if err := n.awaitGrants(ctx); err != nil {
 				return err
 			}
@@ -284,7 +292,8 @@ func (n *Node) remove(ctx context.Context, id string) error {
 	})
 }
 
-// Transfer implements peer.Admin. A leadership transfer skips no values.
+// Transfer hands leadership to the named voter, or to the reachable voter with the longest log if no name is given.
+// A leadership transfer skips no sequence values.
 func (a admin) Transfer(ctx context.Context, to string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
@@ -304,7 +313,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	return nil
 }
 
-// Snapshot implements peer.Admin.
+// Snapshot takes a Raft snapshot on this node.
 func (a admin) Snapshot(context.Context) error {
 	if !a.n.started.Load() {
 		return allocator.ErrNotServing
@@ -312,7 +321,7 @@ func (a admin) Snapshot(context.Context) error {
 	return a.n.snapshot()
 }
 
-// Status implements peer.Admin.
+// Status returns this node's view of the cluster. On the leader, it includes each member's replication lag.
 func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	n := a.n
 	if !n.started.Load() {
@@ -321,7 +330,9 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	}
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
-		id, addr, self = "", "", false // The other nodes have elected a new leader by now, but raft is blocked and cannot learn of it.
+		// Do not claim to be the leader. A write to the Raft log has hung for so long that the other nodes have
+		// elected a new leader, which this node cannot learn while it is blocked.
+		id, addr, self = "", "", false
 	}
 	r := n.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.instance, Leader: id, LeaderAddr: addr,

@@ -54,22 +54,22 @@ type Config struct {
 	// Peer is the transport of the cluster port. It is nil for a standalone node.
 	Peer *peer.Transport
 	// Join lists the cluster addresses through which a new node joins a cluster. A node that is already a member of
-	// a multi-node cluster ignores it, so every start can use the same options. For a node that is the only member
-	// of its cluster, see chooseCluster. If BootstrapExpect is n and no cluster exists yet, n nodes that list each
-	// other in Join form a new one.
+	// a multi-node cluster ignores the list, so every start can use the same options. A node that is the only
+	// member of its cluster may give up that cluster to join the listed one (see chooseCluster). If BootstrapExpect
+	// is n and no cluster exists yet, n nodes that list each other form a new cluster.
 	Join            []string
 	BootstrapExpect int
 	NonVoter        bool // Join as a read replica that never votes or becomes leader.
-	// Waiting is called periodically, with a description of the wait, while Open is blocked on other nodes for more
-	// than a second.
+	// Waiting is called periodically while Open has been waiting for other nodes for more than a second. Its
+	// argument describes what the node is waiting for.
 	Waiting func(what string)
-	// Identified is called with the node's identity before the node contacts any peer. The caller passes the
-	// identity on to Peer, for use in handshakes. A new node calls it twice: with an empty ClusterID while it looks
-	// for a cluster, and again when it has one.
+	// Identified is called with the node's identity before the node contacts any other node. The callback must pass
+	// the identity to the Config.Peer transport, for use in handshakes. A new node calls it twice: with an empty
+	// ClusterID while it looks for a cluster, and again when it has found one.
 	Identified func(peer.Identity)
 	// Enter is called when an administrator tells this node, which is standalone and holds no data, to join another
-	// cluster. The caller must close the node, call Forget on its data directory, and reopen it with Join set. If
-	// Enter is nil, such requests are rejected.
+	// cluster. The callback must arrange for the node to be closed, for its data directory to be reset with Forget,
+	// and for the node to be reopened with Config.Join set. If the field is nil, such requests are rejected.
 	Enter func(peer.EnterRequest)
 	// Timing configures elections and leases. The zero value selects the defaults. It must be the same on all
 	// nodes.
@@ -94,7 +94,7 @@ type Config struct {
 	// version overrides the newest format that the node claims to support, for tests. It is ignored if 0.
 	version        int
 	maxChunkWrites int // Maximum number of changes per log entry; 0 selects the default.
-	// logBudget overrides the constant of the same name, for tests.
+	// logBudget overrides the minimum size limit of the Raft log, in bytes, for tests.
 	logBudget int64
 }
 
@@ -120,14 +120,16 @@ type Timing struct {
 
 // With defaultTiming, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
 //
-// A follower receives a heartbeat every 70 to 140 ms. It checks for heartbeats on a timer of one to two times
-// Election, and considers the leader failed if none has arrived for Election. Both followers must reach that point,
-// because a node that still has a leader refuses to vote. The failed leader's lease expires in the meantime: it
-// ends 1.2 s after its last renewal, which was at most 0.4 s before the failure.
+// A follower receives a heartbeat every 70 to 140 ms. It checks for heartbeats at random intervals of one to two
+// election timeouts, and considers the leader failed if none has arrived for a whole election timeout. In a
+// three-node cluster, both followers must reach that point, because a node that still has a leader refuses to vote.
+// The failed leader's lease expires in the meantime: it ends 1.2 s after its last renewal, which was at most 0.4 s
+// before the failure.
 //
-// A process, disk or network stall shorter than Election has no effect. Thanks to pre-voting, neither does a longer
-// stall of a single follower. An Election of 500 ms would make failover 0.2 s faster, but a machine with contended
-// disks and CPUs would occasionally depose a healthy leader.
+// A process, disk or network stall that is shorter than the election timeout causes no election. Thanks to
+// pre-voting, a longer stall of a single follower causes none either. An election timeout of 500 ms would make
+// failover 0.2 s faster, but on a machine with contended disks and CPUs it would occasionally depose a healthy
+// leader.
 var defaultTiming = Timing{Election: 700 * time.Millisecond, Commit: 20 * time.Millisecond, Lease: lease.Duration, Renew: lease.RenewEvery}
 
 // Node is a running cluster member.
@@ -145,12 +147,14 @@ type Node struct {
 	workers    *workers.Pools
 	disk       *diskGuard // nil if ephemeral
 	trans      *transport
-	announced  atomic.Uint64 // The highest index passed to Announce.
+	announced  atomic.Uint64 // Highest commit index that Node.Announce has pushed to the followers.
 
-	timing        Timing
-	clock         func() time.Duration
-	boot          string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.
-	instance      string // Random ID that distinguishes this Node from others with the same identity.
+	timing Timing
+	clock  func() time.Duration
+	boot   string // The machine's boot ID, or a random ID if there is none or the node is ephemeral.
+	// Random ID of this running instance. It distinguishes two processes that run on copies of the same data
+	// directory.
+	instance      string
 	began         time.Time
 	holder        *lease.Holder
 	waiter        *lease.Waiter
@@ -158,21 +162,24 @@ type Node struct {
 	receipts      *receipts
 	bounded       *boundedLog
 	invalidations invalidations
-	// rechecked is the index that Rechecked returns.
-	rechecked       atomic.Uint64
-	leadership      *leadership // Nil unless the node is serving. Owned by the leadership goroutine.
-	paused          uint64      // The term in which approveShutdown paused this leader. Owned by the leadership goroutine.
+	// rechecked is the log index of the last applied engine.Recheck entry; see Node.Rechecked.
+	rechecked  atomic.Uint64
+	leadership *leadership // Nil unless the node is serving as leader. Only the leadershipLoop goroutine uses it.
+	// Term in which this leader stopped serving because a follower's shutdown would lose the quorum. Only the
+	// leadershipLoop goroutine uses it.
+	paused          uint64
 	leadershipCalls chan func()
 	changes         changes
-	joining         bool                      // The node has joined a cluster but had not received its state at startup.
-	started         atomic.Bool               // Raft is running.
-	choosingCluster atomic.Bool               // chooseCluster has not finished, so the node may still discard its cluster.
+	joining         bool        // The node has joined a cluster but had not received its state at startup.
+	started         atomic.Bool // Raft is running.
+	// The node has not yet decided whether to keep its one-node cluster or join another; see chooseCluster.
+	choosingCluster atomic.Bool
 	shuttingDown    atomic.Bool               // The node is shutting down.
 	served          atomic.Pointer[time.Time] // When this node last stopped serving.
 
 	gate   gate
 	chunks chan struct{} // Semaphore that lets one large transaction be proposed at a time.
-	large  uint64        // Number of large transactions proposed so far. Guarded by the chunks semaphore.
+	large  uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
 	stall  stall
 	health health
 
@@ -183,15 +190,18 @@ type Node struct {
 	fatal   sync.Once
 	closing sync.Once
 	closed  chan struct{} // Closed when Close has finished.
-	leave   chan struct{} // Closed to stop leadershipLoop, which then closes left.
+	leave   chan struct{} // Closed to stop the leadershipLoop goroutine, which closes n.left when it exits.
 	left    chan struct{}
-	down    chan struct{} // Closed by signalDown when Raft shuts down. Pending futures may never complete.
-	isDown  sync.Once
-	ready   chan struct{} // Closed when the node first serves as leader or becomes a follower.
-	once    sync.Once     // Guards the closing of ready.
+	// Closed when Raft shuts down. Code that waits for a Raft future must also wait for this channel, because the
+	// future may never complete.
+	down   chan struct{}
+	isDown sync.Once
+	ready  chan struct{} // Closed when the node first serves as leader or becomes a follower.
+	once   sync.Once     // Ensures that n.ready is closed only once.
 }
 
-// openAsIs is like Open, but does not check whether the node should move to another cluster.
+// openAsIs starts a node like the function Open, but does not check whether the node should move to another
+// cluster.
 func openAsIs(ctx context.Context, c Config) (*Node, error) {
 	n := newNode(c)
 	if err := n.config.check(); err != nil {
@@ -251,7 +261,9 @@ func newNode(c Config) *Node {
 	}
 	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewCacheLeases(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {
-		n.boot = rand.Text() // Treat a lease of an earlier process as belonging to another node.
+		// With a random boot ID, this node does not recognize the lease of an earlier process as its own, and waits
+		// for it to expire.
+		n.boot = rand.Text()
 	}
 	return n
 }
@@ -311,9 +323,10 @@ func (c *Config) closeAdmin() {
 	}
 }
 
-// Close stops serving and commits the exact positions, so that a clean shutdown skips no values. It then transfers
-// leadership if possible, and shuts down Raft. A follower first asks the leader for permission to stop (see
-// requestShutdown). ctx limits how long Close waits for these steps, but the node is closed in any case.
+// Close shuts the node down cleanly. A leader stops serving and commits the exact position of every sequence, so
+// that no values are skipped. It then transfers leadership if possible, and shuts down Raft. A follower first asks
+// the leader for permission to stop (see requestShutdown). The context limits how long Close waits for these steps,
+// but the node is closed in any case.
 func (n *Node) Close(ctx context.Context) error {
 	var err error
 	n.closing.Do(func() {
@@ -326,7 +339,7 @@ func (n *Node) Close(ctx context.Context) error {
 
 func (n *Node) stop(ctx context.Context) error {
 	if _, stalled := n.stall.state(); stalled {
-		n.store.stopWaiting() // Otherwise the steps below would block forever.
+		n.store.stopWaiting() // Make log writes fail instead of waiting for disk space. Otherwise the shutdown would block forever.
 	}
 	n.succession.successor.Store(nil)
 	n.requestShutdown(ctx)
@@ -343,7 +356,8 @@ func (n *Node) stop(ctx context.Context) error {
 	return n.shutdown()
 }
 
-// awaitProposals waits until every proposal that passed the gate has completed, or until ctx is done.
+// awaitProposals waits until every proposal that was started while this node was serving has completed, or until
+// ctx is done.
 func (n *Node) awaitProposals(ctx context.Context) {
 	select {
 	case <-n.gate.empty():
@@ -365,7 +379,9 @@ func (n *Node) compact() {
 	for db := range n.fsm.Catalog().Databases {
 		objects += db.SequenceCount()
 	}
-	_, stalled := n.stall.state() // Ignore the disk guard, because snapshots may use the space that it reserves.
+	// Skip the snapshot only if writes are actually failing, not if the disk is merely almost full. The remaining
+	// space is kept free for snapshots.
+	_, stalled := n.stall.state()
 	if s := n.Status(); n.storage == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
 		return
 	}

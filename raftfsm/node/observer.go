@@ -19,7 +19,8 @@ import (
 // leader and on followers, and updates the lease state and the allocator.
 type logObserver struct{ n *Node }
 
-// Leased implements raftfsm.Observer.
+// Leased is called when a leader lease entry is applied. It records when that lease expires. If the lease is this
+// leader's own, it also lets the allocator serve the requests that were waiting for it.
 func (o logObserver) Leased(index, _ uint64, l codec.Lease) {
 	o.n.succession.leased(index, o.n.waiter.Record(), l.Record)
 	o.n.waiter.Applied(l.Record, o.n.receipts.of(index))
@@ -29,7 +30,8 @@ func (o logObserver) Leased(index, _ uint64, l codec.Lease) {
 	}
 }
 
-// Applied implements raftfsm.Observer.
+// Applied is called when a command is applied. It updates the allocator, delivers NOTIFY messages, and records
+// whether the command invalidates cached state.
 func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Result) {
 	o.n.allocator.Applied(index, term, c, r)
 	if commit, ok := c.(*engine.Commit); ok && len(commit.Notifications) > 0 && r.Err == nil && o.n.config.Notifications != nil {
@@ -48,11 +50,14 @@ func (o logObserver) Applied(index, term uint64, c engine.Command, r engine.Resu
 	}
 }
 
-// Restored implements raftfsm.Observer.
+// Restored is called when a snapshot has replaced the state. It assumes that the snapshot may contain any kind of
+// change, and invalidates all cached state.
 func (o logObserver) Restored() {
 	o.n.waiter.Applied(o.n.fsm.Lease(), o.n.clock())
-	o.n.rechecked.Store(o.n.fsm.LastIndex())        // The snapshot may contain a Recheck.
-	o.n.succession.began.Store(o.n.fsm.LastIndex()) // It may also contain the start of a leadership.
+	// The snapshot may cover an engine.Recheck entry, so behave as if one had just been applied.
+	o.n.rechecked.Store(o.n.fsm.LastIndex())
+	// The snapshot may also cover a leader change, so assume that one has just occurred.
+	o.n.succession.began.Store(o.n.fsm.LastIndex())
 	o.n.allocator.Restored()
 	o.n.invalidations.notify(o.n.fsm.LastIndex())
 	if o.n.config.Notifications != nil {
@@ -60,7 +65,7 @@ func (o logObserver) Restored() {
 	}
 }
 
-// changes wakes the goroutines that wait on LeaderChanged.
+// changes wakes the goroutines that wait on the channel from Node.LeaderChanged.
 type changes struct {
 	mu sync.Mutex
 	ch chan struct{}
@@ -84,8 +89,9 @@ func (c *changes) notify() {
 	}
 }
 
-// handleObservations logs Raft's leader and heartbeat observations, and signals LeaderChanged. It also detects that
-// this node was removed while it was the leader, because Raft then shuts itself down.
+// handleObservations logs leader changes and failed heartbeats that Raft reports, and wakes the goroutines that
+// wait for a leader change. It also detects that this node was removed from the cluster while it was the leader.
+// Raft shuts itself down in that case.
 func (n *Node) handleObservations(observed, heartbeats <-chan raft.Observation) {
 	events := newEvents(n.config.Logger, n.identity.Node)
 	for {
@@ -128,8 +134,9 @@ func (n *Node) detectRemoval() {
 	}
 }
 
-// wasRemoved reports whether the other nodes no longer list this node as a member. A lagging follower may not know
-// yet that this node has joined, so its response is trusted only if it has applied every entry in this node's log.
+// wasRemoved asks the other nodes whether this node has been removed from the cluster. A lagging follower may not
+// know yet that this node has joined. A follower's answer is therefore trusted only if that follower has applied
+// every entry that is in this node's log.
 func (n *Node) wasRemoved() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -180,7 +187,9 @@ func (n *Node) observeRaft() {
 		}
 		return false
 	}))
-	heartbeats := make(chan raft.Observation, 16) // A separate channel, so that heartbeat events cannot crowd out the others.
+	// Use a separate channel, so that frequent heartbeat events cannot fill the buffer and cause leader changes to
+	// be dropped.
+	heartbeats := make(chan raft.Observation, 16)
 	n.raft.RegisterObserver(raft.NewObserver(heartbeats, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
@@ -221,8 +230,8 @@ func (n *Node) Silence() time.Duration {
 	return silence
 }
 
-// LeaderChanged returns a channel that is closed when the result of Leader changes, or when this node starts or
-// stops serving. To avoid missing a change, get the channel before calling Leader.
+// LeaderChanged returns a channel that is closed when the leader changes, or when this node starts or stops
+// serving. To avoid missing a change, get the channel before calling Node.Leader.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.changes.next() }
 
 // Serving reports whether this node is the leader and is ready to serve requests.

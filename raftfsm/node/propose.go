@@ -19,14 +19,15 @@ import (
 // enqueueTimeout is how long a proposal waits for Raft to accept it.
 const enqueueTimeout = 5 * time.Second
 
-// gate admits proposals while the node is serving, and counts the proposals in flight. Admitting and counting are
-// one atomic step, so no proposal can slip in between close and awaitProposals.
+// gate allows proposals only while the node is serving as leader, and counts the proposals in flight. A proposal is
+// checked and counted in one atomic step. After gate.close, Node.awaitProposals therefore sees every proposal that
+// was allowed.
 type gate struct {
-	term atomic.Uint64 // The term being served; 0 if the gate is closed. Written with mu held.
+	term atomic.Uint64 // Raft term in which this node is serving as leader; 0 if it is not serving. Written with mu held.
 
 	mu       sync.Mutex
 	inFlight int
-	idle     chan struct{} // Closed when no proposal is in flight; nil if there is no waiter.
+	idle     chan struct{} // Closed when no proposal is in flight; nil if no goroutine is waiting for that.
 }
 
 func (g *gate) open(term uint64) {
@@ -35,18 +36,20 @@ func (g *gate) open(term uint64) {
 	g.mu.Unlock()
 }
 
-// close stops admitting proposals and returns the term. Proposals in flight continue.
+// close rejects all further proposals, and returns the term in which the node was serving. Proposals in flight
+// continue.
 func (g *gate) close() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.term.Swap(0)
 }
 
-// current returns the term being served, or 0 if the gate is closed.
+// current returns the Raft term in which this node is serving as leader, or 0 if it is not serving.
 func (g *gate) current() uint64 { return g.term.Load() }
 
-// enter admits a proposal and returns the term being served, or 0 if the gate is closed. If the result is not 0,
-// the caller must call leave.
+// enter registers a new proposal and returns the Raft term in which this node is serving. It returns 0, and
+// registers nothing, if the node is not serving. After a nonzero result, the caller must call gate.leave when the
+// proposal has finished.
 func (g *gate) enter() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -91,15 +94,17 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 
 // awaitNodes waits until no node can still use a catalog or cached values that the change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
-	// A retried request also waits, because its first attempt may not have finished waiting.
+	// Also wait if the request is a retry of an already applied change. The first attempt may have been interrupted
+	// before all nodes had seen the change.
 	if (r.Invalidates || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
 }
 
-// propose logs a command but does not call awaitNodes. That wait does not require leadership, so the caller does it
-// outside the gate, where it cannot delay a leadership transfer.
+// propose commits a command to the Raft log, but does not wait for other nodes to stop using the state that it
+// invalidates. The caller does that afterward with awaitNodes. That wait does not require leadership, and keeping
+// it separate ensures that it cannot delay a leadership transfer.
 func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r raftfsm.Response, err error) {
 	term := n.gate.enter()
 	if term == 0 {
@@ -122,7 +127,9 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		if !n.holder.Exempted() {
 			e.Lease = n.newLease(term)
 		}
-		r, err = n.log(e, nil) // If the disk is full, the allocator notifies the waiting sessions.
+		// Keep waiting even if the disk is full. The allocator reports that condition to the waiting sessions
+		// itself.
+		r, err = n.log(e, nil)
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
 			err = allocator.ErrNotServing // A lost reservation only causes a gap, so it is safe to retry.
 		}
@@ -135,8 +142,8 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 	return n.logPinned(e, h, c, stalled)
 }
 
-// logPinned logs the final entry of command c, provided that the session holds the locks in h. The locks stay
-// pinned until the entry commits or fails, even if the caller stops waiting.
+// logPinned proposes the log entry e, which completes the command c, provided that the session still holds the
+// locks in h. The locks cannot be released until the entry commits or fails, even if the caller stops waiting.
 func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, c)
 	switch {
@@ -166,7 +173,8 @@ func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stal
 	return r, err
 }
 
-// log proposes an entry and waits until it is applied on this node, the node shuts down, or stalled is closed.
+// log proposes an entry and waits until it is applied on this node. It stops waiting early if the node shuts down
+// or the given channel is closed.
 func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, err error) {
 	if codec.RequiredFormat(e) > n.fsm.Format() && e.Format == 0 {
 		return r, codec.ErrOldFormat(n.fsm.Format())
@@ -201,8 +209,9 @@ func (n *Node) log(e codec.Entry, stalled <-chan struct{}) (r raftfsm.Response, 
 	return r, nil
 }
 
-// await runs ask, which blocks on a Raft future, and returns its error. It returns early if the node shuts down or
-// stalled is closed, because raft never completes futures that are still queued at shutdown.
+// await runs a function that blocks on a Raft future, and returns its error. It stops waiting early if the given
+// channel is closed or the node shuts down. The shutdown case is needed because the raft library never completes
+// futures that are still queued at shutdown.
 func (n *Node) await(ask func() error, stalled <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- ask() }()
@@ -218,8 +227,8 @@ func (n *Node) await(ask func() error, stalled <-chan struct{}) error {
 
 var errStalled = errors.New("the disk is full")
 
-// outcome converts an error from raft.Apply: to ErrNotServing if the command was certainly not logged, and to an
-// unknown outcome otherwise.
+// outcome converts an error from raft.Apply to an error for the client. The result is ErrNotServing if the command
+// was certainly not logged, and 40003 (statement_completion_unknown) otherwise.
 func outcome(err error) *sqlstate.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),
@@ -233,7 +242,7 @@ func outcome(err error) *sqlstate.Error {
 type stall struct {
 	mu    sync.Mutex
 	now   bool
-	begun chan struct{} // Closed when a stall begins.
+	begun chan struct{} // Closed when the log store starts waiting for disk space.
 }
 
 func (s *stall) state() (begun <-chan struct{}, now bool) {

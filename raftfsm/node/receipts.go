@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receipts is a log store that records when this node received each of the newest entries. A new leader waits for
-// the previous leader's lease to expire, measured from when it received the last lease entry (see lease.Waiter).
-// This is safe because the previous leader read its clock before it proposed that entry. Measuring from when the
-// entry was applied would delay failover: a follower learns that an entry is committed only from a later message,
-// so it may not apply the entry until after its own election.
+// receipts is a log store that records when this node received each of the newest entries. A new leader uses these
+// times to wait for the previous leader's lease to expire: it measures the lease from when it received the last
+// lease entry (see lease.Waiter). This is safe because the previous leader measures the lease from before it
+// proposed that entry. Measuring from when the entry was applied would delay failover. A follower learns that an
+// entry is committed only from a later message, so it may not apply the entry until after its own election.
 type receipts struct {
 	raft.LogStore
 	now func() time.Duration
@@ -42,8 +42,9 @@ func (r *receipts) StoreLogs(logs []*raft.Log) error {
 	return r.LogStore.StoreLogs(logs)
 }
 
-// of returns when the entry at index was received. If that is no longer known, it returns the current time, which
-// is safe because it can only lengthen the wait.
+// of returns the time at which this node received the log entry at index. If that is no longer known, it
+// returns the current time. A later time is safe, because it only makes a new leader wait longer for the previous
+// leader's lease to expire.
 func (r *receipts) of(index uint64) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 //
 // The new files are built in a subdirectory and then renamed into place, the identity file last. The old files are
 // kept. If a crash interrupts the renames, the data directory has no identity file. The server then refuses to
-// start, and running the recovery again completes it.
+// start until the recovery is run again, which completes the renames.
 
 // rename is a variable so that tests can interrupt a recovery.
 var rename = os.Rename
@@ -61,7 +61,7 @@ func OpenSurvivor(path string) (*Survivor, error) {
 	switch _, err := os.Stat(filepath.Join(path, identityFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s is not a seqd data directory: %w", path, err)
-	case err != nil: // For example, the directory may belong to another user.
+	case err != nil: // For example, permission is denied because the directory belongs to another user.
 		return nil, err
 	}
 	d, err := openDataDir(path, "")
@@ -88,8 +88,9 @@ func OpenSurvivor(path string) (*Survivor, error) {
 // Close unlocks the data directory.
 func (s *Survivor) Close() { s.dir.close() }
 
-// replay applies the snapshot and all log entries, including entries that are not known to be committed. Such an
-// entry may be a reservation whose values were already returned to clients.
+// replay applies the snapshot and all log entries, including entries that this node does not know to be committed.
+// The leader may have committed such an entry and returned the sequence values that it reserves, so ignoring it
+// could cause duplicates.
 func (s *Survivor) replay(found *contents) (err error) {
 	defer recoverAsError(&err)()
 	s.state = raftfsm.New(s.Cluster)
@@ -103,7 +104,9 @@ func (s *Survivor) replay(found *contents) (err error) {
 	logs := newLogStore(b, nil, nil)
 	defer func() { err = errors.Join(err, logs.Close()) }()
 	if last := new(raft.Log); found.first > 0 && logs.GetLog(found.last, last) == nil && !last.AppendedAt.IsZero() {
-		s.Written = last.AppendedAt // Prefer this to the snapshot's time, which may be long after its last entry.
+		// Prefer the time of the last log entry to the time of the snapshot, which may have been taken long after
+		// the last write.
+		s.Written = last.AppendedAt
 	}
 	for i := max(found.first, s.Index+1); i <= found.last; i++ {
 		var l raft.Log
@@ -122,7 +125,7 @@ func (s *Survivor) replay(found *contents) (err error) {
 	return err
 }
 
-// restore loads the snapshot that verify selected. It does nothing if newest is nil.
+// restore loads the given snapshot into the state machine. It does nothing if the argument is nil.
 func (s *Survivor) restore(newest *raft.SnapshotMeta) error {
 	if newest == nil {
 		return nil
@@ -162,11 +165,13 @@ func (s *Survivor) plan(steps *uint64) (*bootstrapState, identity) {
 	f := newBootstrapState(h, store, id.Cluster, skip.Plan{
 		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
-	f.lease = lease.Record{Holder: id.Node} // A released lease, which makes hadOthers return true.
+	// Store an already released leader lease. Node.hadOthers takes it as evidence that the cluster once had other
+	// members.
+	f.lease = lease.Record{Holder: id.Node}
 	return f, id
 }
 
-// Preview returns the result that Recover would have, without changing the data directory.
+// Preview returns the result that the Recover method would have, without changing the data directory.
 func (s *Survivor) Preview(steps *uint64) Founded {
 	f, id := s.plan(steps)
 	return f.report(id, s.DataDir)
@@ -227,8 +232,8 @@ func finishRecovery(path string) error {
 }
 
 // swapInRecovered moves the old files aside and the recovered files into their place. It is safe to run again after
-// an interruption: as long as the recovered version of a file has not been moved, the file in the data directory is
-// the old one.
+// an interruption. It moves a file aside only while the recovered version of that file is still in the
+// subdirectory, so it never mistakes a recovered file for an old one.
 func swapInRecovered(path, newCluster string) error {
 	from, old := filepath.Join(path, recoveredDir), filepath.Join(path, beforeRecovery(newCluster))
 	if err := os.MkdirAll(old, 0o700); err != nil {

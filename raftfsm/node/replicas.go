@@ -14,11 +14,12 @@ import (
 
 // Replica describes a node that is replicating this leader's log.
 type Replica struct {
-	ID, Addr     string
-	Voter        bool
-	Since, Heard time.Time // When the node's current streak of responses began, and when it last responded.
-	Stored       uint64    // Index of the last entry known to be in the node's log.
-	Applied      uint64    // Index of the last entry that the node has applied. Set by AskApplied.
+	ID, Addr string
+	Voter    bool
+	// Since is the time from which the node has responded to every request. Heard is the time of its last response.
+	Since, Heard time.Time
+	Stored       uint64 // Index of the last entry known to be in the node's log.
+	Applied      uint64 // Index of the last entry that the node has applied. Set by AskApplied.
 }
 
 // Replicas returns the followers that are currently responding. It returns nil unless this node is serving as

@@ -54,7 +54,7 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	defer old.Close()
-	// A single sync at the end is sufficient.
+	// Do not sync after each transaction. A single sync at the end is sufficient.
 	copied, err := bbolt.Open(to, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	if err != nil {
 		return 0, err

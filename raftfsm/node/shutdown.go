@@ -12,22 +12,22 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A clean shutdown skips no values, even if all nodes of a cluster are stopped, in sequence or simultaneously. The
-// leader can release its unused reservations only while it has a quorum, so those values would be skipped if a
-// stopping node broke the quorum. A node therefore asks the leader before it stops. If the cluster keeps its quorum
-// without the node, the node may stop immediately. Otherwise the leader first stops serving and commits the exact
-// positions while the node is still running.
+// A clean shutdown skips no sequence values, even if all nodes of a cluster are stopped, one after another or
+// simultaneously. To skip none, the leader must commit the exact position of every sequence, which it can do only
+// while it has a quorum. A follower therefore asks the leader before it stops. If the cluster keeps its quorum
+// without that follower, the follower may stop immediately. Otherwise the leader first stops serving and commits
+// the exact positions while the follower is still running.
 //
-// A leader that is being stopped keeps serving briefly. This gives nodes that are stopped at the same time a chance
-// to return the values in their node caches and to announce their shutdown. The leader then commits the exact
-// positions. If a quorum remains, it transfers leadership. Otherwise it allows all other nodes to stop.
+// A leader that is being stopped keeps serving briefly. Nodes that are stopped at the same time can then give back
+// their unused cached values and announce their shutdown. The leader then commits the exact positions. If the
+// remaining nodes form a quorum, it transfers leadership. Otherwise it allows all other nodes to stop.
 
 // departures records when other nodes notified this node that they are shutting down.
 type departures struct {
 	mu           sync.Mutex
 	since        map[raft.ServerID]time.Time
 	over         chan struct{} // Closed during this node's shutdown, once it has nothing left to commit as leader.
-	hasSuccessor bool          // Another node takes over as leader. Set before over is closed.
+	hasSuccessor bool          // Another node takes over as leader. It is set before the channel d.over is closed.
 }
 
 func (d *departures) add(id raft.ServerID) {
@@ -42,7 +42,8 @@ func (d *departures) of(id raft.ServerID) time.Time {
 	return d.since[id]
 }
 
-// end unblocks the Leave requests that arrived while this node was itself shutting down.
+// end answers the other nodes' requests for permission to stop that arrived while this node was itself shutting
+// down.
 func (d *departures) end(hasSuccessor bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,7 +92,8 @@ func (n *Node) requestShutdown(ctx context.Context) {
 	}
 }
 
-// awaitOtherShutdowns gives nodes that are stopped at the same time as this leader a chance to announce it.
+// awaitOtherShutdowns delays the leader's shutdown briefly. Other nodes that are being stopped at the same time can
+// then notify the leader, so that it does not transfer leadership to one of them.
 func (n *Node) awaitOtherShutdowns(ctx context.Context) {
 	if n.onlyVoter() {
 		return
@@ -116,7 +118,8 @@ func (n *Node) isVoter() bool {
 	return false
 }
 
-// Leave implements peer.Admin.
+// Leave handles another node's request for permission to shut down. It returns nil once that node can stop without
+// causing sequence values to be skipped.
 func (a admin) Leave(ctx context.Context, id string) error {
 	n := a.n
 	if !n.started.Load() {
@@ -139,14 +142,15 @@ func (a admin) Leave(ctx context.Context, id string) error {
 	return n.notLeader()
 }
 
-// approveShutdown runs on the leadership goroutine and returns nil when node id may stop. If the cluster would lose
-// its quorum without that node, the leader first stops serving and commits the exact positions.
+// approveShutdown returns nil when the node with the given ID may stop. If the cluster would lose its quorum
+// without that node, this leader first stops serving and commits the exact position of every sequence. It runs on
+// the leadershipLoop goroutine.
 func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 	term := n.raft.CurrentTerm()
 	switch {
 	case n.leadership == nil && n.paused == term && n.leads(term):
 		n.departures.add(id)
-		return nil // This leader is already paused, and the exact positions are committed.
+		return nil // This leader has already stopped serving and committed the exact positions, for another node's shutdown.
 	case n.leadership == nil:
 		return n.notLeader()
 	case n.quorumWithout(n.leadership.term, id, false):
@@ -163,8 +167,8 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 	return nil
 }
 
-// quorumWithout reports whether the cluster keeps a quorum without node id. It counts only voters that respond and
-// are not shutting down. If self is true, this node is excluded as well.
+// quorumWithout reports whether the cluster keeps a quorum if the node with the given ID stops. It counts only
+// voters that respond and are not shutting down. If the argument self is true, this node is not counted either.
 func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	voters, stay := 0, 0
 	for _, x := range n.servers() {
@@ -185,14 +189,15 @@ func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	return stay > voters/2
 }
 
-// stays reports whether node id is responding and has not announced a shutdown since it last started.
+// stays reports whether the given node can be expected to keep running: it is responding, and has not announced a
+// shutdown since it last started.
 func (n *Node) stays(term uint64, id raft.ServerID) bool {
 	r := n.trans.progress.of(term, id)
 	return time.Since(r.heard) < n.timing.Election && r.since.After(n.departures.of(id))
 }
 
 // othersStay reports whether the other voters form a quorum without this node. A recently elected leader may not
-// have heard from all of them yet, so it waits briefly for their responses.
+// have heard from all voters yet, so this function waits briefly for their responses.
 func (n *Node) othersStay(term uint64) bool {
 	silent := func(x raft.Server) bool {
 		return string(x.ID) != n.identity.Node && !n.stays(term, x.ID) && n.departures.of(x.ID).IsZero()
@@ -208,9 +213,10 @@ func (n *Node) othersStay(term uint64) bool {
 	return false
 }
 
-// resume makes the leader serve again after approveShutdown has paused it, provided that it is still the leader. It
-// first waits until node id is back, or for three election timeouts, after which the node has probably not stopped
-// at all. over is the channel returned by release.
+// resume makes this node serve again after it stopped serving to let the given node shut down, provided that it is
+// still the leader. It first waits for the channel from Node.release, which is closed when the exact positions have
+// been processed. It then waits until the given node is back, for at most three election timeouts. If this node is
+// still the leader after that time, the other node has probably not stopped at all.
 func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	<-over
 	for end := time.Now().Add(3 * n.timing.Election); time.Now().Before(end) && n.leads(term) && !n.stays(term, id); {
@@ -229,8 +235,8 @@ func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	})
 }
 
-// stopLeading ends a leadership at shutdown. It commits the exact positions, and transfers leadership if the
-// remaining nodes have a quorum.
+// stopLeading gives up this node's leadership at shutdown. It commits the exact position of every sequence, and
+// transfers leadership if the remaining nodes have a quorum.
 func (n *Node) stopLeading(term uint64) {
 	n.release(term)
 	hasSuccessor := !n.onlyVoter() && n.othersStay(term)

@@ -18,16 +18,18 @@ type snapshotStore struct {
 	path string // Path of the snapshots directory.
 }
 
-// openSnapshots opens the snapshot store and makes its directory accessible only to the owner, because snapshots
-// contain the password verifiers of all roles. raft would create the directory world-readable, and the data
-// directory itself may have been created with loose permissions.
+// openSnapshots opens the snapshot store. It makes the snapshot directory accessible only to the operating system
+// user, because snapshots contain the password verifiers of all roles. The raft library would create the directory
+// world-readable, and the data directory itself may have been created with loose permissions.
 func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, error) {
 	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
 	err := os.Mkdir(s.path, 0o700)
 	if err == nil {
 		err = syncDir(dir)
 	} else if errors.Is(err, fs.ErrExist) {
-		_ = os.Chmod(s.path, 0o700) // An older release may have created it. Some file systems do not support modes.
+		// An older release may have created the directory with loose permissions. Ignore errors, because some file
+		// systems do not support chmod.
+		_ = os.Chmod(s.path, 0o700)
 		err = nil
 	}
 	if err == nil {
@@ -36,9 +38,10 @@ func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, er
 	return s, err
 }
 
-// errSuperseded rejects a snapshot that is older than the newest one. This happens when raft receives a snapshot
-// from the leader while writing its own, or when an old snapshot arrives late. If it were accepted, raft would
-// forget the newer snapshot, and the entries that only that snapshot covers are not in the log.
+// errSuperseded rejects a snapshot that is older than the newest stored snapshot. This happens when a node receives
+// a snapshot from the leader while it is writing its own, or when an old snapshot arrives late. If the older
+// snapshot were accepted, the raft library would forget the newer one. The entries between the two would then be
+// lost, because they are not in the log.
 var errSuperseded = errors.New("a newer snapshot already exists")
 
 func (s snapshotStore) superseded(index uint64) error {
@@ -49,9 +52,9 @@ func (s snapshotStore) superseded(index uint64) error {
 	return err
 }
 
-// Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current
-// millisecond. Two snapshots of the same entry in the same millisecond would collide and make CHECKPOINT fail, so
-// Create waits for the next millisecond in that case.
+// Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current time in
+// milliseconds. Two snapshots of the same entry in the same millisecond would get the same name and make CHECKPOINT
+// fail. Create therefore sleeps for a millisecond if the entry already has a snapshot.
 func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	known, err := s.List()
@@ -84,9 +87,9 @@ type snapshotSink struct {
 	named bool // The snapshot's directory has been synced.
 }
 
-// Close finishes the snapshot. raft calls it twice. It syncs the snapshot's directory before raft renames it,
-// because otherwise a power failure could leave a snapshot that lacks a file after the log has already been
-// compacted.
+// Close finishes the snapshot. The raft library calls it twice. Close syncs the snapshot's directory before the
+// library renames the directory to its final name. Without the sync, a power failure could leave a snapshot with a
+// missing file, after the log entries that it replaces have been deleted.
 func (s *snapshotSink) Close() error {
 	err := s.store.superseded(s.index)
 	if err == nil && !s.named {
@@ -101,10 +104,12 @@ func (s *snapshotSink) Close() error {
 
 // Writing a snapshot of a million sequences takes a second of CPU time while clients are being served. Unthrottled,
 // the writer would occupy a core for as long as the scheduler allows, which delays clients on a two-core machine.
-// The writer therefore sleeps after every paceWork of work.
+// The writer therefore sleeps each time it has worked for the duration paceWork.
 const (
 	paceWork = time.Millisecond
-	paceRest = 2 * time.Millisecond // Maximum sleep. Longer work intervals are mostly time spent waiting for a CPU.
+	// The writer sleeps as long as it has worked, but at most this long. A longer stretch of work was mostly spent
+	// waiting for a CPU.
+	paceRest = 2 * time.Millisecond
 )
 
 // pacedSink is a snapshot sink that throttles its writer.

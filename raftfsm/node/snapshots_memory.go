@@ -7,13 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// memorySnapshots is the snapshot store of an ephemeral node. raft's own in-memory store replaces its
-// snapshot when the next one begins, so a leader could send a partial one. This store replaces it only when
-// the next one is complete.
+// memorySnapshots is the snapshot store of a node that keeps nothing on disk. The raft library's own in-memory
+// store replaces its snapshot as soon as a new one is started, so a leader could send a partial snapshot to a
+// follower. This store keeps the old snapshot until the new one is complete.
 type memorySnapshots struct {
 	mu       sync.Mutex
 	complete *raft.InmemSnapshotStore
-	index    uint64 // Index of the last log entry that complete covers.
+	index    uint64 // Index of the last log entry that the latest complete snapshot covers.
 }
 
 func newMemorySnapshots() *memorySnapshots {

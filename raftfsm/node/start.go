@@ -21,9 +21,10 @@ func (n *Node) logger(name string) *raftLogger {
 	return &raftLogger{out: n.config.Logger.With("part", name), name: name}
 }
 
-// raftConfig returns the configuration for hashicorp/raft. The heartbeat fast path is disabled (see transport), so
-// heartbeats can be delayed by a follower's fsync. LeaderLeaseTimeout is therefore as long as HeartbeatTimeout.
-// BatchApplyCh stays off, because it gave no measurable gain and loses futures at shutdown.
+// raftConfig returns the configuration for hashicorp/raft. LeaderLeaseTimeout is as long as HeartbeatTimeout,
+// because a follower's fsync can delay its response to a heartbeat: seqd disables the library's heartbeat fast path
+// (see the type transport). BatchApplyCh stays off, because it gave no measurable gain and leaves futures
+// uncompleted at shutdown.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.identity.Node)
@@ -130,7 +131,8 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	n.trans = n.newTransport(logs.endsWith)
 	if n.store != nil {
-		n.store.disconnect = func() { _ = n.trans.Close() } // raft closes it a second time, which is harmless.
+		// The raft library closes the transport again at shutdown, which is harmless.
+		n.store.disconnect = func() { _ = n.trans.Close() }
 	}
 	trans := raft.Transport(n.trans)
 	id, address := raft.ServerID(n.identity.Node), trans.LocalAddr()
@@ -148,7 +150,8 @@ func (n *Node) startRaft(ctx context.Context) error {
 	}
 	r, err := raft.NewRaft(c, n.fsm, logs, stable, n.snapshots, trans)
 	if err == nil && n.fsm.RestoreError() != nil {
-		// raft has fallen back to an older snapshot, which could cause duplicate values.
+		// The newest snapshot could not be restored, and the raft library has fallen back to an older one. Refuse
+		// to start, because that could cause duplicate values.
 		_ = r.Shutdown().Error()
 		err = n.fsm.RestoreError()
 	}

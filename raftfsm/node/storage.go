@@ -9,8 +9,8 @@ import (
 // storage is where a node keeps its persistent state: a data directory or a simulated disk. An ephemeral node has
 // none.
 type storage interface {
-	isFresh() bool           // Reports whether the storage is new, and thus not valid until finish is called.
-	setIdentity(id identity) // Must be called before finish.
+	isFresh() bool           // Reports whether the storage is new, and thus not valid until the finish method is called.
+	setIdentity(id identity) // Sets the cluster ID and node ID to store. It must be called before the finish method.
 	finish(joining bool) error
 	markJoined() error // Records that a joining node has received the cluster's state.
 	close()
@@ -57,7 +57,8 @@ func (n *Node) openSimulated() error {
 	return err
 }
 
-// verifySimulated is the equivalent of verify for a simulated disk, which is never corrupt.
+// verifySimulated determines which snapshot and log entries of a simulated disk are valid. Unlike the function
+// verify, it does not check for corruption, because a simulated disk has none.
 func verifySimulated(logs *logStore, snapshots raft.SnapshotStore) (*contents, error) {
 	c := &contents{}
 	list, err := snapshots.List()

@@ -19,11 +19,12 @@ import (
 // bolt is the subset of raft-boltdb that logStore uses. Tests wrap it to inject faults.
 type bolt = seams.Log
 
-// logStore implements raft's log store and stable store on a bolt file. It adds two features to raft-boltdb.
+// logStore implements raft.LogStore and raft.StableStore on a bolt file. It adds two features to raft-boltdb.
 //
 // First, it checksums every record, because bolt checksums only its meta pages. Second, it handles write failures.
 // After a failed write, hashicorp/raft continues in ways that make replicas diverge or cause repeated elections, so
-// it must never see one. logStore waits while the disk is full, and treats any other failure as fatal.
+// a running node must never see a write fail. This store therefore waits and retries while the disk is full, and
+// treats any other failure as fatal.
 type logStore struct {
 	bolt       bolt
 	onStall    func(error) // Called with the error when a wait for disk space begins, and with nil when it ends.
@@ -36,7 +37,7 @@ type logStore struct {
 
 	close   sync.Once
 	closing chan struct{}
-	since   atomic.Int64 // Start of the write in progress, in nanoseconds since start; 0 if there is none.
+	since   atomic.Int64 // Time at which the write in progress began, in nanoseconds since s.start; 0 if no write is in progress.
 	start   time.Time
 }
 
@@ -45,8 +46,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{
 		Path: path,
-		// The freelist is rebuilt from the tree at startup instead of being written on every commit. This reduces
-		// writes, and leaves one page fewer that can be corrupted.
+		// Do not store bolt's freelist on every commit; bolt then rebuilds it from the tree at startup. This
+		// reduces writes, and the file has no freelist page that could become corrupt.
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
 	})
 }
@@ -88,9 +89,9 @@ func (s *logStore) Close() error {
 	return s.bolt.Close()
 }
 
-// write runs f, retrying while the disk is full. If f fails permanently, write disconnects this node from all
-// others. After a failed append, raft assumes that the missing entries exist, and it would panic as soon as another
-// node reported them as committed.
+// write runs f, retrying while the disk is full. If f fails permanently, write disconnects this node from all other
+// nodes. The disconnect prevents a panic: after a failed append, the raft library assumes that the missing entries
+// exist, and would try to read them as soon as another node reported them as committed.
 func (s *logStore) write(f func() error) error {
 	err := s.try(f)
 	if err != nil && s.disconnect != nil {
@@ -147,8 +148,8 @@ func (s *logStore) busyFor() time.Duration {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It appends the checksum to the Extensions field, which raft reserves for
-// middleware. It works on copies, so raft's own entries are unchanged.
+// StoreLogs implements raft.LogStore. It appends a checksum to each entry's Extensions field, which the raft
+// library reserves for middleware. It works on copies, so the caller's entries are unchanged.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -212,8 +213,9 @@ func (s *logStore) Set(key, value []byte) error {
 	sealed := binary.LittleEndian.AppendUint32(value[:len(value):len(value)], keySum(key, value))
 	err := s.write(func() error { return s.bolt.Set(key, sealed) })
 	if err != nil && s.disconnect != nil {
-		// The node is about to exit. Hide the error, because raft panics if it cannot persist a vote. This is safe
-		// because write has disconnected the node, so no other node will learn of the vote.
+		// The node is about to exit. Hide the error, because the raft library panics if it cannot persist a vote.
+		// This is safe because logStore.write has disconnected the node, so no other node will learn of the unsaved
+		// vote.
 		return nil
 	}
 	return err

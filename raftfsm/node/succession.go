@@ -13,25 +13,27 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// succession holds the state that a new leader needs to let sessions reclaim their locks (see
-// allocator/reclaim.go).
+// succession holds the information about earlier leaders and members that a new leader needs. With it, the new
+// leader lets sessions reacquire the locks that they held before the leader change (see allocator/reclaim.go).
 type succession struct {
-	began     atomic.Uint64                      // Log index at which the latest leadership began.
-	successor atomic.Pointer[raft.ServerAddress] // Node to which this one last transferred its leadership.
+	began     atomic.Uint64                      // Log index at which the latest leader began to serve.
+	successor atomic.Pointer[raft.ServerAddress] // Address of the node to which this node last transferred its leadership.
 
 	mu   sync.Mutex
-	seen map[string]time.Time // When each node was last seen in the configuration.
+	seen map[string]time.Time // For each node ID, the last time at which the node was a member of the cluster.
 }
 
-// leased is called for each lease entry. Every leadership among several voters begins with one.
+// leased is called for each leader lease entry, with the previous lease and the new one. It records the log index
+// if the entry is a new leader's first lease. In a cluster with several voters, every leader logs a lease before it
+// serves.
 func (s *succession) leased(index uint64, before, now lease.Record) {
 	if now.Millis != 0 && (before.Millis == 0 || before.Term != now.Term) {
 		s.began.Store(index)
 	}
 }
 
-// members records the current configuration, and returns the IDs of the nodes whose sessions may hold
-// locks. These include nodes that were removed less than allocator.LockLease ago.
+// members records the cluster's current members, and returns the IDs of the nodes whose sessions may hold locks.
+// These include nodes that were removed from the cluster less than allocator.LockLease ago.
 func (s *succession) members(servers []raft.Server) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,8 +48,8 @@ func (s *succession) members(servers []raft.Server) []string {
 	return slices.Collect(maps.Keys(s.seen))
 }
 
-// Successor returns the cluster address of the node to which Close transferred the leadership, or ""
-// if it did not transfer it.
+// Successor returns the cluster address of the node that took over as leader when this node was closed. It returns
+// "" if Close did not transfer leadership.
 func (n *Node) Successor() string {
 	if addr := n.succession.successor.Load(); addr != nil {
 		return string(*addr)

@@ -13,15 +13,17 @@ import (
 // never return, and the process then rejects all proposals in every later term that it leads (hashicorp/raft issue
 // 696).
 //
-// This file implements the same three steps. The gate blocks new proposals, awaitLog waits until the target has the
-// entire log, and electOther sends the TimeoutNow request.
+// This file implements the same three steps as that method. First, stopServing blocks new proposals. Then awaitLog
+// waits until the target has the entire log. Finally, electOther sends the TimeoutNow request, which makes the
+// target start an election.
 
-// transferLimit is the timeout of a leadership transfer that the node starts by itself.
+// transferLimit is the timeout of a leadership transfer that the node starts by itself because its disk is almost
+// full.
 const transferLimit = 5 * time.Second
 
-// handOver performs a complete leadership transfer: it stops serving, commits the exact positions, releases the
-// leader lease, and makes the voter named to the leader. If to is empty, it picks the voter with the longest log.
-// If the transfer fails, this node resumes serving.
+// handOver performs a complete leadership transfer. It stops serving, commits the exact position of every sequence,
+// releases the leader lease, and makes the voter with the given ID the leader. If the ID is empty, it picks the
+// voter with the longest log. If the transfer fails, this node resumes serving.
 func (n *Node) handOver(ctx context.Context, to string) error {
 	if n.leadership == nil {
 		return n.notLeader()
@@ -43,8 +45,8 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	return err
 }
 
-// successor returns the target of a leadership transfer: the voter named to or, if to is empty, the reachable voter
-// with the longest log.
+// successor returns the target of a leadership transfer, which is the voter with the given ID. If the ID is empty,
+// the target is the reachable voter with the longest log.
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	err = errors.New("no other voter is reachable")
 	if to != "" {
@@ -82,7 +84,8 @@ func (n *Node) transfer(term uint64, to string) error {
 // transferPoll is the interval at which the progress of a leadership transfer is polled.
 const transferPoll = time.Millisecond
 
-// awaitLog waits until node id has this node's entire log, without which it could not win the election.
+// awaitLog waits until the target of a leadership transfer has this node's entire log. Without the entire log, the
+// target could not win the election.
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.of(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
@@ -118,8 +121,8 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 	return nil
 }
 
-// awaitSuccessor waits up to one election timeout for this node to learn of the new leader. The old leader steps
-// down before the new one is known.
+// awaitSuccessor waits up to one election timeout for this node to learn who the new leader is. The wait is needed
+// because the old leader steps down before the election has finished.
 func (n *Node) awaitSuccessor() {
 	end := time.After(n.timing.Election)
 	for {

@@ -10,19 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fullTransport combines raft.Transport with the optional interfaces that raft detects by type assertion. A wrapper
-// that lacked them would silently disable pre-voting.
+// fullTransport combines raft.Transport with the optional interfaces that the raft library detects by type
+// assertion. If a wrapper around the transport did not implement them, the library would silently disable
+// pre-voting.
 type fullTransport interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
 }
 
-// transport wraps raft's transport, mainly to disable the heartbeat fast path. On that path, raft handles a
-// heartbeat on the connection's goroutine and can advance the term while the main loop of a deposed leader is still
-// appending entries. Those entries get the new term, so two different entries can have the same index and term
-// (hashicorp/raft issue 695). Without a heartbeat handler, heartbeats go through the main loop like all other
-// requests.
+// transport wraps the transport of hashicorp/raft, mainly to disable the library's heartbeat fast path. On that
+// path, a heartbeat is handled on the connection's goroutine. It can then advance the term while the main loop of a
+// deposed leader is still appending entries. Those entries get the new term, so two different entries can have the
+// same index and term (hashicorp/raft issue 695). With the fast path disabled, heartbeats go through the main loop
+// like all other requests.
 type transport struct {
 	fullTransport
 	rpcs   chan raft.RPC
@@ -32,13 +33,16 @@ type transport struct {
 	stuck    func() bool
 	collect  func(io.Reader) (io.ReadCloser, error) // Buffers an incoming snapshot; if nil, raft reads the snapshot directly.
 	endsWith func(index, term uint64) bool          // Reports whether the installed snapshot ends with the given entry; may be nil.
-	resigned atomic.Uint64                          // The last term whose leadership this node has given up.
-	raft     atomic.Pointer[raft.Raft]              // Used by demoteStuckCandidate; nil until Raft has started.
+	// Latest term in which this node has stepped down as leader. No AppendEntries request is sent for that term or
+	// an earlier one.
+	resigned atomic.Uint64
+	raft     atomic.Pointer[raft.Raft] // Used by demoteStuckCandidate; nil until Raft has started.
 	progress followerProgress
-	// skipWindow is how long after a distant follower's last response redundant AppendEntries requests to it are
-	// skipped. raft sends such requests continually, and each new entry would have to wait for the one in flight,
-	// which costs half a round trip on average. Heartbeats are never skipped. The cost is that a partitioned leader
-	// notices the partition up to skipWindow later.
+	// skipWindow limits the skipping of AppendEntries requests that would tell a distant follower nothing new. They
+	// are skipped only if the follower has responded within this duration. The raft library sends such requests
+	// continually, and each new entry would have to wait for the request in flight, which costs half a round trip
+	// on average. Heartbeats are never skipped. The drawback is that a partitioned leader notices the partition
+	// later, by up to this duration.
 	skipWindow time.Duration
 }
 
@@ -77,8 +81,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 // It limits how much must be resent if the connection breaks.
 const maxMessageBytes = 1 << 20
 
-// entriesToSend returns how many of the entries fit in one request. The caller can truncate the request, because
-// raft inspects it afterward to determine where to continue.
+// entriesToSend returns how many of the entries fit in one AppendEntries request. The caller may remove the
+// remaining entries from the request. The raft library sends them next, because it reads the request again after
+// the call to determine where to continue.
 func entriesToSend(entries []*raft.Log) int {
 	size := 0
 	for i, x := range entries {
@@ -91,20 +96,20 @@ func entriesToSend(entries []*raft.Log) int {
 
 func (t *transport) isStuck() bool { return t.stuck != nil && t.stuck() }
 
-// wrapTransport wraps t and starts forwarding its incoming requests. collect and endsWith may be nil; see the
-// fields of transport.
+// wrapTransport wraps t and starts passing its incoming requests to Raft. The two function arguments may be nil.
+// They are described at the struct fields of the same names.
 func wrapTransport(t fullTransport, collect func(io.Reader) (io.ReadCloser, error), endsWith func(index, term uint64) bool) *transport {
 	w := &transport{fullTransport: t, collect: collect, endsWith: endsWith, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
 	go w.forward()
 	return w
 }
 
-// SetHeartbeatHandler implements raft.Transport. It does nothing, which disables the heartbeat fast path (see
-// transport).
+// SetHeartbeatHandler implements raft.Transport. It ignores the handler, so that heartbeats go through Raft's main
+// loop instead of the unsafe fast path (see the type transport).
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Consumer implements raft.Transport. The channel carries requests from other nodes, and those that this node
-// injects itself.
+// Consumer implements raft.Transport. The channel carries requests from other nodes, and synthetic requests that
+// this node sends to its own Raft instance.
 func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
 
 func (t *transport) forward() {
@@ -118,7 +123,9 @@ func (t *transport) forward() {
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry > 0 && t.endsWith != nil && t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
 				known := *a
-				known.PrevLogEntry, known.PrevLogTerm = 0, 0 // With index 0, raft skips the check of the previous entry.
+				// The previous entry matches the end of the snapshot, but is not in the log. Setting its index to 0
+				// makes the raft library skip the lookup, which would fail.
+				known.PrevLogEntry, known.PrevLogTerm = 0, 0
 				rpc.Command = &known
 			}
 			if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
@@ -131,7 +138,8 @@ func (t *transport) forward() {
 	}
 }
 
-// deliver passes a request to raft. It delivers nothing after Close, which logStore.write relies on.
+// deliver passes an incoming request to Raft. It delivers nothing once the transport is closed, because
+// logStore.write closes the transport to isolate the node after a failed write.
 func (t *transport) deliver(rpc raft.RPC) {
 	select {
 	case <-t.closed:
@@ -171,9 +179,9 @@ func newLoopback(address raft.ServerAddress) fullTransport {
 	return t
 }
 
-// Settings of raft's network transport. Allowing only one request in flight disables pipelining, which can deadlock
-// when a follower stalls (hashicorp/raft issue 612). Reservations need only a few commits per second, so pipelining
-// would gain nothing.
+// These are the settings of Raft's network transport. Allowing only one request in flight disables pipelining,
+// which can deadlock when a follower stalls (hashicorp/raft issue 612). Pipelining would gain nothing, because
+// reserving sequence values needs only a few commits per second.
 const (
 	raftPool     = 3
 	raftTimeout  = 1500 * time.Millisecond

@@ -28,11 +28,13 @@ import (
 //   - A crash can leave a snapshot partially written or partially deleted.
 type contents struct {
 	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
-	broken   []brokenSnapshot   // Corrupt snapshots newer than snapshot, newest first. The log must cover them.
-	orphans  []string           // Names of the snapshot directories to delete.
+	// Corrupt snapshots that are newer than the intact one, newest first. The log must still contain the entries
+	// that they covered.
+	broken  []brokenSnapshot
+	orphans []string // Names of the snapshot directories to delete.
 
 	first, last uint64 // Index range of the newest consecutive valid entries; 0 if there are none.
-	sizes       []int  // Sizes in bytes of the entries up to last.
+	sizes       []int  // Size in bytes of each log entry, ending with the newest.
 	bytes       int64  // Total size of all records in the log file.
 	sum         uint32 // Checksum of all records in the log file.
 	notes       []string
@@ -64,8 +66,8 @@ func (c *contents) base() (index, term uint64) {
 }
 
 // verify returns an error if the files of a data directory are corrupt or inconsistent with each other. It runs
-// before any file is opened for writing. In many such cases raft would start with entries missing, and seqd would
-// return duplicate values.
+// before any file is opened for writing. Without this check, the raft library would often start with entries
+// missing, and seqd would return duplicate values.
 func verify(d *dataDir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
@@ -164,8 +166,8 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 	return nil
 }
 
-// verifyOld checks the entries that the snapshot already covers. raft keeps them only for lagging followers, so
-// they are discarded if any is corrupt.
+// verifyOld checks the log entries that the snapshot already covers. Raft keeps these entries only to send them to
+// lagging followers. If one is corrupt, they are therefore all discarded instead of causing an error.
 func (c *contents) verifyOld(s *logStore, current uint64) error {
 	base, _ := c.base()
 	if c.first == 0 || c.first > base {
@@ -182,8 +184,8 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 	return nil
 }
 
-// verifyEntries checks the entries from first to last, and returns the error of the first invalid one. Decoding is
-// the slowest step, so it runs on all CPUs.
+// verifyEntries checks the log entries in the given index range, and returns the error of the first invalid entry.
+// Decoding the entries is the slowest step, so it runs on all CPUs.
 func verifyEntries(s *logStore, first, last, current uint64) error {
 	type failure struct {
 		index uint64
@@ -197,7 +199,8 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 			for l := range entries {
 				if _, err := codec.DecodeEntry(l.Data); err != nil && worst.err == nil {
 					if !errors.Is(err, codec.ErrDamaged) {
-						err = fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the entry is not corrupt.
+						// The checksum matches, so the entry is not corrupt. A newer release must have written it.
+						err = fmt.Errorf("%w: %w", errNewer, err)
 					}
 					worst = failure{l.Index, err}
 				}
@@ -214,8 +217,8 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 	return bad.err
 }
 
-// readEntries reads the entries from first to last, checks their terms, and sends the command entries to commands.
-// It closes the channel when it returns.
+// readEntries reads the log entries in the given index range and checks their terms. It sends the entries that
+// contain commands to the channel, and closes the channel when it returns.
 func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.Log) error {
 	defer close(commands) // Deferred so that it also runs if bolt panics.
 	var term uint64
@@ -241,8 +244,9 @@ func openSafely(path string) (store *raftboltdb.BoltStore, err error) {
 	return openBolt(path)
 }
 
-// recoverAsError converts a panic, or a fault from reading past a mapped file, to an error. bolt can cause either
-// on a corrupt file that has passed all checks. Use it as defer recoverAsError(&err)().
+// recoverAsError converts a panic, or a fault from reading past a memory-mapped file, to an error. The bolt library
+// can cause either if a file is corrupt in a way that the earlier checks missed. Use it as defer
+// recoverAsError(&err)().
 func recoverAsError(err *error) func() {
 	old := debug.SetPanicOnFault(true)
 	return func() {

@@ -13,21 +13,23 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// brokenSnapshot is a snapshot that cannot be read. index and term identify the last entry that it covered.
+// brokenSnapshot is a snapshot that cannot be read. Its index and term fields identify the last log entry that it
+// covered.
 type brokenSnapshot struct {
 	name        string
 	index, term uint64
 	err         error
 }
 
-// findSnapshot finds the newest intact snapshot. A corrupt snapshot is harmless if a newer one is intact, or if the
-// log has all entries since an older intact one, which checkLogCoversBroken verifies.
+// findSnapshot finds the newest intact snapshot. Corrupt snapshots that are older than that one are harmless.
+// Corrupt snapshots that are newer are harmless only if the log still has their entries, which checkLogCoversBroken
+// verifies later.
 func (c *contents) findSnapshot(d *dataDir) error {
 	names, err := d.snapshotDirs()
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	store, err := raft.NewFileSnapshotStoreWithLogger(d.path, len(names), hclog.NewNullLogger() /* what it would say is in the error */)
+	store, err := raft.NewFileSnapshotStoreWithLogger(d.path, len(names), hclog.NewNullLogger() /* errors are returned, so nothing needs to be logged */)
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,8 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	case errors.Is(err, codec.ErrDamaged):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errNewer, err) // The checksum matches, so the snapshot is not corrupt.
+		// The checksum matches, so the snapshot is not corrupt. A newer release must have written it.
+		return nil, fmt.Errorf("%w: %w", errNewer, err)
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
 		return nil, fmt.Errorf("%w: the snapshot's name does not match its metadata (entry %d, term %d)", errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
@@ -78,8 +81,8 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
-// complete reports whether a snapshot has all of its files. raft deletes old snapshots file by file, and may have
-// been interrupted.
+// complete reports whether a snapshot has all of its files. The raft library deletes old snapshots file by file, so
+// a crash can leave only some of the files.
 func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 	list, err := store.List()
 	if err != nil {
@@ -94,8 +97,9 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 	return false
 }
 
-// checkLogCoversBroken returns an error unless the log can replace the corrupt snapshots. The log must contain
-// every entry from the last intact snapshot up to the entry at which each corrupt one was taken.
+// checkLogCoversBroken returns an error unless the data in the corrupt snapshots can be rebuilt from the Raft log.
+// For that, the log must contain every entry from the last intact snapshot up to the entry at which each corrupt
+// snapshot was taken.
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
@@ -110,7 +114,8 @@ func (c *contents) checkLogCoversBroken(s *logStore) error {
 	return nil
 }
 
-// missing wraps an error about missing log entries with its likely cause, the errors of the corrupt snapshots.
+// missing adds the errors of the corrupt snapshots to an error about missing log entries, because those snapshots
+// are its likely cause.
 func (c *contents) missing(err error) error {
 	for _, b := range c.broken {
 		err = fmt.Errorf("snapshot %s: %w; %w", b.name, b.err, err)

@@ -14,14 +14,15 @@ var (
 	keyVoteCandidate = []byte("LastVoteCand")
 )
 
-// voteStore wraps raft's stable store to protect against partially written votes. raft persists a vote in two
-// writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between them pairs the new term
-// with an earlier candidate. raft would conclude that it has already voted for that candidate in the new term, and
-// would repeat the vote without checking the candidate's log. Committed entries could then be lost.
+// voteStore wraps the raft.StableStore to protect against partially written votes. The raft library persists a vote
+// in two writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between the writes pairs
+// the new term with an earlier candidate. The library would conclude that it has already voted for that candidate
+// in the new term, and would repeat the vote without checking the candidate's log. Committed entries could then be
+// lost.
 //
 // voteStore therefore reports any vote from before the restart as a vote for a nonexistent candidate, so the node
 // grants no further vote in that term. This is always safe, and it costs nothing, because a candidate that gets no
-// vote retries in a later term. It also protects data directories written by older releases.
+// vote retries in a later term. It also works for data directories that older releases wrote.
 type voteStore struct {
 	raft.StableStore
 	cast atomic.Bool // A complete vote has been persisted since startup.

@@ -11,15 +11,17 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A node that must wait for other nodes before it can serve logs the reason, first after firstReportAfter and then
-// at increasing intervals. It also calls Config.Waiting, so that the server can pass the reason on to clients.
+// A node may have to wait for other nodes before it can serve. It logs the reason after the delay firstReportAfter,
+// and then at increasing intervals. Each time it also calls Config.Waiting, so that the server can pass the reason
+// on to clients.
 const (
 	firstReportAfter  = time.Second
 	reportIntervalMin = 10 * time.Second // Doubles after each report.
 	reportIntervalMax = 5 * time.Minute
 )
 
-// waiting describes a wait that keeps the node from serving.
+// waiting describes what a starting node is waiting for, such as a cluster to join, and why its last attempt
+// failed.
 type waiting struct {
 	what string
 	end  func()
@@ -28,8 +30,8 @@ type waiting struct {
 	err error // Error of the last attempt.
 }
 
-// beginWait starts reporting a wait periodically. The caller must call the result's end function when the wait is
-// over.
+// beginWait starts logging periodically that the node is waiting, with the given description. When the wait is
+// over, the caller must call the function in the result's end field.
 func (n *Node) beginWait(what string) *waiting {
 	over := make(chan struct{})
 	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}
@@ -47,7 +49,8 @@ func (n *Node) beginWait(what string) *waiting {
 				args = append(args, "error", reason)
 			}
 			level, description := slog.LevelInfo, what
-			if refusal, remedy := w.rejection(); remedy != "" { // The operator has to intervene.
+			// Another node rejected the attempt with a hint, so the operator has to intervene. Log it as a warning.
+			if refusal, remedy := w.rejection(); remedy != "" {
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
 			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)
