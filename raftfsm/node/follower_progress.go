@@ -65,7 +65,7 @@ func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRe
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false
 	}
-	x := r.of(a.Term, id)
+	x := r.progressOf(a.Term, id)
 	return x.rtt > farRTT && !x.since.IsZero() && time.Since(x.heard) < window && x.index == a.PrevLogEntry && x.commit == a.LeaderCommitIndex
 }
 
@@ -80,9 +80,9 @@ func (r *followerProgress) failed(id raft.ServerID, a *raft.AppendEntriesRequest
 	}
 }
 
-// of returns what this leader knows about a follower's replication in the given term, or the zero value if
+// progressOf returns what this leader knows about a follower's replication in the given term, or the zero value if
 // it knows nothing.
-func (r *followerProgress) of(term uint64, id raft.ServerID) progress {
+func (r *followerProgress) progressOf(term uint64, id raft.ServerID) progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if term != r.term {

@@ -382,7 +382,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				}
 				var err error
 				if other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx); err != nil {
-					x.Heard = n.trans.progress.of(s.Term, raft.ServerID(x.ID)).heard
+					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard
 					return
 				}
 				x.Version = other.Version

@@ -23,7 +23,7 @@ type logObserver struct{ n *Node }
 // leader's own, it also lets the allocator serve the requests that were waiting for it.
 func (o logObserver) Leased(index, _ uint64, l codec.Lease) {
 	o.n.succession.leased(index, o.n.waiter.Record(), l.Record)
-	o.n.waiter.Applied(l.Record, o.n.receipts.of(index))
+	o.n.waiter.Applied(l.Record, o.n.receipts.receivedAt(index))
 	asked := time.Duration(l.Asked)
 	if o.n.holder.Applied(l.Record, asked) {
 		o.n.allocator.Confirmed(asked)

@@ -42,10 +42,10 @@ func (r *receipts) StoreLogs(logs []*raft.Log) error {
 	return r.LogStore.StoreLogs(logs)
 }
 
-// of returns the time at which this node received the log entry at index. If that is no longer known, it
+// receivedAt returns the time at which this node received the log entry at index. If that is no longer known, it
 // returns the current time. A later time is safe, because it only makes a new leader wait longer for the previous
 // leader's lease to expire.
-func (r *receipts) of(index uint64) time.Duration {
+func (r *receipts) receivedAt(index uint64) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if x := r.times[index%receiptsKept]; x.index == index {

@@ -31,7 +31,7 @@ func (n *Node) Replicas() []Replica {
 	var list []Replica
 	term := n.raft.CurrentTerm()
 	for _, s := range n.servers() {
-		if x := n.trans.progress.of(term, s.ID); !x.since.IsZero() {
+		if x := n.trans.progress.progressOf(term, s.ID); !x.since.IsZero() {
 			list = append(list, Replica{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Since: x.since, Heard: x.heard, Stored: x.index})
 		}
 	}
@@ -54,7 +54,7 @@ func (n *Node) Followers() (list []Follower) {
 	term, last := n.raft.CurrentTerm(), n.raft.LastIndex()
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
-			x := n.trans.progress.of(term, s.ID)
+			x := n.trans.progress.progressOf(term, s.ID)
 			list = append(list, Follower{ID: string(s.ID), Answers: !x.since.IsZero(), Behind: last - min(last, x.index)})
 		}
 	}

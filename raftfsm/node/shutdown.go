@@ -192,7 +192,7 @@ func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 // stays reports whether the given node can be expected to keep running: it is responding, and has not announced a
 // shutdown since it last started.
 func (n *Node) stays(term uint64, id raft.ServerID) bool {
-	r := n.trans.progress.of(term, id)
+	r := n.trans.progress.progressOf(term, id)
 	return time.Since(r.heard) < n.timing.Election && r.since.After(n.departures.of(id))
 }
 

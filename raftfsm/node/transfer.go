@@ -57,7 +57,7 @@ func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node || (to != "" && string(x.ID) != to) {
 			continue
 		}
-		if has := n.trans.progress.of(term, x.ID).index; n.stays(term, x.ID) && (err != nil || has > farthest) {
+		if has := n.trans.progress.progressOf(term, x.ID).index; n.stays(term, x.ID) && (err != nil || has > farthest) {
 			s, farthest, err = x, has, nil
 		}
 	}
@@ -87,7 +87,7 @@ const transferPoll = time.Millisecond
 // awaitLog waits until the target of a leadership transfer has this node's entire log. Without the entire log, the
 // target could not win the election.
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
-	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.of(term, id).index < n.raft.LastIndex(); {
+	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.progressOf(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
 			return fmt.Errorf("node %q has not caught up with the leader's Raft log", id)
 		}
