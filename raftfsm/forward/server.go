@@ -47,20 +47,20 @@ func (s *Server) Register(t *peer.Transport) {
 		return s.Handle(ctx, kind, body)
 	})
 	t.HandleFast(peer.StreamRPC, func(_ peer.Identity, kind byte, body, b []byte) ([]byte, bool) {
-		return s.HandleQuick(kind, body, b)
+		return s.HandleFast(kind, body, b)
 	})
 }
 
-// fastPathBuffers holds the reusable memory for one HandleQuick call.
+// fastPathBuffers holds the reusable memory for one HandleFast call.
 type fastPathBuffers struct {
 	request request
 	fetches []allocator.Fetch
 }
 
-// HandleQuick is the non-blocking fast path for batched nextval requests (kindNext) whose values are already
+// HandleFast is the non-blocking fast path for batched nextval requests (kindNext) whose values are already
 // reserved in the Raft log. It appends the reply to b. If ok is false, the request must be passed to the Handle
 // method.
-func (s *Server) HandleQuick(kind byte, body, b []byte) (_ []byte, ok bool) {
+func (s *Server) HandleFast(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
 		return nil, false
 	}

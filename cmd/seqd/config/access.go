@@ -58,7 +58,7 @@ func firstSteps(listen, host string) error {
   seqd cert %s
   seqd --listen %s --hba-file ./seqd-tls/pg_hba.conf --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
 
-If you trust everyone on the network, you can pass --allow-unauthenticated instead.`, listen, host, listen, names)
+If you trust everyone on the network, you can instead pass --allow-unauthenticated`, listen, host, listen, names)
 }
 
 func (c *Cert) validate() error {
