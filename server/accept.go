@@ -75,8 +75,8 @@ func (s *Server) ServeConn(conn net.Conn) {
 	}
 }
 
-// start arranges for conn to be served when the client sends its first bytes. It does not block. It returns false
-// if the server is closing. Otherwise the given channel, if non-nil, is closed when the connection ends.
+// start arranges for conn to be served when the client sends its first bytes. It does not block, and returns false
+// if the server is closing. If the channel argument is non-nil, it is closed when a started connection ends.
 func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
 	if !s.trackConn() {

@@ -16,22 +16,22 @@ var errQueueFull = errors.New("too many clients are waiting to log in")
 
 // slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently.
 //
-// A limit is needed because a client spends several milliseconds of CPU time on a SCRAM proof, and the client may
-// run on this machine. Without a limit, a burst of clients would compete for the CPU and all finish late. The limit
-// is high because a distant client spends most of the step waiting for the network and not computing.
+// A client spends several milliseconds of CPU time on a SCRAM proof, and it may run on this machine. Without a
+// limit, a burst of clients would compete for the CPU, and all would finish late. The limit is high because remote
+// clients spend most of the step waiting for the network.
 const slotsPerCPU = 32
 
-// answerTime is how long a nearby client is expected to take to answer a login message when many clients are
-// logging in at once. It excludes the CPU time that the client needs to compute its answer.
+// answerTime is the expected time for a nearby client to answer a login message during a burst of logins. It
+// excludes the CPU time that the client needs to compute its answer.
 const answerTime = 100 * time.Millisecond
 
-// authQueue is a fair semaphore for the login steps that are expensive for both client and server: the TLS
-// handshake and the SCRAM proof. Slots are granted round-robin across client networks and in arrival order within a
-// network, so a flood from one network delays only that network.
+// authQueue is a fair semaphore for the expensive login steps: the TLS handshake and the SCRAM proof. Each client
+// network has its own FIFO queue, and the queues take turns. A flood from one network therefore delays only that
+// network.
 //
-// A client that holds its slot for too long is marked late. It may continue, but it no longer counts against the
-// capacity, so the next client is admitted. The more clients are late, the longer a new client may hold its slot,
-// because many late clients suggest that the machine itself is slow.
+// A client that holds its slot for too long is marked late. It may continue, but it stops counting against the
+// capacity, so the next client is admitted. Many late clients suggest that the machine itself is slow. The time
+// limit for new clients therefore grows with the number of late clients.
 type authQueue struct {
 	capacity int // maximum number of slots held at once, not counting clients that have held theirs too long
 	waitMax  int // maximum number of waiting clients
@@ -51,8 +51,8 @@ type lane struct {
 	element *list.Element // this queue's element in the round-robin list authQueue.next
 }
 
-// slot is one client's request for a place in an authQueue. The request waits until it is granted, and then counts
-// against the queue's capacity until it is released or marked late.
+// slot is one client's request to be admitted by an authQueue. Once granted, a slot counts against the queue's
+// capacity until it is released or its time limit expires.
 type slot struct {
 	queue     *authQueue
 	lateAfter time.Duration
@@ -118,8 +118,8 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 	close(last.decided)
 }
 
-// shorten records that one request has left a network's queue, given the requests that remain. It deletes that
-// queue if it is now empty.
+// shorten updates a network's queue after one request has left it. The second argument lists the remaining
+// requests. If there are none, the queue is deleted.
 func (q *authQueue) shorten(n *lane, rest []*slot) {
 	q.waiting--
 	n.slots = rest

@@ -39,8 +39,8 @@ func newClient(conn *wire.Conn, startup *wire.Startup) *Client {
 // proof. The caller must call the returned function once the proof has arrived.
 func (c *Client) AcquireSlot(cost time.Duration) (done func(), err error) { return c.acquireSlot(cost) }
 
-// Displaced reports whether the server closed this connection during authentication because too many clients were
-// logging in. The server has already logged that, so the Authenticator does not need to.
+// Displaced reports whether the server closed this connection because too many clients were logging in. The server
+// logs such closures itself, so the Authenticator does not need to.
 func (c *Client) Displaced() bool { return c.displaced != nil && c.displaced() }
 
 // OnCancel sets the function to call when a CancelRequest arrives for this client. f runs on another goroutine,

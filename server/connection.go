@@ -122,8 +122,8 @@ func (s *Server) cancelRequest(conn *wire.Conn, request *wire.CancelRequest) {
 	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(conn), "pid", request.ProcessID)
 }
 
-// closeConn logs err and closes the connection. If err is a *sqlstate.Error, it is first sent to the client as
-// FATAL. It is not sent if the session has already sent a FATAL error, or if err wraps wire.ErrHangup.
+// closeConn logs err and closes the connection. If err is a *sqlstate.Error, closeConn first sends it to the client
+// as FATAL. Nothing is sent if the session has already sent a FATAL error, or if err wraps wire.ErrHangup.
 func (s *Server) closeConn(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {

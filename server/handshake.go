@@ -71,9 +71,9 @@ func (s *Server) authenticate(l *login, client *Client) error {
 	return nil
 }
 
-// handoffContext is the context passed to Authenticate. A caller of its Done method is about to block, which would
-// stall the event loop. The first call of Done therefore moves the event loop to another goroutine (see
-// wire.Conn.HandOff).
+// handoffContext is the context passed to Authenticate. Code that calls a context's Done method is about to block,
+// and blocking would stall the event loop. The first call of Done therefore moves the event loop to another
+// goroutine (see wire.Conn.HandOff).
 type handoffContext struct {
 	context.Context
 	client *Client
@@ -95,9 +95,8 @@ const (
 	crowdedDelay = time.Second
 )
 
-// acquireSlot waits until the client may perform an expensive login step, and then resets the read deadline to a
-// full AuthTimeout. While the client is waiting here or performing the step, its connection is never closed to make
-// room for new connections.
+// acquireSlot waits until the client may perform an expensive login step. It then resets the read deadline to a
+// full AuthTimeout. The connection cannot be evicted during the wait or during the step.
 func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration) (done func(), err error) {
 	l.conn.HandOff()
 	s.pending.markBusy(l)

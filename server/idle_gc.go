@@ -14,11 +14,11 @@ import (
 // be minutes away.
 const (
 	idleGCMinSessions = 100                    // collect only after this many sessions have started or released their caches
-	idleGCDelay       = 500 * time.Millisecond // time since the last such session that marks the end of a burst
+	idleGCDelay       = 500 * time.Millisecond // a burst is over when no session has started or released its caches for this long
 )
 
-// idleGC runs a garbage collection and returns memory to the OS after many sessions have started or released their
-// caches. It waits until the burst is over, because allocations during the burst trigger collections anyway.
+// idleGC returns memory to the OS after a burst in which many sessions started or released their caches. It forces
+// a garbage collection once the burst is over. During the burst, allocations trigger collections anyway.
 type idleGC struct {
 	quiet   time.Duration
 	collect func()
@@ -35,8 +35,8 @@ func newIdleGC() *idleGC {
 	}}
 }
 
-// count records that the given number of sessions have started or released their caches. Once there are enough of
-// them, it schedules a collection.
+// count records that the given number of sessions have started or released their caches. It schedules a garbage
+// collection once the total reaches idleGCMinSessions.
 func (s *idleGC) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,11 +10,12 @@ import (
 	"seqd/protocol/wire"
 )
 
-// pending tracks unauthenticated connections. It limits how many of them may be waiting for input from their
-// clients, and closes the oldest when the limit is exceeded.
+// pending tracks unauthenticated connections. It limits the number that are waiting for client input, and evicts
+// (closes) the oldest when the limit is exceeded.
 //
-// Clients that have sent nothing yet are counted separately, so that a flood of them cannot evict clients that are
-// in the middle of logging in. A connection that is waiting for an authQueue slot or holding one is never evicted.
+// Clients that have sent nothing yet are counted separately. A flood of such clients therefore cannot evict clients
+// that are in the middle of logging in. A connection that is waiting for an authQueue slot or holding one is never
+// evicted.
 type pending struct {
 	log *slog.Logger
 
@@ -108,9 +109,9 @@ func (p *pending) enlist(l *login) {
 	}
 }
 
-// evictOldest closes the first connection in a list and reports whether it did. If that connection has unread
-// input, the client is not idle but is waiting for the server, so the connection is moved to the end of the list
-// instead.
+// evictOldest closes the first connection in a list and reports whether it did. A connection with unread input is
+// not idle, because its client is waiting for the server. Such a connection stays open and moves to the end of the
+// list.
 func (p *pending) evictOldest(silent *list.List, why string) bool {
 	oldest := silent.Front().Value.(*login)
 	if oldest.conn.PeerHasInput() {

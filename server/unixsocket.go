@@ -29,8 +29,10 @@ func (u *unixSocket) Close() error {
 }
 
 // ListenUnix listens on the Unix socket .s.PGSQL.<port> in dir, where PostgreSQL clients expect it. It also creates
-// the lock file that marks the socket as in use. Files left by a dead server are replaced. Pass true as the last
-// argument if no other server can use the directory; any existing lock file is then treated as stale.
+// the lock file that marks the socket as in use. Files left by a dead server are replaced.
+//
+// Pass true as the last argument if no other server can use the directory. Any existing lock file is then treated
+// as stale.
 func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	path := filepath.Join(dir, ".s.PGSQL."+strconv.Itoa(port))
 	lock := path + ".lock"
@@ -101,9 +103,9 @@ const (
 	probeInterval = 50 * time.Millisecond
 )
 
-// socketAbandoned reports whether the socket exists but has no server, which means that it refuses connections for
-// longer than startupGrace. Checking the PID in the lock file is not enough, because after a reboot that PID may
-// belong to an unrelated process.
+// socketAbandoned reports whether the socket exists but keeps refusing connections for longer than startupGrace.
+// Such a socket has no server. The PID in the lock file cannot prove the opposite, because an unrelated process may
+// have that PID after a reboot.
 func socketAbandoned(socket string) bool {
 	for begun := time.Now(); ; time.Sleep(probeInterval) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
@@ -134,8 +136,8 @@ func checkUnused(socket string) error {
 	return fmt.Errorf("another server is already listening on socket %q", socket)
 }
 
-// checkStale returns an error unless the process that created the lock file has exited. If the lock file holds the
-// PID of this process or its parent, the PID must have been reused, so the file also counts as stale.
+// checkStale returns nil if the lock file is stale, meaning that the process that created it has exited. A lock
+// file with the PID of this process or of its parent is also stale, because the PID must have been reused.
 func checkStale(lock string) error {
 	text, err := os.ReadFile(lock)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,9 +11,9 @@ import (
 
 // Transient reports whether the caller should call Accept again after a delay.
 //
-// Linux reports a pending network error of the new connection as an error of accept(2), and firewalls and
-// security modules add errors of their own, so no list of transient errors is complete. Every system call
-// error is therefore transient, unless it says that the descriptor is not a listening socket.
+// No list of transient errors can be complete: accept(2) on Linux also returns network errors of the new
+// connection, and firewalls and security modules add their own. Transient therefore accepts every system call
+// error, except those that mean that the descriptor is not a listening socket.
 func Transient(err error) bool {
 	errno, ok := errors.AsType[syscall.Errno](err)
 	return ok && !slices.Contains([]syscall.Errno{syscall.EBADF, syscall.EINVAL, syscall.ENOTSOCK}, errno)
@@ -25,8 +25,8 @@ func Exhausted(err error) bool {
 	return slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}, errno)
 }
 
-// ForHTTP wraps a listener so that an http.Server retries every transient error, with its own backoff.
-// Without the wrapper the server stops after most of them.
+// ForHTTP wraps a listener so that an http.Server retries Accept after every transient error. Without the wrapper,
+// most transient errors would stop the server.
 func ForHTTP(l net.Listener) net.Listener { return httpListener{l} }
 
 type httpListener struct{ net.Listener }

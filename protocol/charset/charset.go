@@ -164,7 +164,7 @@ func untranslatable(from, to *Encoding, char []byte) error {
 }
 
 // invalid returns the "invalid byte sequence" error, like PostgreSQL's report_invalid_encoding. The message shows
-// the bytes of one character, whose length is inferred from its first byte.
+// the bytes of one character. The first byte determines how many bytes are shown.
 func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {

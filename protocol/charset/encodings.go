@@ -62,7 +62,7 @@ var encodings = [...]Encoding{
 // firstClientOnly is the ID of the first encoding that cannot be a server encoding.
 const firstClientOnly = 35
 
-// ClientOnly reports whether e can be a client encoding only, and not the encoding of a database.
+// ClientOnly reports whether e is an encoding that clients can use but databases cannot.
 func (e *Encoding) ClientOnly() bool { return e.Number >= firstClientOnly }
 
 func single(name string, text encoding.Encoding) Encoding {

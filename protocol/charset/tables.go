@@ -154,8 +154,8 @@ func differencesOf(name string) (list []difference) {
 	return list
 }
 
-// correct changes the decoding table where PostgreSQL differs from golang.org/x/text. For a range of codes, it
-// assigns consecutive Unicode characters to the valid codes in the range; invalid codes do not use up a character.
+// correct changes the decoding table where PostgreSQL differs from golang.org/x/text. If a difference covers a
+// range of codes, the valid codes in the range map to consecutive Unicode characters. Invalid codes are skipped.
 func (t *tables) correct(differences []difference, candidates []uint32) {
 	for _, d := range differences {
 		if d.backOnly {

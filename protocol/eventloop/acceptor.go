@@ -2,8 +2,8 @@ package eventloop
 
 import "net"
 
-// Acceptor is a listener whose connections are accepted directly on the event loop's goroutines, so that no other
-// goroutine has to be woken for a new client.
+// Acceptor is a listener that accepts connections directly on the event loop's goroutines. This avoids waking
+// another goroutine for each new client.
 type Acceptor interface {
 	// AcceptAll passes each new connection to the callback, which must not block. It returns the first error from
 	// the listener or from the callback.

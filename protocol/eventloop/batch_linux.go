@@ -1,13 +1,14 @@
 package eventloop
 
-// Responses are sent in batches. A poller (a goroutine of the event loop) first serves all connections in one batch
-// of epoll events, called a round, and only then sends their responses. This has two benefits.
+// Responses are sent in batches. A poller (a goroutine of the event loop) first serves every connection that one
+// epoll call returned, and then sends all of the responses. This cycle is called a round. Batching has two
+// benefits.
 //
-// First, a write executes enough kernel code to evict the session code from the CPU caches. With batching, only the
+// First, a write runs enough kernel code to evict the session code from the CPU caches. With batching, only the
 // first session of a round suffers those cache misses.
 //
-// Second, with io_uring, all responses are sent in one system call. The first client to wake up then cannot preempt
-// the poller while the other responses are still unsent.
+// Second, io_uring sends all responses in one system call. With separate calls, the first client to wake up could
+// preempt the poller and delay the remaining responses.
 
 // batchMax is the maximum number of response bytes that are buffered while one batch of epoll events is served.
 const batchMax = 64 << 10
@@ -19,13 +20,15 @@ type response struct {
 	bytes []byte // a slice of poller.output
 }
 
-// SendAndPark asks the event loop to send b after the current batch of events, and then to park the connection (see
-// Park). If it returns false, neither happens and the caller must continue to serve the connection. If it returns
-// true, the next call of the serve callback must call Unsent before it writes anything.
+// SendAndPark asks the event loop to send b after the current batch of events. The connection then waits for input
+// without a goroutine, as after Park.
+//
+// If SendAndPark returns false, it has done nothing, and the caller must continue to serve the connection. If it
+// returns true, part of b may remain unsent. The serve callback must therefore call Unsent before its next write.
 func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
-	// The compare-and-swap prevents the watchdog from moving the poller to another goroutine while its fields are
-	// modified below.
+	// The code below modifies the poller's fields, so the watchdog must not move the poller to another goroutine in
+	// the meantime. The compare-and-swap prevents that.
 	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
@@ -40,8 +43,8 @@ func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	return taken
 }
 
-// Unsent returns and clears the bytes from the last SendAndPark that the socket did not accept. The caller must
-// write them before any other output.
+// Unsent returns the bytes that the last SendAndPark could not send, and forgets them. The caller must write these
+// bytes before any other output.
 func (c *Conn) Unsent() []byte {
 	if c.unsent == "" {
 		return nil
@@ -51,8 +54,8 @@ func (c *Conn) Unsent() []byte {
 	return b
 }
 
-// send sends the batched responses, and returns their connections to waiting for input. If a connection still has
-// unsent output, or already has new input, it is served in a new goroutine instead.
+// send sends the batched responses. Each connection then normally waits for input again. A connection that has
+// unsent output or new input is served in a new goroutine.
 func (p *poller) send() {
 	together := p.ring != nil && len(p.responses) > 1
 	if together {

@@ -23,8 +23,8 @@ type Conn struct {
 	local, remote net.Addr
 
 	state atomic.Int32
-	// peerClosed is set when the client has closed its side. Normally a read that does not fill the buffer means
-	// that there is nothing more to read. After the client has closed, one more read is needed to get EOF.
+	// peerClosed is set when the client has closed its side. Normally, a short read means that there is no more
+	// input. If peerClosed is set, one more read is needed to receive EOF.
 	peerClosed        atomic.Bool
 	writable          atomic.Bool // the socket may have become writable since a write last blocked
 	bounded           atomic.Bool // a read deadline is set, or the connection is closed
@@ -77,8 +77,8 @@ func Adopt(conn net.Conn) *Conn {
 	return nil
 }
 
-// adopt registers a duplicate of the socket's descriptor with the event loop. The original descriptor cannot be
-// used, because there is no way to remove it from the Go runtime's network poller.
+// adopt registers a duplicate of the socket's descriptor with the event loop. A duplicate is needed because the
+// original descriptor cannot be removed from the Go runtime's network poller.
 func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
 	raw, err := socket.SyscallConn()
 	if err != nil || !start() {
@@ -125,8 +125,8 @@ func (c *Conn) event(events uint32) (mine bool) {
 	return c.notify()
 }
 
-// notify signals an event to the goroutine that is serving the connection, and wakes that goroutine if it is
-// blocked. If there is no such goroutine, notify returns true, and the caller must serve the connection.
+// notify tells the goroutine that is serving the connection about an event, and wakes it if necessary. If no
+// goroutine is serving the connection, notify returns true, and the caller must serve it.
 func (c *Conn) notify() (mine bool) {
 	for {
 		switch c.state.Load() {
@@ -192,8 +192,8 @@ func (c *Conn) Borrow(f func()) bool {
 	return true
 }
 
-// ackEvents clears the pending-event state and marks the socket as possibly readable. This also consumes a pending
-// Wake, so the caller must check its wake-up conditions after this call and not before.
+// ackEvents marks all pending events as seen, and the socket as possibly readable. A pending Wake is cleared too.
+// To avoid missing that Wake, the caller must check for work after calling ackEvents.
 func (c *Conn) ackEvents() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
@@ -201,9 +201,9 @@ func (c *Conn) ackEvents() {
 	}
 }
 
-// HandOff must be called before the goroutine that serves the connection blocks or starts a long computation. If
-// that goroutine is also polling for the event loop, another goroutine takes over the polling, so that other
-// connections are not stalled.
+// HandOff keeps one slow connection from stalling the others. If the calling goroutine is polling for the event
+// loop, HandOff moves the polling to another goroutine. The goroutine that serves c must call HandOff before it
+// blocks or starts a long computation.
 func (c *Conn) HandOff() {
 	if p := c.poller; p != nil {
 		c.poller = nil
@@ -287,8 +287,8 @@ func (c *Conn) InterruptWrites() {
 	c.Wake()
 }
 
-// transfer makes one recvfrom or sendto system call, which is cheaper than read or write. The socket is
-// nonblocking, so a raw system call is safe, and avoids the considerable cost of notifying the Go scheduler.
+// transfer makes one recvfrom or sendto system call; these are cheaper than read and write. It uses a raw system
+// call to avoid the cost of notifying the Go scheduler. That is safe because the socket is nonblocking.
 func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	if len(b) == 0 {
 		return 0, 0

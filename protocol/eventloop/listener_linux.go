@@ -131,8 +131,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// SetDeadline sets the time at which accepting fails with os.ErrDeadlineExceeded. AcceptAll checks the deadline
-// only when it is woken and does not run a timer, so only a deadline that has already passed reliably stops it.
+// SetDeadline sets the time at which accepting fails with os.ErrDeadlineExceeded. AcceptAll has no timer, and
+// checks the deadline only when it is woken. To stop AcceptAll reliably, pass a time in the past.
 func (l *listener) SetDeadline(t time.Time) error { return l.socket.SetReadDeadline(t) }
 
 // Addr implements net.Listener.

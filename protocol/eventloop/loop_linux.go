@@ -28,9 +28,9 @@ func start() bool {
 			return
 		}
 		epoll = fd
-		// Add one spare P (the Go scheduler's logical processor). A goroutine that is blocked in epoll_wait keeps
-		// its P. Without a spare one, the runtime would take that P away every 20 µs, and the goroutine would have
-		// to reacquire it for the next event. That overhead was measured at 10% of total CPU time.
+		// Add one spare P (the Go scheduler's logical processor). A goroutine keeps its P while it is blocked in
+		// epoll_wait. If no other P is idle, the runtime takes that P away within 20 µs, and the goroutine must
+		// reacquire it for the next event. This overhead was measured at 10% of total CPU time.
 		runtime.GOMAXPROCS(Processors() + 1)
 		for range Processors() {
 			pollers = append(pollers, new(poller))
@@ -48,10 +48,12 @@ const eventsMax = 64
 // poller holds the state of one polling loop. One goroutine runs it at a time, and another goroutine can take it
 // over.
 type poller struct {
-	// generation is a counter that is incremented before and after each connection is served, so it is odd while a
-	// connection is being served. Three parties race to increment an odd value with compare-and-swap: the poller's
-	// own goroutine, HandOff and the watchdog. If the poller's goroutine wins, it continues polling. Otherwise the
-	// winner moves the poller to another goroutine.
+	// generation decides which goroutine runs the poller. It is incremented before and after each connection is
+	// served, so an odd value means that a connection is being served.
+	//
+	// The poller's own goroutine, HandOff and the watchdog may all race to increment an odd value with
+	// compare-and-swap. If the poller's goroutine wins, it continues polling. Otherwise the winner moves the poller
+	// to another goroutine.
 	generation atomic.Uint64
 	idle       atomic.Bool // the poller is blocked in epoll_wait
 	wanted     atomic.Bool // if false, the poller stops after its current batch of events
@@ -96,9 +98,9 @@ func (p *poller) run() {
 	}
 }
 
-// replace moves the poller to another goroutine, because its current goroutine is held up by a connection. The
-// argument is the value of p.generation while that connection was being served. If the counter has changed since,
-// replace does nothing.
+// replace moves the poller to another goroutine when one connection is holding up the current goroutine. The
+// argument is the value that p.generation had while that connection was being served. If p.generation has changed
+// since then, replace does nothing.
 func (p *poller) replace(generation uint64) {
 	if p.generation.CompareAndSwap(generation, generation+1) {
 		p.spawn()

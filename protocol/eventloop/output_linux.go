@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetPeerTimeout sets how long a write may block while the client's host is unreachable. It does not apply if the
-// host responds but the client application is not reading; as in PostgreSQL, such a write blocks indefinitely. With
-// a timeout of zero, only the kernel's TCP timeouts apply in both cases.
+// SetPeerTimeout sets how long a write may block while the client's host is unreachable. The timeout does not apply
+// if the host is reachable but the client is not reading. As in PostgreSQL, such a write blocks indefinitely. If d
+// is zero, only the kernel's TCP timeouts apply.
 func (c *Conn) SetPeerTimeout(d time.Duration) { c.peerTimeout = d }
 
 // awaitOutput blocks until the socket is writable.

@@ -9,7 +9,8 @@ import (
 )
 
 // ring is an io_uring instance that sends a batch of responses in one system call. Every send is nonblocking and
-// completes before ring.send returns, so between calls the kernel holds no reference to a socket or to Go memory.
+// completes before ring.send returns. Between calls, the kernel therefore holds no reference to a socket or to Go
+// memory.
 type ring struct {
 	fd                   int
 	mapped               [][]byte
@@ -115,9 +116,11 @@ func (r *ring) close() {
 	_ = unix.Close(r.fd)
 }
 
-// send writes as much of each response as its socket accepts, and leaves the unsent remainder in response.bytes. If
-// a send fails, the whole response remains. There must be at most eventsMax responses. Their bytes must not be on a
-// goroutine stack, which could move while the kernel uses the address.
+// send writes as much of each response as possible, and leaves the unsent bytes in response.bytes. If a write
+// fails, the whole response is left there.
+//
+// The caller may pass at most eventsMax responses. The bytes must not be on a goroutine stack, because a stack
+// could move while the kernel is reading it.
 func (r *ring) send(responses []response) {
 	first := r.submitted.tail.Load()
 	for i, a := range responses {

@@ -4,9 +4,10 @@ import (
 	"sync/atomic"
 )
 
-// On a Raft follower, every request blocks while it waits for the leader, so every request moves the polling to
-// another goroutine. Starting a new goroutine each time would spend a seventh of the node's CPU time on growing
-// stacks. Goroutines that have finished polling are therefore kept for reuse until the event loop becomes idle.
+// Goroutines that have finished polling are kept for reuse until the event loop becomes idle. This matters on a
+// Raft follower. There, every request blocks to wait for the leader, so another goroutine must take over the
+// polling. If that were a new goroutine each time, the node would spend a seventh of its CPU time on growing
+// stacks.
 
 // sparesMax is the maximum number of idle goroutines that are kept for reuse as pollers.
 const sparesMax = 256
@@ -37,7 +38,7 @@ func work(p *poller) {
 	}
 }
 
-// stopSpares makes all idle goroutines that were kept for reuse exit.
+// stopSpares stops the idle goroutines that were kept for reuse.
 func stopSpares() {
 	for range spares.Load() {
 		select {

@@ -8,16 +8,15 @@ import (
 )
 
 const (
-	// watchdogInterval is the time between watchdog checks. If a poller spends a whole interval on one connection,
-	// it is computing, or is blocked on a mutex or on memory. The watchdog then moves the polling to another
+	// watchdogInterval is how often the watchdog goroutine checks the pollers. A poller that spends a whole
+	// interval on one connection is stalling the other connections. The watchdog then moves the polling to another
 	// goroutine.
 	watchdogInterval = 5 * time.Millisecond
-	// checksPerPeriod is the length of a measurement period, in watchdog checks. The number of pollers is adjusted
-	// after each period.
+	// checksPerPeriod is the number of times that the watchdog checks the pollers before it adjusts their number.
 	checksPerPeriod = 20
-	// Thresholds for adjusting the number of pollers; see pollersNeeded. growAt and shrinkAt are compared
-	// with the number of checks per period in which all pollers were busy. The third constant is the fraction of a
-	// CPU core at which a poller counts as fully loaded.
+	// Thresholds for adjusting the number of pollers; see pollersNeeded. In each period, the watchdog counts how
+	// many times it found all pollers busy. That count is compared with growAt and shrinkAt. The third constant is
+	// the CPU usage, in cores, at which one poller is fully loaded.
 	growAt, shrinkAt = 16, 1
 	saturated        = 0.8
 )
@@ -58,8 +57,8 @@ func watchdog() {
 		if !adapt(busy, meter.read()) {
 			watchdogRunning.Store(false)
 			stopSpares()
-			// A poller may have become busy just before watchdogRunning was cleared, in which case it did not start
-			// a new watchdog. This watchdog must then keep running.
+			// A poller may have become busy just before watchdogRunning was cleared. That poller saw a running
+			// watchdog and did not start a new one, so this watchdog must keep running.
 			if busyPollers() == 0 || !watchdogRunning.CompareAndSwap(false, true) {
 				return
 			}
@@ -78,8 +77,8 @@ func busyPollers() (n int) {
 	return n
 }
 
-// adapt starts or stops one poller if the load requires it. It returns false if the event loop is idle: there is
-// only one poller, and no watchdog check found it busy.
+// adapt starts or stops one poller if the load requires it. It returns false if the event loop is idle, meaning
+// that only one poller is running and the watchdog never found it busy.
 func adapt(busy []int, used float64) bool {
 	active := 0
 	for _, p := range pollers {
@@ -87,8 +86,8 @@ func adapt(busy []int, used float64) bool {
 			active++
 		}
 	}
-	// CPU usage is considered only to keep batches large, which saves little without io_uring. In that case, treat
-	// every poller as fully loaded, so that only how often all pollers were busy matters.
+	// Low CPU usage normally discourages adding a poller, because fewer pollers send larger batches. Without
+	// io_uring, large batches save little. Disregard the CPU usage then, by treating every poller as fully loaded.
 	if !UsesIOUring() {
 		used = float64(active)
 	}
@@ -101,12 +100,15 @@ func adapt(busy []int, used float64) bool {
 	return busy[1] > 0 || active > 1
 }
 
-// pollersNeeded returns the desired number of pollers. Its arguments are the current number of pollers, the number
-// of watchdog checks in which all of them were busy, and the process's CPU usage in cores.
+// pollersNeeded returns the desired number of pollers. The watchdog samples the pollers at regular intervals. The
+// arguments are:
+//   - active: the current number of pollers
+//   - busy: the number of samples in which all pollers were busy
+//   - used: the process's CPU usage, in cores
 //
 // A poller also appears busy while it is merely waiting for a CPU. Adding a poller would not help then, and would
-// make the batches of responses smaller and less efficient. If CPU usage is low, a poller is therefore added only
-// if all pollers were busy in every check.
+// make the batches of responses smaller. If CPU usage is low, a poller is therefore added only if all pollers were
+// busy in every sample.
 func pollersNeeded(active, busy int, used float64) int {
 	switch {
 	case busy == checksPerPeriod, busy >= growAt && used >= saturated*float64(active):

@@ -65,8 +65,9 @@ var (
 	ErrUnknown = errors.New("cannot identify the OS user at the other end of the connection")
 )
 
-// Peer returns the OS user who owns the socket at the other end of conn. If this process is the client, that socket
-// has no owner until the server accepts the connection. Peer then waits for the accept, or until ctx is done.
+// Peer returns the OS user who owns the socket at the other end of conn. A server's socket has no owner until the
+// server accepts the connection. If this process is the client, Peer therefore waits until the server has accepted
+// or ctx is done.
 func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -85,9 +86,9 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	}
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		u, known, err := socketOwner(there, here)
-		// Check that the connection is still open, and do so after the lookup. While our end is open, no other
-		// connection can have the same addresses and ports. If our end has been closed, the lookup may have found a
-		// newer connection that belongs to a different user.
+		// The lookup is valid only if our end is still open afterward. Once our end has closed, a new connection
+		// can reuse the same addresses and ports. The lookup may then have found that connection, which can belong
+		// to a different user.
 		if open, err := established(socket); err != nil || !open {
 			return 0, ErrClosed
 		}

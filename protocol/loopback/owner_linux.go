@@ -179,10 +179,11 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 
 var errOutsider = errors.New("the user belongs to another user namespace")
 
-// checkMapped returns an error if uid could stand for more than one user. The kernel reports all users from outside
-// this user namespace as a single "overflow UID", which is usually also the UID of "nobody". For example, the
-// host's users appear that way when a container shares the host's network. The overflow UID is therefore accepted
-// only if our own user namespace owns the network namespace, so that outside users cannot connect.
+// checkMapped returns an error if uid could stand for more than one user.
+//
+// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
+// "nobody". For example, a container that shares the host's network sees the host's users that way. Outside users
+// cannot connect if our user namespace owns the network namespace. Only in that case is the overflow UID accepted.
 func checkMapped(uid uint32) error {
 	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {

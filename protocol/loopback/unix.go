@@ -15,9 +15,9 @@ func peerOfUnix(conn syscall.Conn) (u User, err error) {
 	return u, err
 }
 
-// SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace, so that it could
-// also have connected over loopback. It returns an error for a container that has its own network and reaches the
-// socket through a shared directory.
+// SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace. Such a peer could
+// also have connected over loopback. A container with its own network gets an error, even though a shared directory
+// lets it reach the socket.
 func SameNetwork(conn net.Conn) error {
 	socket, ok := conn.(syscall.Conn)
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !ok || !local {

@@ -16,9 +16,8 @@ func unixPeerUser(fd int) (User, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	// The kernel reports all users from outside this user namespace as a single "overflow UID", which is usually
-	// also the UID of "nobody". Accept that UID only if this namespace includes all users, so that the UID is
-	// unambiguous.
+	// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
+	// "nobody". That UID is ambiguous unless this namespace includes all users, so accept it only in that case.
 	if b, err := os.ReadFile("/proc/sys/kernel/overflowuid"); err != nil || strings.TrimSpace(string(b)) == strconv.FormatUint(uint64(c.Uid), 10) {
 		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allUsersMapped(string(users)) {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, errOutsider)

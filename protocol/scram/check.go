@@ -132,9 +132,9 @@ func (e *Exchange) checkFirst(message []byte) error {
 	return nil
 }
 
-// checkBinding validates the gs2-cbind-flag, which indicates whether the client uses channel binding. It rejects a
-// client that supports channel binding but wrongly assumes that the server does not, because that may be a
-// downgrade attack.
+// checkBinding validates the gs2-cbind-flag, which indicates whether the client uses channel binding. The flag can
+// also say that the client supports channel binding but believes that the server does not. If the server does
+// support it, this may be a downgrade attack, so the client is rejected.
 func (e *Exchange) checkBinding(a *attributes) error {
 	e.flag = a.peek()
 	switch e.flag {

@@ -19,10 +19,11 @@ var (
 // of the table.
 const softHyphen = '\u1806'
 
-// prepare normalizes a password before keys are derived from it. It must match PostgreSQL's rules exactly, because
-// libpq applies them on the client. They differ from stringprep.SASLprep in three ways: a zero-width space (U+200B)
-// maps to a space, prohibited characters are checked before normalization, and a password that maps to the empty
-// string is prohibited.
+// prepare normalizes a password before keys are derived from it. The rules must match PostgreSQL's exactly, because
+// libpq applies them on the client. They differ from stringprep.SASLprep in three ways:
+//   - A zero-width space (U+200B) maps to a space.
+//   - Prohibited characters are checked before normalization.
+//   - A password that maps to the empty string is prohibited.
 //
 // A password that is prohibited or is not valid UTF-8 is used unchanged.
 func prepare(password string) string {

@@ -96,9 +96,10 @@ func (v Verifier) Matches(password string) bool {
 }
 
 // Mock returns a fake verifier for a user who has no password or does not exist. The verifier matches no password.
-// Its salt is derived from the secret and the user name, so it is the same on every login attempt, like a real
-// salt. A client therefore cannot tell that the verifier is fake, provided that the secret is private, is the same
-// on all nodes, and never changes.
+//
+// A client must not be able to tell that the verifier is fake. The salt is therefore derived from the secret and
+// the user name, so that it is the same on every login attempt. The secret must be private, must be the same on all
+// nodes, and must never change.
 func Mock(secret []byte, user string) Verifier {
 	salt := hmac.New(sha256.New, secret)
 	salt.Write([]byte(user))

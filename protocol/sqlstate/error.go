@@ -83,8 +83,8 @@ func (e *Error) Error() string {
 // Unwrap returns Cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Is reports whether target is an *Error with the same code and either the same message or an empty one. To test
-// only the code, use errors.Is(err, sqlstate.New(code, "")).
+// Is reports whether target is an *Error with the same code and message as e. An empty message in target matches
+// any message, so errors.Is(err, sqlstate.New(code, "")) tests only the code.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Code == e.Code && (t.Message == "" || t.Message == e.Message)
@@ -116,9 +116,11 @@ func CopyAt(err error, position int) *Error {
 	return &e
 }
 
-// From converts any error to an *Error. It returns the *Error in err's chain if there is one, and otherwise a new
-// error with the code XX000 (internal_error) and the text of err. If the chain contains a 40003
-// (statement_completion_unknown) error, From returns that error even if another *Error wraps it. From(nil) is nil.
+// From converts any error to an *Error. It returns the first of these that applies:
+//   - nil, if err is nil
+//   - an *Error in err's chain with the code 40003 (statement_completion_unknown)
+//   - the first *Error in err's chain
+//   - a new error with the code XX000 (internal_error) and the text of err
 func From(err error) *Error {
 	if err == nil {
 		return nil

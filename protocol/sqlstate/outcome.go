@@ -23,9 +23,9 @@ func OutcomeOf(err error) Outcome {
 	return NotCommitted
 }
 
-// UnknownOutcome returns the error for a change that may or may not have been committed. The cause, which may be
-// nil, appears only as text in the error's DETAIL. It is deliberately not wrapped: a caller that found a
-// cancellation or a retryable error in the chain would wrongly conclude that nothing was changed.
+// UnknownOutcome returns the error for a change that may or may not have been committed. The text of the cause, if
+// there is one, becomes the error's DETAIL. The cause is deliberately not wrapped. If it were a cancellation or a
+// retryable error, a caller could find it and wrongly conclude that nothing was changed.
 func UnknownOutcome(cause error) *Error {
 	if OutcomeOf(cause) == Unknown {
 		return From(cause)

@@ -10,9 +10,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// ReceivePassword reads the client's response to an authentication request. All responses share one message type,
-// so authType (a pgproto3.AuthType constant) selects whether it is decoded as a PasswordMessage,
-// SASLInitialResponse or SASLResponse. After any error, the caller must close the connection.
+// ReceivePassword reads the client's response to an authentication request. PasswordMessage, SASLInitialResponse
+// and SASLResponse share one type byte, so authType (a pgproto3.AuthType constant) says which one to expect. After
+// any error, the caller must close the connection.
 func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error) {
 	expected, limit := "password", uint32(maxAuthTokenLen)
 	if authType == pgproto3.AuthTypeSASL || authType == pgproto3.AuthTypeSASLContinue {

@@ -39,7 +39,7 @@ type Conn struct {
 
 	desynced bool // an invalid header was received, so the start of the next message is unknown
 
-	woken     atomic.Bool // Wake has been called, and Next has not yet returned in response
+	woken     atomic.Bool // Wake has been called, and Next has not noticed yet
 	deadlines struct {
 		sync.Mutex
 		interrupted bool

@@ -55,7 +55,7 @@ func (c *Conn) decodeRare(typ byte, body []byte) (pgproto3.FrontendMessage, *sql
 	switch typ {
 	case 'X':
 		return &pgproto3.Terminate{}, nil // PostgreSQL ignores the body
-	case 'd': // outside COPY, PostgreSQL ignores the bodies of CopyData, CopyDone and CopyFail, too
+	case 'd': // like PostgreSQL, ignore the bodies of CopyData, CopyDone and CopyFail outside COPY
 		c.copyData.Data = body
 		return &c.copyData, nil
 	case 'c':

@@ -21,9 +21,8 @@ func bufferPool(size int) *sync.Pool {
 }
 
 // input buffers bytes that have been received but not yet consumed. It starts with a small buffer, and borrows a
-// large one from a pool while the client sends more than fits in the small one. For an even larger message, the
-// buffer doubles each time it fills up. It is therefore never more than twice as large as the data received, so a
-// false length in a header cannot exhaust memory.
+// large one from a pool when needed. If a message does not fit in the large buffer either, the buffer doubles each
+// time it fills up. Memory thus grows only as data arrives, so a false length in a header cannot exhaust it.
 //
 // An idle connection holds no buffer if it uses the event loop, and a small one otherwise.
 type input struct {
@@ -157,8 +156,8 @@ func (in *input) makeRoom(n int) {
 	}
 }
 
-// use moves the unconsumed bytes to buf and makes it the current buffer. If buf comes from a pool, the other two
-// arguments are the pointer to return to that pool, and the pool itself. Otherwise they are nil.
+// use moves the unconsumed bytes to buf and makes it the current buffer. If buf is pooled, the argument "from" is
+// its pool, and "lent" is the pointer to put back later. Otherwise both are nil.
 func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	if &buf[0] == &in.buf[0] {
 		return

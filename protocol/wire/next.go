@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// First arranges for the serve callback to run when a new client sends its first bytes or disconnects, or when
-// Interrupt is called. Without an event loop, it runs the callback immediately in a new goroutine. The callback
-// takes over the connection, so the caller must not use the connection afterward.
+// First runs the serve callback once a new connection needs attention: the client has sent its first bytes or
+// disconnected, or Interrupt was called. Without an event loop, First runs the callback immediately in a new
+// goroutine. The callback takes over the connection, so the caller must not use the connection afterward.
 func (c *Conn) First(serve func()) {
 	if c.loop == nil || !c.loop.Park(serve) {
 		go serve()
@@ -69,8 +69,8 @@ func (c *Conn) pollInput() bool {
 	return c.Ready()
 }
 
-// sendAndPark tries to pass both the connection and its pending output to the event loop, and reports whether it
-// succeeded. If it did not, it writes the output itself.
+// sendAndPark asks the event loop to send the pending output and then to wait for the connection's next input. If
+// the event loop declines, sendAndPark writes the output itself and returns false.
 func (c *Conn) sendAndPark(serve func()) bool {
 	o := &c.out
 	if o.lent == nil || o.err != nil {

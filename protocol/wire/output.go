@@ -103,8 +103,8 @@ func (o *output) wait(rest []byte) {
 	}
 }
 
-// extendDeadline ensures that the next write has at least half of the write timeout to complete. It moves the
-// deadline only when less than that remains, because setting a deadline costs more than reading the clock.
+// extendDeadline ensures that the next write has at least half of the write timeout to complete. Setting a deadline
+// is expensive, so the deadline is left alone if enough time remains.
 func (o *output) extendDeadline() {
 	if o.timeout <= 0 {
 		return
@@ -179,8 +179,8 @@ func (c *Conn) Flush() error {
 }
 
 // FlushSoon is like Flush, but is meant for the end of a response. If no more input is buffered, it may postpone
-// the write until the Next method is called, so that the event loop can batch it with other writes (see
-// eventloop.Conn.SendAndPark). The caller must therefore call Next before it blocks on anything.
+// the write until the next call of the Next method. The event loop can then batch the write with those of other
+// connections. The caller must call Next before it blocks, or the response would be delayed.
 func (c *Conn) FlushSoon() error {
 	if c.loop == nil || c.out.err != nil || c.Ready() {
 		return c.Flush()

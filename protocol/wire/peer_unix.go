@@ -4,9 +4,9 @@ package wire
 
 import "syscall"
 
-// PeerGone reports whether the client has closed the connection. A long-running statement can use it to stop when
-// its result would never be read. PeerGone consumes no input and makes one or two system calls. If the client sent
-// unread input before it disconnected, such as a Terminate message, only Linux detects the disconnect.
+// PeerGone reports whether the client has closed the connection. A long-running statement can use it to stop early.
+// PeerGone consumes no input and makes one or two system calls. On platforms other than Linux, unread input (such
+// as a Terminate message) hides the disconnect.
 func (c *Conn) PeerGone() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {

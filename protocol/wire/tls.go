@@ -38,9 +38,10 @@ func (c *Conn) tlsConfig() *tls.Config {
 	return c.cfg.TLS()
 }
 
-// BeforeTLS sets two optional callbacks that let the server limit concurrent handshakes. The first is called when
-// an SSLRequest arrives. The second is called after the client has started the handshake, but before the expensive
-// cryptography. The second callback may block, and it returns a function that is called when the handshake ends.
+// BeforeTLS sets two optional callbacks that let the server limit concurrent handshakes:
+//   - requested is called when an SSLRequest arrives.
+//   - acquire is called after the client has started the handshake, but before the expensive cryptography. It may
+//     block. The function that it returns is called when the handshake ends.
 func (c *Conn) BeforeTLS(requested func(), acquire func() (done func(), err error)) {
 	c.beforeTLS.requested, c.beforeTLS.acquire = requested, acquire
 }
@@ -114,9 +115,9 @@ func (c *Conn) sendCloseNotify() {
 	}
 }
 
-// seal encrypts the pending output without sending it, replacing the messages with TLS records. The records must be
-// sent before the next TLS read or write. For that reason, seal also polls for input now: if the TLS layer
-// generates a reply, such as an alert, the reply is queued after the records.
+// seal encrypts the pending output without sending it. The output buffer then holds TLS records, which must be sent
+// before the next TLS read or write. A read can make the TLS layer write a reply, such as an alert. seal therefore
+// also polls for input now, so that any reply is queued after the records.
 func (c *Conn) seal() {
 	o, t := &c.out, c.tls.transport
 	lent := o.from.Get().(*[]byte)

@@ -25,9 +25,10 @@ const (
 
 // Actor identifies the user and the connection that caused an event.
 type Actor struct {
-	// Role is the role whose privileges applied (current_user), which SET ROLE changes. SessionRole is
-	// session_user, which only a superuser can change, with SET SESSION AUTHORIZATION. Login is the role that
-	// authenticated.
+	// The three roles of a session:
+	//   - Role is current_user, whose privileges applied. SET ROLE changes it.
+	//   - SessionRole is session_user. A superuser can change it with SET SESSION AUTHORIZATION.
+	//   - Login is the role that authenticated.
 	Role, SessionRole, Login string
 	Database                 string
 	Address                  string // client address without the port; "[local]" for a Unix socket

@@ -25,9 +25,9 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	return nil
 }
 
-// subject returns a certificate's common name or, if dn is true, its full distinguished name in RFC 2253 format. It
-// returns "" if the name contains a NUL byte, because attackers use such names to impersonate others in programs
-// that use C strings.
+// subject returns a certificate's common name. If dn is true, it returns the full distinguished name in RFC 2253
+// format. It returns "" if the name contains a NUL byte. C programs would truncate such a name, which attackers
+// exploit to impersonate others.
 func subject(raw []byte, dn bool) string {
 	var rdns pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(raw, &rdns); err != nil || len(rest) > 0 {

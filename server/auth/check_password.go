@@ -11,9 +11,9 @@ import (
 	"seqd/server/hba"
 )
 
-// CheckPassword checks a password that was received over TLS outside the PostgreSQL protocol, such as from a
-// browser. It applies the same rules and rate limits as for a TLS client connecting from the given address, except
-// that the password must be correct even if the matching rule is "trust".
+// CheckPassword checks a password that arrived outside the PostgreSQL protocol, such as from a browser over TLS. It
+// applies the rules and rate limits for a TLS client at the given address. The password must be correct even if the
+// matching rule is "trust".
 func (a *Authenticator) CheckPassword(ctx context.Context, from netip.Addr, user, password, database string) error {
 	c := &conversation{Authenticator: a, addr: from, client: &server.Client{Startup: &wire.Startup{User: user,
 		Database: database}}}

@@ -12,10 +12,11 @@ import (
 	"seqd/server/hba"
 )
 
-// withoutRules authenticates a client when there is no pg_hba.conf. TCP clients are always accepted, because the
-// listen addresses already restrict who can connect. A Unix socket client is accepted only if it is in the server's
-// network namespace, so that it could also have connected over loopback. If its namespace cannot be determined, it
-// must run as root or as the server's user.
+// withoutRules authenticates a client when there is no pg_hba.conf.
+//
+// TCP clients are always accepted, because the listen addresses already restrict who can connect. A Unix socket
+// client must be in the server's network namespace, because such a client could also have connected over loopback.
+// If the client's namespace is unknown, the client must run as root or as the server's user.
 func (c *conversation) withoutRules(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {

@@ -20,9 +20,9 @@ func (c *conversation) password(ctx context.Context) error {
 	return c.sasl(ctx, verifier)
 }
 
-// verifier returns the SCRAM verifier to check the client's password against, like PostgreSQL's get_role_password.
-// If the user has no usable password, it sets c.reason, which makes the login fail later. If the user has no
-// verifier at all, it returns a fake one. The exchange then looks normal to the client and fails only at the end.
+// verifier returns the user's SCRAM verifier, like PostgreSQL's get_role_password. If the user has no usable
+// password, the method sets c.reason, which makes the login fail later. For a user without a verifier, it returns a
+// fake one, so that the exchange looks normal to the client until the end.
 func (c *conversation) verifier() scram.Verifier {
 	user := c.client.Startup.User
 	role, ok := c.role(user)

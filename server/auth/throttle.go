@@ -30,8 +30,8 @@ var (
 	// pairLimits applies to each combination of user name and client address. It limits sustained guessing to one
 	// attempt per second.
 	pairLimits = limits{free: 3, step: 250 * time.Millisecond, max: 4 * time.Second, forget: 30 * time.Second, slots: 4, queue: 16}
-	// addressLimits applies to each client address, across all user names that have never logged in from that
-	// address. It prevents an attacker from trying thousands of user names.
+	// addressLimits applies to each client address. It prevents an attacker from trying thousands of user names.
+	// Users who have logged in from the address before are exempt.
 	addressLimits = limits{free: 50, step: 20 * time.Millisecond, max: time.Second, forget: 5 * time.Second, slots: 32, queue: 64}
 )
 
@@ -42,9 +42,9 @@ const (
 	addressesMax = 1 << 13
 )
 
-// throttle slows down password guessing without affecting legitimate clients. A user who has previously logged in
-// from an address is not delayed by other users' failures at that address, and other addresses are not affected at
-// all. Accounts are never locked.
+// throttle slows down password guessing without affecting legitimate clients. Failed attempts delay only logins
+// from the same address. Once a user has logged in from an address, other users' failures there do not delay that
+// user. Accounts are never locked.
 type throttle struct {
 	mu        sync.Mutex
 	pairs     *simplelru.LRU[pair, *bucket]
@@ -143,8 +143,8 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	return own, others
 }
 
-// acquire waits until another login attempt may run concurrently. To keep attempts from piling up, it fails
-// immediately if there have been many failures and too many attempts are already waiting.
+// acquire waits for one of the bucket's slots, which limit concurrent login attempts. To keep attempts from piling
+// up, it fails immediately if there have been many failures and the queue is full.
 func (b *bucket) acquire(ctx context.Context) error {
 	select {
 	case b.slot <- struct{}{}:

@@ -47,9 +47,9 @@ func NewStore(files Files, alpn string, log *slog.Logger) (*Store, error) {
 	return s, err
 }
 
-// Config returns the TLS configuration for a new connection, first reloading all files if any has changed. It keeps
-// the previous configuration while the files are inconsistent, for example when the key has been replaced but the
-// certificate has not.
+// Config returns the TLS configuration for a new connection. If any file has changed, Config first reloads all of
+// them. While the files are inconsistent, it keeps the previous configuration. That happens, for example, when only
+// the key has been replaced so far.
 func (s *Store) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()

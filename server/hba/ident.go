@@ -8,8 +8,8 @@ import (
 	"seqd/server/textfile"
 )
 
-// Mapping is one line of pg_ident.conf. It allows an operating system user (System) to log in as a role (User), and
-// belongs to a named map (Name).
+// Mapping is one line of pg_ident.conf. In the map called Name, it allows the operating system user System to log
+// in as the role User.
 type Mapping struct {
 	Line               int
 	Name, System, User string

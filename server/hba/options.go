@@ -2,8 +2,8 @@ package hba
 
 import "strings"
 
-// optionsOf lists the options of the authentication methods that seqd does not support. It maps each option to the
-// methods that the option is valid for, which the error message names.
+// optionsOf lists the options that belong to unsupported authentication methods. For each option, it gives the
+// methods that accept the option in PostgreSQL. The error message names those methods.
 var optionsOf = map[string]string{
 	"pamservice": "pam", "pam_use_hostname": "pam",
 	"ldapurl": "ldap", "ldaptls": "ldap", "ldapscheme": "ldap", "ldapserver": "ldap", "ldapport": "ldap",

@@ -145,9 +145,9 @@ type scanner struct {
 	err  string
 }
 
-// next returns the next token, whether there was one, and whether a comma follows it and continues the list. An
-// unquoted # starts a comment. Quotes may appear inside a token, but the token counts as quoted only if it starts
-// with a quote.
+// next returns the next token, and reports whether there was one. The last result is true if a comma follows the
+// token. An unquoted # starts a comment. Quotes may appear inside a token, but the token counts as quoted only if
+// it starts with a quote.
 func (s *scanner) next() (t Token, ok, comma bool) {
 	s.rest = strings.TrimLeft(s.rest, " \t\r,")
 	var b strings.Builder

@@ -18,8 +18,9 @@ import (
 type auditNotes struct {
 	// roles lists the roles under which the transaction made changes. SET ROLE can make this more than one.
 	roles []string
-	// positions holds the last allocated value of each sequence at the time the transaction locked it. The audit
-	// log cannot take this value from the Raft log, which records only the end of the range reserved in advance.
+	// positions holds the last allocated value of each sequence, as of the moment when the transaction locked it.
+	// The Raft log cannot supply this value, because it records only the end of a range that was reserved in
+	// advance.
 	positions map[engine.OID]sequence.State
 }
 
@@ -76,8 +77,7 @@ func (s *state) auditCommit(base, after *engine.Catalog, c *engine.Commit, err e
 	s.record(list, strings.Join(s.tx.audit.roles, ","), err)
 }
 
-// auditSetVal writes a setval call to the audit log, unless the call is known not to have moved the sequence
-// backward.
+// auditSetVal writes a setval call to the audit log if the call may have moved the sequence backward.
 func (s *state) auditSetVal(m *sequenceEntry, seq *engine.Sequence, epoch uint64, state sequence.State, err error) {
 	if !s.auditable(err) {
 		return

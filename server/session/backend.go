@@ -28,8 +28,8 @@ type Backend interface {
 	// AllocateOID returns an OID that has never been used.
 	AllocateOID(ctx context.Context) (engine.OID, error)
 	// Commit atomically makes a transaction's changes durable and visible. If the session has lost one of its
-	// locks, Commit fails with 40001 (serialization_failure); so do CreateDatabase, DropDatabase and
-	// Sequence.SetVal. If c is nil, Commit only checks that no lock was lost.
+	// locks, Commit fails with 40001 (serialization_failure). CreateDatabase, DropDatabase and Sequence.SetVal fail
+	// in the same way. If c is nil, Commit only checks for lost locks.
 	Commit(ctx context.Context, owner uint64, c *engine.Commit) (engine.Result, error)
 	// CreateDatabase creates a database from a template. Each new sequence continues from the last value that was
 	// allocated from the corresponding sequence in the template. The backend looks these values up itself, so the
@@ -53,8 +53,10 @@ type Backend interface {
 	// Leads reports whether this node is the leader and is ready to serve requests. It is cheap.
 	Leads() bool
 	// LockKey acquires an exclusive or shared lock on an arbitrary key, such as the key of an advisory lock. If the
-	// lock is unavailable, LockKey waits, or returns false if the try parameter is true. A lock can be lost later
-	// if the leader is down or unreachable. The lost callback then runs on another goroutine.
+	// lock is unavailable, LockKey waits. If the parameter "try" is true, it returns false without waiting.
+	//
+	// A lock can be lost later if the leader is down or unreachable. The callback "lost" then runs on another
+	// goroutine.
 	LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (bool, error)
 	// UnlockKey releases a lock acquired with LockKey.
 	UnlockKey(owner uint64, key engine.LockKey, exclusive bool)
@@ -69,8 +71,8 @@ type Backend interface {
 	// RowNumbers allocates n consecutive row numbers in a table that the transaction has locked, and returns the
 	// first.
 	RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error)
-	// UnlockRows releases the locks acquired with LockRows, except for the oldest ones; kept is the number of locks
-	// to retain. A transaction that has called LockRows must call UnlockRows(owner, 0) when it ends.
+	// UnlockRows releases locks that LockRows acquired, newest first, until only the given number remains. A
+	// transaction that has called LockRows must call UnlockRows(owner, 0) when it ends.
 	UnlockRows(owner uint64, kept int)
 	// Locks returns the locks that sessions on any node hold or are waiting for. Only the leader has this
 	// information; other nodes return an empty list. An Owner value that does not fit in 32 bits identifies a
@@ -80,8 +82,10 @@ type Backend interface {
 	// calls it before reporting that an object does not exist, because the object may just have been created on
 	// another node. It returns an error if no leader is available before a timeout.
 	CatchUp(ctx context.Context) error
-	// Current reports whether this node is known to be up to date. That is the case if it has applied every DDL
-	// statement, and every change of Sequence.Epoch, that has been acknowledged to a client. It is cheap.
+	// Current reports whether this node is known to be up to date. It is cheap. A node is up to date if it has
+	// applied all of the following that clients have seen succeed:
+	//   - DDL statements
+	//   - commands that change Sequence.Epoch, such as setval
 	Current() bool
 	// TryCurrent is like AwaitCurrent, but it returns false quickly if the node cannot reach the leader.
 	TryCurrent(ctx context.Context) bool
@@ -114,9 +118,9 @@ type Sequence interface {
 	// Replaced returns the position that a setval call overwrote, for the audit log. The call is identified by the
 	// epoch that SetVal returned. The second result is false if that position is unknown.
 	Replaced(epoch uint64) (sequence.State, bool)
-	// Unused updates the usage statistics when allocated values are discarded without having reached a client. Pass
-	// counted as false if the statistics never included the values, because they were allocated from a position
-	// that only an uncommitted transaction could see.
+	// Unused records in the usage statistics that allocated values were discarded before they reached a client. The
+	// last argument says whether the statistics included the allocation. They do not include allocations from an
+	// uncommitted version of the sequence.
 	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
 	// Took records, for auditing, that the block of values b was allocated to the given session. It is called only
 	// for sequences with audit=blocks.
@@ -126,9 +130,10 @@ type Sequence interface {
 	// Epoch returns a counter that changes whenever cached values of the sequence become invalid, for example after
 	// setval. It costs one atomic load.
 	Epoch() uint64
-	// Free returns false if another session may have the sequence locked. In that case the calling session must not
-	// return any values, not even cached ones. Callers must call Backend.AwaitCurrent, Free and Epoch in that
-	// order. Free is cheap.
+	// Free returns false if another session may have the sequence locked. The calling session must then return no
+	// values to its client, not even cached ones. Free is cheap.
+	//
+	// The order of calls matters: first Backend.AwaitCurrent, then Free, then Epoch.
 	Free(owner uint64) bool
 	// AwaitFree waits until no other session has the sequence locked. Afterward, the caller must call AwaitCurrent
 	// and Free again.

@@ -36,8 +36,8 @@ func syntaxTreeSize(bytes int) int64 { return int64(bytes + min(26*bytes, 48<<20
 // longStatement is the length of SQL text, in bytes, at which parsing starts to take noticeable time.
 const longStatement = 32 << 10
 
-// admitText is called before SQL text of the given length is parsed. For long text, it waits for a CPU time slice,
-// and returns an error if the syntax tree would exceed the memory budget.
+// admitText is called before SQL text of the given length is parsed. It does nothing for short text. For long text,
+// it waits for a CPU time slice. It returns an error if the syntax tree would exceed the memory budget.
 func (s *state) admitText(bytes int) error {
 	if bytes < longStatement {
 		return nil

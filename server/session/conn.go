@@ -40,9 +40,8 @@ type Conn interface {
 	Skip(n int)
 	// Message returns the raw bytes of the last message received.
 	Message() []byte
-	// Output returns the output buffer. It first grows the buffer's spare capacity to the requested number of
-	// bytes, as far as the size limit allows. The caller appends messages to the buffer and passes the result to
-	// SetOutput.
+	// Output returns the output buffer, after making room for the given number of bytes if the size limit allows.
+	// The caller appends messages to the buffer and passes the result to SetOutput.
 	Output(room int) []byte
 	SetOutput([]byte)
 	// InputWaiting reports whether another complete message has already arrived.

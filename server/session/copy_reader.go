@@ -98,9 +98,9 @@ func (r *copyReader) nextLine() (line []byte, ok bool, err error) {
 		case r.format.csv && c == r.format.escape[0] && quoted:
 			at++
 		case !r.format.csv && c == '\\' && (r.encoding == nil || !r.encoding.ClientOnly()):
-			// Skip the byte after the backslash, because an escaped newline does not end the line. This is not done
-			// for client-only encodings such as SJIS, where the backslash byte can be part of a multibyte
-			// character.
+			// Skip the byte after the backslash, because an escaped newline does not end the line. Client-only
+			// encodings such as SJIS are an exception, because their multibyte characters can contain the backslash
+			// byte.
 			at++
 		case c == '\n' && !quoted:
 			line, r.data = r.data[:at], r.data[at+1:]

@@ -2,9 +2,9 @@ package session
 
 import "bytes"
 
-// skippedRows scans the COPY rows that are discarded while a dump is being restored. It looks for an end marker
-// (\.) with trailing characters, such as a space added by an editor. psql does not recognize such a marker and
-// sends the rest of the dump as rows, so the setval statements would be lost silently.
+// skippedRows checks the COPY rows that a dump restore discards. It looks for an end marker (\.) with trailing
+// characters, such as a space added by an editor. psql does not recognize such a marker, and sends the rest of the
+// dump as rows. Without this check, the dump's setval statements would be lost silently.
 type skippedRows struct {
 	text []byte // The last bytes of the previous chunk, followed by the current chunk.
 }

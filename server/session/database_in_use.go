@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// databaseInUseTimeout is how long a statement such as DROP DATABASE waits for other sessions to disconnect from
-// the database. A session can outlive its client's connection for a moment, so failing immediately would report
-// users that are already gone. PostgreSQL's CountOtherDBBackends also waits.
+// databaseInUseTimeout is how long a statement such as DROP DATABASE waits for other sessions to leave the
+// database. A session can outlive its client's connection for a moment. Without the wait, clients that have already
+// disconnected could make the statement fail. PostgreSQL's CountOtherDBBackends also waits.
 const databaseInUseTimeout = 5 * time.Second
 
 // checkDatabaseNotInUse returns an error if other sessions on this node are still connected to the database after
@@ -55,8 +55,8 @@ func (s *Session) awaitAlone(database engine.OID) (int, error) {
 func (s *Session) terminateOthers(database engine.OID) { s.directory.terminate(database, s) }
 
 // countOtherSessions counts the sessions connected to a database, excluding the given session. If the count is
-// positive, the returned channel is closed as soon as any session closes, in any database, so that the caller can
-// count again.
+// positive, it also returns a channel that tells the caller when to count again. The channel is closed when the
+// next session of any database ends.
 func (d *Directory) countOtherSessions(database engine.OID, except *Session) (n int, departed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -16,9 +16,9 @@ import (
 // place.
 type deferredConstraints struct {
 	checks []deferredCheck
-	// The modes chosen with SET CONSTRAINTS, where true means DEFERRED. The map holds the constraints that were
-	// listed by name. The pointer holds the mode from SET CONSTRAINTS ALL, which applies to the rest; if it is nil,
-	// they keep their declared mode.
+	// These fields hold the modes chosen with SET CONSTRAINTS; true means DEFERRED. The field "each" covers the
+	// constraints that were listed by name. The field "all" covers the rest, and is nil until SET CONSTRAINTS ALL
+	// has run.
 	each map[engine.OID]bool
 	all  *bool
 }
@@ -115,8 +115,9 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 	return tag, s.checkDeferred(false)
 }
 
-// constraintsNamed returns the constraints with the given name, from the first schema in the search path that has
-// any. Several tables in a schema can use the same constraint name.
+// constraintsNamed returns the constraints with the given name. The search stops at the first schema in the search
+// path that has a match. There can be several matches, because tables in one schema can use the same constraint
+// name.
 func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constraint, err error) {
 	if err := s.checkDatabase(name); err != nil {
 		return nil, err

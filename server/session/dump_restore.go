@@ -22,8 +22,8 @@ import (
 // Each kind of omission is reported once per session. The report is a WARNING, because dumps suppress notices. In
 // addition, every statement that is omitted entirely returns the command tag SKIPPED.
 
-// omissions maps each kind of object that a restore can skip to the warning that is sent the first time this
-// happens. In a message, %s is replaced by the error that the statement would return outside restore mode.
+// omissions holds a warning for each kind of object that a restore can skip. The warning is sent when the first
+// such object is skipped. In a message, %s stands for the error that was suppressed.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitRows: {"%s: such rows are skipped in this restore",
 		"seqd is designed for small tables; keep application data in your main database. Sequences and their positions are still restored."},
@@ -53,9 +53,8 @@ var omittable = []sqlstate.Code{
 // restoringDump reports whether the session is in restore mode.
 func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
 
-// omit returns nil in place of err if the session is restoring a dump and the error's code is in the omittable
-// list. The first time it suppresses each kind of error, it sends a warning to the client. In all other cases it
-// returns err.
+// omit suppresses an error that a dump restore can tolerate (see the list omittable), and returns nil. It warns the
+// client once for each kind of omission. Outside a restore, and for any other error, it returns err.
 func (s *state) omit(what ddl.Omission, err error) error {
 	if err == nil || !s.restoringDump() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
 		return err
@@ -72,8 +71,8 @@ func (s *state) omit(what ddl.Omission, err error) error {
 	return nil
 }
 
-// omissionOf returns the reason that a restore skips a statement, based on the statement's error: an unsupported
-// feature, a missing role, or another missing object.
+// omissionOf classifies the error of a statement that a restore skips. The cause is an unsupported feature, a
+// missing role, or another missing object.
 func omissionOf(err error) ddl.Omission {
 	switch e := sqlstate.From(err); {
 	case e.Code == sqlstate.FeatureNotSupported:
@@ -84,8 +83,8 @@ func omissionOf(err error) ddl.Omission {
 	return ddl.OmitMissing
 }
 
-// runDDL executes a DDL statement. While a dump is being restored, a statement that fails because of an unsupported
-// feature or a missing object is skipped, unless skipping it could lose a sequence.
+// runDDL executes a DDL statement. While a dump is being restored, it tolerates errors about unsupported features
+// and missing objects, and skips the statement. It never skips a statement if that could lose a sequence.
 func (s *state) runDDL(stmt parser.Statement) (string, error) {
 	if !s.restoringDump() || makesSequences(stmt) {
 		return ddl.Run(ddlSession{s}, stmt)

@@ -14,11 +14,11 @@ import (
 
 // fastEntry is the fast path's cached response to one Query or Bind message.
 //
-// Clients send the same SELECT nextval('s'), possibly with FROM generate_series, millions of times, either as Query
-// or as Bind, Describe and Execute. The slow path, which decodes and executes any message, handles the first
-// occurrence and creates an entry. The fast path answers later identical messages without decoding them: it copies
-// the cached response and fills in only the new values. The replay fast path (fastpath_replay.go) goes one step
-// further and caches the responses to whole pipelines.
+// Clients send the same SELECT nextval('s') millions of times, sometimes with FROM generate_series. The first
+// occurrence takes the slow path, which decodes and executes the message and creates an entry. The fast path
+// answers later identical messages without decoding them. It copies the cached response and fills in only the new
+// values. The replay fast path (fastpath_replay.go) goes one step further and caches the responses to whole
+// pipelines.
 //
 // The fast path gives the same responses as the slow path for these reasons:
 //   - Entire messages are compared, so parameters, formats and names are the same.
@@ -48,12 +48,12 @@ type fastEntry struct {
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type fastPath struct {
 	order           fastOrder
-	outside, inside replayEntries // Cached responses to whole requests, for use outside and inside a transaction block.
+	outside, inside replayEntries // Responses that the replay fast path has cached, for use outside and inside a transaction block.
 	portal          *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
 	named           namedSequences
-	byName          *fastEntry // Latest entry for a Query message that can also answer queries that name other sequences, or nil.
-	// Values that were allocated at once for several pipelined statements, and how many of them have not been sent
-	// yet.
+	byName          *fastEntry // The latest cached Query response that can be reused for other sequence names, or nil.
+	// The values for several pipelined statements are allocated together. These fields hold those values and the
+	// number that have not been sent yet.
 	taken  sequence.Block
 	left   uint64
 	values []int64 // Current row of a statement with several columns.
@@ -123,9 +123,9 @@ func (s *Session) learnFast(p *portal, text string) {
 	s.findName(h, p)
 }
 
-// match reports whether the input starts with the entry's message, or with a message that differs from it only in
-// the sequence name. It also returns the length of the matched message and the sequence name found there. The name
-// is nil if the messages are identical.
+// match reports whether the input starts with the entry's message. A message that differs only in the sequence name
+// also matches. The result n is the length of the matched message. The result "name" is the differing sequence
+// name, or nil if the messages are identical.
 func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 	switch {
 	case bytes.HasPrefix(in, h.message):
@@ -136,9 +136,13 @@ func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 	return 0, nil, false
 }
 
-// fastUnit is a group of messages that executes one statement on the fast path. It is either a Query, or a Bind, an
-// optional Describe and an Execute. The Bind may be preceded by a Parse of the unnamed statement, and the Execute
-// may be followed by Sync.
+// fastUnit is a group of messages that executes one statement on the fast path. It is either a single Query
+// message, or these messages in order:
+//   - Parse of the unnamed statement (optional)
+//   - Bind
+//   - Describe (optional)
+//   - Execute
+//   - Sync (optional)
 type fastUnit struct {
 	*fastEntry
 	single    engine.OID // Overrides fastEntry.single, because this message may name a different sequence.
@@ -178,7 +182,8 @@ func (s *Session) fastReady() bool {
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
-	// While an implicit transaction is waiting for Sync, a Query would commit it, and must take the slow path.
+	// A Query commits any implicit transaction that is still waiting for Sync. Only the slow path handles that
+	// case.
 	open := s.tx.state == txStarted
 	queries := false
 	n, done := 0, 0
@@ -196,8 +201,8 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		default:
 			return units[:n]
 		}
-		// Stop if there is no valid cached response. Also stop at a Bind that needs the unnamed statement, if an
-		// earlier Query in this batch drops that statement.
+		// Stop if there is no valid cached response. Also stop at a Bind of the unnamed statement that follows a
+		// Query, because a Query drops the unnamed statement.
 		if u.fastEntry == nil || u.catalog != catalog || u.resolution != resolution ||
 			queries && !u.query && (u.parsed || u.unnamed()) {
 			u.fastEntry = nil
@@ -245,8 +250,8 @@ func (s *Session) scanParse(u *fastUnit, in []byte) {
 	u.parsed, u.end = true, n+u.end
 }
 
-// scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. It accepts them only
-// if the next message has already arrived and is Sync or another Bind. Any other message could refer to the unnamed
+// scanBind fills in u from a Bind, an optional Describe, and an Execute without a row limit. The message after the
+// Execute must already have arrived, and must be Sync or another Bind. Any other message could refer to the unnamed
 // portal, which the fast path does not create.
 func (s *Session) scanBind(u *fastUnit, in []byte) {
 	h, n, name := s.fast.order.expected(in)
@@ -283,9 +288,8 @@ func (s *Session) scanBind(u *fastUnit, in []byte) {
 	s.resolveUnit(u, h, in, name)
 }
 
-// resolveUnit sets the cached response of u to h. If a sequence name is given, u allocates from that sequence
-// instead of the one that h was created for. If the name cannot be resolved, u.fastEntry stays nil, so the message
-// takes the slow path.
+// resolveUnit makes h the cached response for the statement u. If a sequence name is given, that sequence replaces
+// the one in h. If the name cannot be resolved, u.fastEntry stays nil, and the statement takes the slow path.
 func (s *Session) resolveUnit(u *fastUnit, h *fastEntry, in, name []byte) {
 	if name == nil {
 		u.fastEntry = h
@@ -329,8 +333,8 @@ func (s *Session) scanQuery(u *fastUnit, in []byte) {
 	s.resolveUnit(u, h, in, name)
 }
 
-// matchStatement returns the statement's cached response if it applies to the first message of the input, and nil
-// otherwise. The other results are those of fastEntry.match.
+// matchStatement returns the statement's cached response if it matches the first message of the input, and nil
+// otherwise. Like fastEntry.match, it also returns the message's length and any differing sequence name.
 func matchStatement(p *prepared, in []byte) (h *fastEntry, n int, name []byte) {
 	if p == nil || p.fast == nil {
 		return nil, 0, nil

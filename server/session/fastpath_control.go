@@ -62,9 +62,8 @@ func (s *Session) learnControl(p *portal, text string, control txControl, answer
 	}
 }
 
-// beginsBare reports whether a transaction block that the fast path starts now could end without any cleanup. That
-// is the case if the isolation level is READ COMMITTED and the session has no temporary objects. See
-// transaction.bare.
+// beginsBare reports whether a transaction block that starts now would need no cleanup when it ends. This requires
+// the isolation level READ COMMITTED and a session without temporary objects. See transaction.bare.
 func (s *Session) beginsBare() bool {
 	return s.temp == nil && s.cachedSettings().isolation == readCommitted
 }

@@ -9,9 +9,10 @@ import (
 	"seqd/protocol/charset"
 )
 
-// An application with many sequences sends statements that differ only in the sequence name, either as the
-// parameter of SELECT nextval($1) or in the text of a Query such as SELECT nextval('orders'). One fastEntry can
-// serve all of them if the name is looked up each time. This file locates the name in a message and resolves it.
+// An application with many sequences sends statements that differ only in the sequence name. The name is either the
+// parameter of SELECT nextval($1) or a literal, as in SELECT nextval('orders'). One cached response (fastEntry) can
+// serve all of these statements if the name is looked up each time. This file locates the name in a message and
+// resolves it.
 
 // maxNamed is the maximum number of sequence names that a session caches.
 const maxNamed = 4096
@@ -27,8 +28,8 @@ type namedSequences struct {
 // namedSequence is the result of resolving a sequence name.
 type namedSequence struct {
 	oid engine.OID
-	// The SQL text of the last Query message that used this name, cached for pg_stat_activity. The text is valid
-	// only for messages that match the fastEntry stored with it.
+	// text caches the SQL of the last Query message that used this name, for pg_stat_activity. It is valid only for
+	// messages that match the fastEntry in this struct.
 	text  string
 	entry *fastEntry
 }
@@ -84,8 +85,8 @@ func lengthOf(in []byte) int {
 	return 1 + int(binary.BigEndian.Uint32(in[1:]))
 }
 
-// matchNamed checks whether the input starts with a message that differs from the entry's message only in the
-// sequence name. Its results are those of fastEntry.match.
+// matchNamed reports whether the input starts with the entry's message, ignoring the sequence name. It also returns
+// the length of the message and the sequence name in it.
 func (h *fastEntry) matchNamed(in []byte) (n int, name []byte, ok bool) {
 	n = lengthOf(in)
 	from, tail := h.nameFrom, h.message[h.nameTo:]

@@ -11,8 +11,9 @@ type fastOrder struct {
 	at   int // Index of the entry that is expected next.
 }
 
-// expected returns the predicted entry that matches the first message of the input, or nil. It tries the next
-// recorded entry and then the first one. The other results are those of fastEntry.match.
+// expected returns the cached response for the first message of the input, or nil. It tries two candidates: the
+// response that came next last time, and the first one of the pipeline. Like fastEntry.match, it also returns the
+// message's length and any differing sequence name.
 func (o *fastOrder) expected(in []byte) (h *fastEntry, n int, name []byte) {
 	for _, at := range [...]int{o.at, 0} {
 		if at >= len(o.list) {
@@ -35,9 +36,9 @@ func (o *fastOrder) learn(h *fastEntry) {
 	o.at++
 }
 
-// resetFastPath clears the predicted statement order and the cached responses to whole requests. It is called
-// before every slow-path message, because such a message can drop a statement or change other state that these
-// caches depend on.
+// resetFastPath clears the replay fast path's responses and the recorded order of the client's statements (see
+// fastOrder). It is called before every slow-path message. Such a message can invalidate both, for example by
+// dropping a prepared statement.
 func (s *Session) resetFastPath() {
 	w := s.fast
 	if w == nil {

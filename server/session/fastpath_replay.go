@@ -13,18 +13,18 @@ import (
 // before it waits for ReadyForQuery. It can be a single nextval, a pipeline of nextval calls on one sequence, or a
 // plain BEGIN, COMMIT or ROLLBACK.
 //
-// When exactly the same bytes arrive again, the replay fast path answers them after a single comparison. The
-// ordinary fast path (see fastpath.go) would first split them into statements, and so touch more memory. That
-// matters because the system calls of each round trip evict most code and data from the CPU caches.
+// When exactly the same bytes arrive again, one comparison is enough to answer them. The ordinary fast path (see
+// fastpath.go) would first split them into statements, which touches more memory. That is slow, because the system
+// calls of each round trip evict most code and data from the CPU caches.
 //
-// The conditions for replaying a response are checked in two places. Conditions that only a slow-path message can
-// change are checked once, by learnReplay; every such message invalidates all entries through resetFastPath. The
-// other conditions are checked for each request, by serveReplay.
+// Two methods check whether a response may be replayed. learnReplay checks, once, the conditions that only a
+// slow-path message can change. That is enough because every slow-path message invalidates all entries. serveReplay
+// checks the remaining conditions for each request.
 type replayEntry struct {
 	catalog *engine.Catalog // The catalog that the entry is valid for; nil if the entry is invalid.
 	request []byte
-	// The response has three parts: separator[head:], the rows joined by the separator bytes, and the closing bytes
-	// in the end field.
+	// The field "separator" holds the bytes between two rows, and "end" holds the bytes after the last row. The
+	// bytes before the first row are separator[head:].
 	separator, end []byte
 	head           int
 	binary         bool
@@ -53,9 +53,9 @@ func (s *Session) replayEntries() *replayEntries {
 	return nil
 }
 
-// learnReplay caches the request that the ordinary fast path has just answered, if it is eligible for replay. The
-// first argument is where to store it, which is the cache for the transaction state before the request ran. The
-// last argument is all input that had arrived.
+// learnReplay caches the response to a request that the ordinary fast path has just answered, if the request can be
+// replayed. Each transaction state has its own cache, and the first argument is the cache for the state in which
+// the request started. The last argument is all input that had arrived.
 func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > maxReplayRequest || !replayable(units) ||
@@ -85,9 +85,11 @@ func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	q.separator = u.appendHead(append(q.separator[:0], q.end[:q.head]...))
 }
 
-// replayable reports whether the response to a request can be cached as a whole. The request must be either a
-// single BEGIN, COMMIT or ROLLBACK, or a list of statements whose responses differ only in the values of one
-// sequence. The caller must check that the response ends with ReadyForQuery.
+// replayable reports whether the response to a request can be cached as a whole. Two kinds of request qualify:
+//   - a single BEGIN, COMMIT or ROLLBACK
+//   - statements that use the same sequence, and whose responses differ only in the values
+//
+// The caller must check that the response ends with ReadyForQuery.
 func replayable(units []fastUnit) bool {
 	a := &units[0]
 	if a.single == 0 {
@@ -117,8 +119,8 @@ func (s *Session) serveReplay() (served bool, err error) {
 			return false, nil
 		}
 	}
-	// Do not replay if the catalog may have changed. Also do not replay if the client must be sent a change of
-	// leadership or a notification, because the cached response lacks those messages. See readyForQuery.
+	// Do not replay if the catalog may have changed. Also do not replay if a notification or a change of
+	// in_hot_standby is pending, because the cached response would not report it. See readyForQuery.
 	if !s.isCurrent() || s.backend.Catalog() != q.catalog || s.backend.Leads() == s.standby || s.hasNotifications() {
 		return false, nil
 	}

@@ -54,9 +54,9 @@ func (s *Session) answerFast(units []fastUnit, in []byte) error {
 	return nil
 }
 
-// leavePortal remembers the unnamed portal that the statement u leaves open. Inside a transaction block, the portal
-// created by Bind stays open after Execute, and a later message can refer to it. Such a message always takes the
-// slow path, so adding the portal to s.portals is deferred until resetFastPath.
+// leavePortal remembers the unnamed portal that the statement u leaves open. Inside a transaction block, a portal
+// stays open after Execute, and a later message can refer to it. Such a message always takes the slow path. To save
+// time, the portal is therefore added to s.portals only when resetFastPath runs.
 func (s *Session) leavePortal(u *fastUnit) {
 	s.fast.portal = nil
 	if s.tx.state == txBlock && !u.query {
@@ -88,8 +88,8 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 const fastAnswerSize = 80
 
 // writeFastAnswers appends the responses to the output, and returns the number of statements that it answered
-// completely. If it returns an error, the next statement has failed, and the messages that precede that statement's
-// first row have already been appended.
+// completely. An error belongs to the statement after those. The output then already holds that statement's
+// response up to its first row.
 func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	reported := false
 	var pattern int8Pattern
@@ -158,9 +158,9 @@ func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 // appendReady appends a ReadyForQuery message.
 func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0, 0, 5, s.tx.status()) }
 
-// startUnit updates the session's state before a fast-path statement runs, as the slow path would. As an
-// optimization, it opens no implicit transaction if ReadyForQuery follows the statement. Such a transaction would
-// commit immediately and would have no observable effect, because it only calls nextval.
+// startUnit updates the session's state before a fast-path statement runs, as the slow path would. To save time, it
+// opens no implicit transaction if ReadyForQuery follows the statement. That transaction would only call nextval
+// and commit, so no client can tell the difference.
 func (s *Session) startUnit(u *fastUnit) {
 	if u.query && s.prepared[""] != nil {
 		delete(s.prepared, "")
@@ -177,10 +177,9 @@ func (s *Session) startUnit(u *fastUnit) {
 	}
 }
 
-// allocateForUnits allocates the values for the first statement in the list. If that statement returns a single
-// value, it also allocates for the directly following statements that use the same sequence. Allocating early
-// cannot violate the order of values, because all of these statements have already arrived and none has been
-// answered.
+// allocateForUnits allocates the values for the first statement in the list. If consecutive statements each request
+// one value from the same sequence, it allocates for all of them at once. Clients cannot observe the early
+// allocation, because all of these statements have arrived and none has been answered.
 func (s *Session) allocateForUnits(units []fastUnit) error {
 	u, n := &units[0], 1
 	s.unpublished = u.text

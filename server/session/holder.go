@@ -6,8 +6,9 @@ import (
 	"seqd/engine"
 )
 
-// closedRetention is how long the identity of a closed session is kept. The leader asks which client last allocated
-// values from a sequence up to a few seconds after the allocation, when the session may already be closed.
+// closedRetention is how long the identity of a closed session is kept. The leader may ask which client last
+// allocated values from a sequence. That question can arrive a few seconds after the allocation, when the session
+// has already closed.
 const closedRetention = 10 * time.Second
 
 // closedSessions keeps the identities of recently closed sessions that allocated sequence values.

@@ -46,8 +46,9 @@ func (i *interrupt) end() {
 	i.generation.Store(t + t&1)
 }
 
-// forgetOld clears a cancellation that was meant for an earlier statement. It keeps the cancellation of the
-// statement that has just ended, because Session.runGuarded still has to report that error. The caller must hold mu.
+// forgetOld clears a cancellation that was meant for an earlier statement. If the cancellation belongs to the
+// statement that has just ended, it is kept, because Session.runGuarded still has to report it. The caller must
+// hold mu.
 func (i *interrupt) forgetOld() {
 	if t := i.generation.Load(); i.cause != nil && !i.fatal && i.causeGeneration != t && i.causeGeneration+1 != t {
 		i.forget()
@@ -88,9 +89,9 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 	}
 }
 
-// cancelAfter starts a timer that cancels the running statement when d has elapsed, and returns a function that
-// stops the timer. That function also clears the cancellation if the timer has already fired, because the statement
-// may have succeeded anyway.
+// cancelAfter starts a timer that cancels the running statement after d. The returned function stops the timer. If
+// the timer has already fired, the function withdraws the cancellation, because the statement may have succeeded
+// anyway.
 func (i *interrupt) cancelAfter(d time.Duration, cause *sqlstate.Error) (stop func()) {
 	timer := time.AfterFunc(d, func() { i.cancel(cause) })
 	return func() {

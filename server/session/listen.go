@@ -132,8 +132,8 @@ func (s *Session) channelsAfterCommit() []string {
 }
 
 // beginListening subscribes to the transaction's new channels. It runs before the commit, so that the session
-// receives the transaction's own notifications and all later ones. It first catches up with the leader, so that the
-// session does not receive notifications that were committed earlier on another node.
+// receives the transaction's own notifications. Before subscribing, it waits for this node to catch up with the
+// leader. Otherwise the session could receive notifications that were committed before the LISTEN.
 func (s *Session) beginListening() error {
 	var added []string
 	for _, a := range s.tx.async.actions {

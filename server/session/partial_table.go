@@ -28,9 +28,9 @@ func (s *state) notePartial(table engine.OID) {
 	}
 }
 
-// Refused implements query.Session. It notes that a table is incomplete because it had no memory for a row. The
-// exception is a row whose key this session has just allocated from the table's own sequence. Such a row is new,
-// not imported, so losing it cannot lead to duplicate keys.
+// Refused implements query.Session. It is called when a table has no memory for a row, and it marks the table as
+// incomplete. It does not mark the table if this session has just allocated the row's key from the table's own
+// sequence. The sequence is already past that key, so losing the row cannot lead to duplicates.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {
 	allocated := false
 	e.s.db().OwnedSequences(table, func(seq *engine.Sequence) bool {

@@ -45,7 +45,8 @@ type quotaWaiter struct {
 	done  chan struct{} // Closed when the request is satisfied.
 }
 
-// Bounds on how long the distribute method sleeps before it divides newly available values among the waiters.
+// The distribute method sleeps between rounds of handing out quota to waiting sessions. These are the bounds on
+// that sleep.
 const (
 	minDistributeInterval = time.Millisecond
 	maxDistributeInterval = 100 * time.Millisecond
@@ -147,15 +148,14 @@ func (s *Session) adjustQuota(charged, allocated uint64) {
 	s.directory.quotas.forRole(s.user.OID).adjust(charged, allocated)
 }
 
-// chargeFetch waits until the role's quota allows the session to allocate more values from a sequence. It returns
-// two numbers.
+// chargeFetch waits until the role's quota allows the session to allocate more values from a sequence.
 //
-// The first is the number of values deducted from the quota. It is rounded up to a multiple of CACHE, because
-// values are allocated in such multiples, and it is 0 if the role has no quota. If it is not 0, the caller must
-// call adjustQuota after the allocation.
+// The result "charged" is the number of values deducted from the quota, or 0 if the role has no quota. It is
+// rounded up to a multiple of CACHE, as allocations are. If it is not 0, the caller must call adjustQuota after the
+// allocation.
 //
-// The second is the number of values that the caller should request. It is at most n. To keep the wait short, it is
-// also limited to about a tenth of the role's values per second.
+// The result "fetch" is the number of values that the caller should request, at most n. To keep the wait short, it
+// is limited to about a tenth of a second's quota.
 func (s *state) chargeFetch(oid engine.OID, n uint64) (charged, fetch uint64, err error) {
 	rate := s.cachedSettings().valuesPerSecond
 	if rate == 0 {

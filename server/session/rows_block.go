@@ -44,8 +44,8 @@ func appendBinaryRows(b []byte, values sequence.Block) []byte {
 }
 
 // appendTextRows appends one text-format DataRow for each value. Consecutive values usually differ only in their
-// last three digits, so each row is copied from a template and those digits are replaced. The copy always has the
-// maximum row length, because a fixed-length copy is faster; the next row overwrites the excess bytes.
+// last three digits. Each row is therefore a copy of a template, with those digits replaced. A fixed-length copy is
+// faster, so the maximum row length is always copied. The next row overwrites the excess bytes.
 func appendTextRows(b []byte, values sequence.Block) []byte {
 	n := int(values.Count())
 	at := len(b)
@@ -64,9 +64,9 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 	return b[:at]
 }
 
-// int8Pattern is a template for the DataRow of an int8 value, built from a recent value v. It can be reused for all
-// values with the same quotient v/1000, because their rows differ only in the last three digits. The exception is
-// values between -999 and 999, whose length and sign vary, so the template is rebuilt for each of them.
+// int8Pattern is a template for the DataRow of an int8 value. Values with the same quotient v/1000 share a
+// template, because their rows differ only in the last three digits. Values from -999 to 999 vary in length and
+// sign, so the template is rebuilt for each of them.
 type int8Pattern struct {
 	row       [int8RowMax]byte
 	size      int
@@ -88,8 +88,8 @@ func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	return at
 }
 
-// repeat writes consecutive rows to b[at:], and returns the offset of their end. It writes one row for each element
-// of the last argument, by copying the template and replacing its last three digits with that element.
+// repeat writes one row to b[at:] for each three-digit group in the last argument. Each row is a copy of the
+// template that ends in those digits. The result is the offset after the last row.
 func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	size := p.size
 	for i := range ends {

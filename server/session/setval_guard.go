@@ -8,24 +8,26 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Many applications keep their sequences in seqd and their rows in another database, so max(id) of a table in seqd
-// is NULL. The usual statement for resynchronizing a sequence with its table,
+// Many applications keep their sequences in seqd and their rows in another database. In seqd, their tables are
+// empty and max(id) is NULL. The usual statement for resynchronizing a sequence would then reset it to 1 and cause
+// duplicates:
 //
 //	SELECT setval('s', COALESCE((SELECT max(id) FROM t), 1))
 //
-// would then reset the sequence to 1 and cause duplicates. For this reason, a statement cannot move a sequence
-// backward if it reads a table that has never had any rows. If the table is missing some of its imported rows (see
-// partial_table.go), the statement cannot call setval at all, because the largest key may be in a missing row.
+// Two rules prevent such duplicates:
+//   - A statement that reads a table that has never had rows cannot move a sequence backward.
+//   - A statement that reads a table with missing imported rows (see partial_table.go) cannot call setval at all.
+//     The largest key may be in a missing row.
 
-// setvalGuard is a query.Session that restricts setval to prevent duplicates. It is used for statements that read a
-// table that has never had rows, or that is missing some of its imported rows.
+// setvalGuard is a query.Session that restricts setval to prevent duplicates. It is used when a statement reads a
+// table whose largest key is unreliable. Such a table has never had rows, or is missing some of its imported rows.
 type setvalGuard struct {
 	evaluator
 	partial bool // The statement reads a table that is missing imported rows, so any setval is rejected.
 }
 
-// evaluatorFor returns the query.Session with which to run a plan. The result restricts setval (see setvalGuard) if
-// the plan reads a table that has never had rows, or that is missing some of its imported rows.
+// evaluatorFor returns the query.Session with which to run a plan. If the plan reads a table whose largest key is
+// unreliable, the result is a setvalGuard, which restricts setval.
 func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	e := evaluator{s}
 	if len(plan.Tables()) > 0 && s.readsPartialTable(plan) {

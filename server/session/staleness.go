@@ -56,9 +56,8 @@ func (s *state) awaitCurrent() error {
 	return nil
 }
 
-// requireCurrent waits until this node's catalog is up to date, for a statement that has already resolved its
-// names. Unlike awaitCurrent, it fails if the transaction has read an outdated catalog, because those names may
-// then refer to the wrong objects.
+// requireCurrent is like awaitCurrent, for a statement that has already resolved its names. It also fails if the
+// transaction has read an outdated catalog, because the names may then refer to the wrong objects.
 func (s *state) requireCurrent() error {
 	if err := s.awaitCurrent(); err != nil || s.tx.outdated == nil || s.tx.outdated == s.backend.Catalog() {
 		return err
@@ -68,9 +67,9 @@ func (s *state) requireCurrent() error {
 		WithHint("The transaction might succeed if retried.")
 }
 
-// refreshFor brings the catalog up to date before a statement's parameters are decoded and its plan is revalidated.
-// If the leader is unreachable, it fails for a statement that allocates values or changes rows, but lets a
-// read-only query use the old catalog.
+// refreshFor brings this node's catalog up to date before a prepared statement is used. If the leader is
+// unreachable, a read-only query may continue with the old catalog. A statement that allocates values or changes
+// rows gets an error.
 func (s *state) refreshFor(p *prepared) error {
 	switch {
 	case p.plan == nil:

@@ -61,8 +61,8 @@ type state struct {
 	slice       *budget.TimeSlice // CPU time slice; nil until a statement needs one.
 }
 
-// sessionHooks lists the only Session methods that the state type can call. The interface keeps the rest of
-// Session, including the connection, out of its reach.
+// sessionHooks lists the Session methods that the type "state" may call. The rest of Session, including the
+// connection, is inaccessible to that type.
 type sessionHooks interface {
 	// sendNotice sends a NOTICE or WARNING to the client.
 	sendNotice(*sqlstate.Error)

@@ -67,9 +67,13 @@ func dropped(n names, was engine.Object) Change {
 	return Change{kindOf(was), audit.Change{Action: "DROP", Object: n.describe(was), Old: text(n.fields(was))}}
 }
 
-// alterEntries returns the audit log entries for a modified object. There are up to three: one for changed
-// privileges, one for other changed properties, and one if the object is a sequence that moved backward. If no
-// logged property has changed, it returns a single entry without old and new values.
+// alterEntries returns the audit log entries for a modified object. There is one entry for each of these that
+// applies:
+//   - Privileges changed.
+//   - Other properties changed.
+//   - The object is a sequence that moved backward.
+//
+// If none applies, the result is a single entry without old and new values.
 func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
 	oldFields, newFields := before.fields(was), after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
@@ -135,7 +139,8 @@ func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: text(position(was)), New: text(position(is))}}, true
 }
 
-// SetTo returns the audit log entry for a sequence that was set to a new position when its old position is unknown.
+// SetTo returns the audit log entry for a sequence that was set to a new position. It is used when the old position
+// is unknown.
 func SetTo(is sequence.State) Change {
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: "unknown", New: text(position(is))}}
 }

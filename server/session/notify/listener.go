@@ -23,9 +23,9 @@ type Listener struct {
 	removed  bool              // The listener was closed or evicted, and cannot subscribe again.
 }
 
-// Listener returns a new listener for a database. The wake callback is called when notifications are available. If
-// the listener would miss a notification, it is evicted: the end callback receives the reason, and Next returns
-// nothing more. Both callbacks are called from other goroutines and must not block.
+// Listener returns a new listener for a database. The callback "wake" runs when notifications are available. A
+// listener that would miss a notification is evicted. The callback "end" then receives the reason, and Next returns
+// nothing more. Both callbacks run on other goroutines and must not block.
 func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqlstate.Error)) *Listener {
 	return &Listener{queue: q, database: database, wake: wake, end: end}
 }
@@ -80,8 +80,8 @@ func (l *Listener) Close() {
 
 // Waiting reports whether there may be notifications to read.
 //
-// The order of the two loads matters. Queue.distribute first sets the listener's flag and then clears the queue's
-// flag. Loading the listener's flag first could therefore see both as false and miss a notification.
+// The queue's flag must be loaded before the listener's flag. Queue.distribute sets the listener's flag and then
+// clears the queue's flag. If the loads were swapped, both could return false, and a notification would be missed.
 func (l *Listener) Waiting() bool { return l.queue.undistributed.Load() || l.waiting.Load() }
 
 // Next returns the next notification and the ID of its sender (see Queue.Sender). It returns false if there is

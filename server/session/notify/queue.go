@@ -19,9 +19,9 @@ import (
 type Queue struct {
 	node uint64 // Random node ID in the upper 32 bits. See Sender.
 
-	// This mutex guards the next three fields, which include the tail of the queue. Add runs while the Raft log is
-	// being applied and must not be delayed, so it takes only this mutex, which is always held briefly. Lock order:
-	// Queue.mu before Queue.adding.
+	// This mutex guards the next three fields. Add runs while the Raft log is being applied, and must not be
+	// delayed. It therefore takes only this mutex, which is never held for long. Lock order: Queue.mu before
+	// Queue.adding.
 	adding sync.Mutex
 	open   bool // There is at least one listener.
 	newest *entry
@@ -88,7 +88,9 @@ func (q *Queue) Add(c *engine.Commit) {
 		size += uint64(len(c.Notifications[i].Channel) + len(c.Notifications[i].Payload) + overhead)
 	}
 	if q.newest.end-q.position.Load() > Capacity {
-		q.lost = true // Drop the notifications, because the backlog not yet announced to listeners exceeds the capacity.
+		// Drop the notifications, because the entries that listeners have not yet been told about exceed the
+		// capacity.
+		q.lost = true
 	} else {
 		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
@@ -177,9 +179,9 @@ func (q *Queue) distribute(caller *Listener) {
 	}
 }
 
-// finishDistribute updates Queue.undistributed at the end of the distribute method. Clearing that flag earlier
-// would be wrong: a concurrent reader could find no notification before its listener has been updated. While the
-// flag is set, such a reader also calls distribute, and so waits for the mutex.
+// finishDistribute updates the flag Queue.undistributed, and must be the last step of the distribute method. While
+// the flag is set, a concurrent reader calls distribute too, and so waits until its listener has been updated. If
+// the flag were cleared earlier, the reader could wrongly find no notifications.
 func (q *Queue) finishDistribute() {
 	q.adding.Lock()
 	defer q.adding.Unlock()

@@ -19,9 +19,9 @@ type Set struct {
 	// ReadsAll reports whether the session may read restricted settings. If it is nil, only superusers can.
 	ReadsAll func() bool
 
-	// These fields are in use once the current transaction has changed a setting, which inTransaction indicates.
-	// When the transaction ends, the values field is replaced by onAbort or onCommit. SET changes both the values
-	// field and onCommit, whereas SET LOCAL changes only the values field.
+	// These fields hold the values that will apply after the transaction aborts or commits. They are valid only
+	// while inTransaction is true, which it becomes when the transaction first changes a setting. SET changes both
+	// the current values and onCommit. SET LOCAL changes only the current values.
 	onAbort, onCommit entries
 	inTransaction     bool
 

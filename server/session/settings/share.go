@@ -40,8 +40,8 @@ func (s *Set) Share(with *Shared) {
 	s.reportedShared = true
 }
 
-// internList returns a previously stored list that equals the given list. If there is none, it stores the given list
-// and returns it. Lists are compared by a map key, which the callback builds one element at a time.
+// internList returns a stored list that equals the given list. If there is none, it stores and returns the given
+// list. The lists are stored in a map. The callback appends one element's contribution to the map key.
 func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
