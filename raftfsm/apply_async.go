@@ -38,8 +38,8 @@ type tasks struct {
 	next map[engine.OID]engine.Write // the writes in the chunks received so far, keyed by relation OID
 }
 
-// keptEffects limits the size of the result of a chunked transaction. At most this many engine.Effect values are
-// returned to the proposer and stored for retries. See trimResult.
+// keptEffects is the maximum number of engine.Effect values in the result of a chunked transaction. The result is
+// returned to the proposer and stored for retries, so it must stay small. See trimResult.
 const keptEffects = 10_000
 
 // addChunk stores a chunk of a transaction until its Commit arrives. It discards the chunks of any other
@@ -67,10 +67,11 @@ func bySequence(to map[engine.OID]engine.Write, writes []engine.Write) {
 	}
 }
 
-// assemble combines the stored chunks of the transaction with the given ID and its final Commit. It returns the
-// complete Commit, and its writes keyed by relation OID. It returns nil if the chunks have been discarded, which
-// happens if the transaction was started in an earlier Raft term. A transaction never loses only some of its
-// chunks.
+// assemble combines the stored chunks of a transaction with its final Commit. It returns the complete Commit, and a
+// map of its writes by relation OID.
+//
+// The result is nil if the chunks have been discarded because the transaction started in an earlier Raft term.
+// Chunks are always discarded together, so the result is never partial.
 func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.OID]engine.Write) {
 	if len(f.state.Chunks) == 0 || f.state.Chunks[0].ID != id {
 		return nil, nil
@@ -96,9 +97,11 @@ func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.
 	return &whole, writes
 }
 
-// applyAsync decides whether the entry's command must be applied in the background. If so, it queues the command
-// and returns true. Otherwise it returns false, and the caller applies the command itself unless r.Fenced is set.
-// If that command must not overtake the queued commands, applyAsync waits for them before it returns.
+// applyAsync queues the entry's command for the background goroutine if necessary, and reports whether it did.
+//
+// If the result is false, the caller must apply the command itself, unless r.Fenced is set. The command may
+// conflict with commands that are already queued. In that case, applyAsync waits for the queue to drain before it
+// returns.
 //
 // The caller must hold f.mu, which is released while waiting.
 func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
@@ -143,8 +146,8 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 	return true
 }
 
-// conflictsWithTasks reports whether a command that changes sequence positions must wait, because a command queued
-// for background apply affects the same sequences.
+// conflictsWithTasks reports whether c affects the same sequences as a command in the background queue. If so, c
+// must wait for that queue. The command c must change only sequence positions.
 func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 	var ids []engine.SequenceID
 	switch c := c.(type) {
@@ -251,10 +254,10 @@ func (f *FSM) advance(index uint64) {
 	}
 }
 
-// trimResult returns the part of a result that is sent to the proposer and stored for retries. A chunked
-// transaction can have a million effects, which is too many to keep. For such a transaction, the result includes
-// only the effects that set a sequence to an already used position (IsCalled). An example is a sequence that the
-// transaction created and then called nextval on.
+// trimResult shortens the result of a chunked transaction before it is sent to the proposer and stored for retries.
+// A chunked transaction can have a million effects, which is too many to keep. Only the effects that reset a
+// sequence to a position with IsCalled set are kept. For example, a transaction has such an effect if it creates a
+// sequence and calls nextval on it.
 func (t *task) trimResult(r engine.Result) engine.Result {
 	if !t.chunked {
 		return r

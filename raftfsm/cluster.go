@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxOutcomes is the number of request results stored for each node that sends requests to the leader (a
-	// gateway). If such a node has more requests in flight than this, the oldest ones can no longer be retried.
+	// maxOutcomes is the number of request results stored per requesting node. If a node has more requests in
+	// flight, its oldest requests can no longer be retried.
 	maxOutcomes = 4096
-	// maxGateways is the number of gateways whose request results are stored. A gateway is a node process that
-	// sends requests to the leader; a restarted node counts as a new gateway. At the limit, the least recently used
+	// A gateway is a node process that sends requests to the leader. A restarted node counts as a new gateway.
+	// maxGateways is the number of gateways whose request results are stored. At the limit, the least recently used
 	// gateway is evicted. Its process has most likely exited long ago.
 	maxGateways = 1024
 )
@@ -37,8 +37,8 @@ func putMember(c *codec.Cluster, m *codec.PutMember) {
 }
 
 // remembered looks up the result of an already executed request, so that a retry is not executed again. If the
-// result has been evicted, it returns an "outcome unknown" error as the result, because executing the request a
-// second time could cause duplicate values.
+// stored result has been evicted, remembered returns a result with an "outcome unknown" error. Executing the
+// request a second time could cause duplicate values.
 func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
 	g := gateway(c, id.Gateway)
 	if g == nil {
@@ -138,9 +138,9 @@ func forkCluster(c *codec.Cluster) *codec.Cluster {
 	return &fork
 }
 
-// noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing until
-// the cluster uses log format 2. Nodes that support only format 1 do not record this size, so their state would
-// diverge from that of the other nodes.
+// noteReservations updates the recorded size of the largest reservation of sequence values. It does nothing while
+// the cluster uses log format 1. Such a cluster may include old nodes that do not record the size, and all nodes
+// must have the same state.
 func noteReservations(c *codec.Cluster, r engine.Result) {
 	if c.Format < 2 {
 		return

@@ -28,9 +28,9 @@ type Observer interface {
 	// Leased is called for an entry that carries a leader lease. The call precedes the call of the method Applied
 	// for the same entry.
 	Leased(index, term uint64, l codec.Lease)
-	// Applied is called for each executed command, even if the engine rejected it. It is not called for an entry
-	// that was logged in a different term than it was proposed in (Response.Fenced), or for a retry of an already
-	// executed request (Response.Repeated).
+	// Applied is called for each executed command, even if the engine rejected it. It is not called in two cases:
+	//   - The entry was proposed in one term but logged in another (Response.Fenced).
+	//   - The entry is a retry of an already executed request (Response.Repeated).
 	Applied(index, term uint64, c engine.Command, r engine.Result)
 	// Restored is called after the whole state has been replaced by a snapshot.
 	Restored()
@@ -48,8 +48,9 @@ type Response struct {
 	// Async delivers the final response if the command is applied asynchronously (see apply_async.go). If it is not
 	// nil, Index is the only other valid field.
 	Async <-chan Response
-	// Invalidates is set if the command made the catalog or cached sequence values on other nodes stale. Before the
-	// leader replies to the client, it then waits for those nodes to apply the command (see visible.go).
+	// Invalidates is set if the command makes data stale that other nodes cache: the catalog or sequence values.
+	// The leader must then wait for the other nodes to apply the command before it replies to the client (see
+	// visible.go).
 	Invalidates bool
 }
 

@@ -7,12 +7,12 @@ import (
 )
 
 // Two kinds of changes must be visible on every node before they are acknowledged to the client: DDL, and changes
-// that invalidate cached sequence values. The leader waits until each node has either applied the change or lost
-// its cache lease, which is its time-limited permission to use cached data (see raftfsm/lease).
+// that invalidate cached sequence values. A node may use cached data only while it holds a cache lease (see
+// raftfsm/lease). The leader therefore waits until each node has applied the change or lost its cache lease.
 
-// ChangesCatalog reports whether the command c, if it succeeds, counts as DDL that all nodes must see. Changes to
-// worker IDs and allocation records do not count, although they are stored in the catalog. Sessions read them
-// through the leader, so a stale copy on another node does no harm.
+// ChangesCatalog reports whether the command c is DDL that all nodes must see if it succeeds. Changes to worker IDs
+// and allocation records do not count as DDL, although they are stored in the catalog. Sessions always read those
+// objects from the leader, so a stale copy on another node does no harm.
 func ChangesCatalog(c engine.Command) bool {
 	switch c := c.(type) {
 	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll:

@@ -55,16 +55,16 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 		return err
 	}
 	c := &Cluster{Format: viewsFormat, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))}
-	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. The next format,
-	// LargeFormat, differs only in allowing longer records. Use it only if a dry run in format 5 fails.
+	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
+	// (LargeFormat) differs only in allowing longer records. A dry run shows whether format 5 is sufficient.
 	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
 		c.Format = EntryVersion
 	}
 	return WriteSnapshot(out, h, s, c)
 }
 
-// maxTrial limits the size, in bytes, of the dry run that chooses a backup's format. The limit keeps the dry run
-// short, because the client receives nothing until it ends.
+// maxTrial is the maximum size of a backup's dry run, in bytes. The dry run determines which format the backup
+// needs. It must be short, because the client receives nothing until it ends.
 const maxTrial = 256 << 20
 
 // trialWriter is the output of a backup's dry run. It discards the data, and fails once more than maxTrial bytes
@@ -104,8 +104,8 @@ func decodeRate(b []byte, r *engine.SequenceRate) error {
 	})
 }
 
-// encodedRates extracts the encoded sequence rates from a snapshot's Format record. It parses the record itself,
-// because eachField skips that field number.
+// encodedRates extracts the encoded sequence rates from a snapshot's Format record. It cannot use eachField, which
+// skips high field numbers such as ratesField.
 func encodedRates(b []byte) string {
 	for {
 		number, typ, n := protowire.ConsumeField(b)

@@ -6,12 +6,12 @@ import (
 	"seqd/engine"
 )
 
-// errNotBare means that a cluster that still uses log format 1 contains an object that snapshot version 2 cannot
-// represent. This indicates a bug, because a leader never creates such an object while the cluster uses format 1.
+// errNotBare means that the catalog contains an object that snapshot version 2 cannot represent. It indicates a
+// bug. That version is written only while the cluster uses log format 1, and format 1 allows no such objects.
 var errNotBare = errors.New("the catalog contains objects that snapshot version 2 cannot represent")
 
-// bareCatalog writes the catalog for snapshot version 2, which holds only the sequences of database postgres and
-// the four built-in objects that they depend on.
+// bareCatalog writes the catalog for snapshot version 2. That version holds only the sequences of database
+// postgres, plus four built-in objects that the sequences depend on.
 func (w *recordWriter) bareCatalog(c *engine.Catalog) {
 	w.record(tagRole, func(b []byte) []byte {
 		return appendRole(b, &engine.Role{OID: engine.BootstrapSuperuser, Name: "postgres", Superuser: true, CanLogin: true})

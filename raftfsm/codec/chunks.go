@@ -10,10 +10,9 @@ import (
 // Chunk is a portion of a transaction that is too large for one log entry. A single huge entry would block the Raft
 // log while it is being written and replicated.
 //
-// Chunks have no effect by themselves. They are followed by a Commit whose Entry.Join holds their ID. Applying that
-// Commit applies the writes of the chunks first, and then the Commit's own writes. The state machine keeps the
-// chunks until that Commit arrives. It discards them if it sees a chunk of another transaction, or an entry from
-// another term.
+// Chunks have no effect by themselves. The state machine keeps them until the transaction's Commit arrives, with
+// the chunk ID in Entry.Join. It then applies the writes of the chunks, followed by the writes of the Commit. The
+// chunks are discarded if another transaction's chunk or an entry from another term arrives first.
 type Chunk struct {
 	ID     uint64 // shared by all chunks of a transaction; see ChunkID
 	Writes []engine.Write

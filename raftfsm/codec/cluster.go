@@ -59,12 +59,12 @@ func (l *loader) format(b []byte) error {
 	return err
 }
 
-// Gateway holds the stored request results of one gateway, that is, one node process that sends requests to the
-// leader. They are used to detect retries (see Request).
+// A Gateway represents a node process that sends requests to the leader. It stores the results of that process's
+// requests, so that a retried request is not executed twice (see Request).
 type Gateway struct {
 	ID    uint64
 	Used  uint64 // Raft log index of the latest request from this node process
-	Below uint64 // the results of all requests whose counter is less than this value have been discarded
+	Below uint64 // results have been discarded for requests with Request.Counter < Below
 	// Results holds the outcomes of executed requests, sorted by counter. Invariant: no counter is less than
 	// Gateway.Below.
 	Results []Outcome
@@ -163,8 +163,8 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	return b
 }
 
-// outcome decodes an Outcome record and adds it to the Gateway (requesting node process) that it belongs to. The
-// records must be sorted by gateway ID and then by counter.
+// outcome decodes an Outcome record, which is the stored result of a request. It adds the result to the Gateway of
+// the node that sent the request. The records must be sorted by gateway ID and then by counter.
 func (l *loader) outcome(b []byte) error {
 	var gateway uint64
 	var o Outcome

@@ -142,8 +142,8 @@ func eachItem(b []byte, f func(item []byte) error) error {
 	})
 }
 
-// decodeItem decodes a ReserveItem or ReleaseItem. It stores the sequence's ID and epoch itself. Field 4 has a
-// different type in the two messages, so it is passed to the given callback.
+// decodeItem decodes a ReserveItem or ReleaseItem message. Both contain a sequence ID and an epoch, which
+// decodeItem stores in the given variables. The messages differ in field 4, so the callback must decode that field.
 func decodeItem(b []byte, id *engine.SequenceID, epoch *uint64, payload func(field) error) error {
 	return eachField(b, func(x field) error {
 		switch x.number {
@@ -399,8 +399,8 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 	return nil
 }
 
-// checkMove returns an error if put.Move is unknown. It also returns an error if put.Position is missing although
-// that Move requires it, or is present although that Move does not use it.
+// checkMove validates put.Move, which says how the command changes the sequence's position. It returns an error if
+// put.Move is unknown, if a required put.Position is missing, or if an unexpected one is present.
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():

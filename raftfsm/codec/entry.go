@@ -18,8 +18,8 @@ import (
 // entry is written in the oldest format that can represent it (see FormatOf).
 const EntryVersion = 6
 
-// LargeFormat is the first format in which all members can read snapshot records of any length, and accept requests
-// longer than 16 MiB from other nodes. It does not change the encoding of log entries.
+// LargeFormat is the first format without two older size limits. Snapshot records may have any length, and requests
+// between nodes may exceed 16 MiB. The encoding of log entries is unchanged.
 const LargeFormat = 6
 
 // FormatOf returns the oldest log format that can represent the entry e. The entry must not be proposed until
@@ -96,10 +96,10 @@ func formatOfWrite(w engine.Write) uint64 {
 	return 2
 }
 
-// Fit returns a version of the commit c that can be encoded in the given log format. It does not modify c.
-//   - Before format 3, every sequence write must use engine.MoveSeen. From format 3 on, Fit clears the fields that
-//     a write's Move does not use.
-//   - Before format 4, tables have no rows, so Fit drops ChangeRows items that only record a dependency on rows.
+// Fit adapts the commit c to the given log format, and returns the result. It does not modify c.
+//   - Before format 3, every sequence write must use engine.MoveSeen.
+//   - From format 3 on, Fit clears the fields of a sequence write that its Move does not need.
+//   - Before format 4, tables have no rows. Fit drops the ChangeRows items that only record a dependency on rows.
 //   - Before format 5, rows have no Origin field, so Fit clears it.
 func Fit(c *engine.Commit, format uint64) *engine.Commit {
 	var writes []engine.Write // copy of c.Writes, made at the first change
@@ -169,8 +169,8 @@ func ErrOldFormat(f uint64) *sqlstate.Error {
 		WithHint("Upgrade all nodes, and remove any that are permanently down. Run `seqd cluster status` to list the nodes.")
 }
 
-// Request identifies a request from a gateway, which is a node that forwards its sessions' commands to the leader.
-// The ID makes retries idempotent. A request with Counter 0 is never retried.
+// Request is the ID of a command that a node sends to the leader. The sending node is called a gateway. The ID lets
+// the state machine recognize a retry. A request with Counter 0 is never retried.
 type Request struct {
 	Gateway, Counter uint64
 	// AckBelow is the sender's promise not to retry any request whose counter is less than this value. The stored
@@ -182,8 +182,8 @@ type Request struct {
 // the entry's term.
 type Lease struct {
 	lease.Record
-	// Asked is the time at which the leader requested the lease, read from its own clock just before it proposed
-	// the entry, in nanoseconds. The value is meaningless on other nodes.
+	// Asked is the leader's clock reading just before it proposed the lease, in nanoseconds. The value is
+	// meaningless on other nodes.
 	Asked uint64
 }
 
@@ -210,11 +210,11 @@ type Entry struct {
 	Request Request
 	// Lease may accompany any command, or be the entry's only content.
 	Lease *Lease
-	// Join links a Commit to the chunks of the same transaction that earlier entries contained. It holds their
-	// chunk ID, or zero if there are none. The writes in those chunks are applied before the Commit's own writes.
+	// Join is set on the final Commit of a transaction that was split into chunks. It holds the ID of those chunks.
+	// The writes in the chunks are applied before the Commit's own writes. Join is zero in all other entries.
 	Join uint64
-	// At most one of the fields Command, Member, Format and Chunk is set. If none is set and there is no Lease
-	// either, the entry is of a type that this release does not recognize but may safely skip.
+	// At most one of the fields Command, Member, Format and Chunk is set. All four are unset if the entry contains
+	// only a Lease. They are also unset if the entry has an unknown type that may safely be skipped.
 	Command engine.Command
 	Member  *PutMember
 	// Format is the cluster format that takes effect with this entry. All members support it.

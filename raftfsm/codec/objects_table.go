@@ -241,8 +241,8 @@ func decodeColumn(b []byte, c *engine.Column) error {
 	})
 }
 
-// appendDefault encodes a column default, which alternates between text pieces and sequence references. Empty text
-// pieces are encoded too, because omitting one would shift the references.
+// appendDefault encodes a column default. A default is stored as pieces of text, with a sequence reference between
+// each pair. Empty pieces are encoded too, because omitting one would shift the references.
 func appendDefault(b []byte, d *engine.Default) []byte {
 	b = appendUint(b, 1, uint64(d.OID))
 	for _, p := range d.Pieces {

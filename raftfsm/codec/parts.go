@@ -10,16 +10,16 @@ import (
 	"seqd/engine"
 )
 
-// The engine stores the contents of a database in trees whose nodes (engine.Part) can be shared between databases.
-// Since snapshot version 4, each tree node is written only once. A database that was created from a template
-// therefore takes space only for its differences from the template.
+// The engine stores the contents of a database in trees. Databases can share tree nodes (engine.Part). Since
+// snapshot version 4, each tree node is written only once. A database that was created from a template therefore
+// takes space only for its differences from the template.
 //
 // Tree nodes are deduplicated by content, not by pointer identity. Equal states therefore produce identical bytes,
-// even if one of them was loaded from an older snapshot, in which nothing is shared.
+// even if one state was loaded from an older snapshot without sharing.
 //
-// A tree node can also be written as a delta. Its base is the most recently written node for the same OID range,
-// provided that the two have entries in common. Deltas are also used to split a large node into several records:
-// each record adds entries to the node of the previous record.
+// A tree node can also be written as a delta against a base node. The base is the most recently written node for
+// the same OID range. It is used only if the two nodes have entries in common. Deltas also serve to split a large
+// node into several records: each record is the base of the next.
 
 // partBytes is the size at which a tree node is split into several records. It also limits how many bytes of a
 // node's entries the writer buffers.
@@ -33,15 +33,15 @@ type partWriter struct {
 	newest  map[partRange]int
 	alike   map[partContent]int // for each checksum, the number of the most recently written tree node that has it
 
-	// These four fields describe the tree node being written. The last two cache the node's first entries in
-	// encoded form, and the end offset of each entry.
+	// These four fields describe the tree node being written. The field named entries caches the encoding of the
+	// node's first entries. The field named ends holds the end offset of each cached entry.
 	kind    engine.PartKind
 	node    engine.Part
 	entries []byte
 	ends    []int
 
-	large, other []byte // scratch buffers: one for an entry beyond the cached ones, and one for an entry of the node being compared
-	encoded      []byte // buffer to which the callback in the next field appends encoded objects
+	large, other []byte // scratch buffers for one uncached entry, and for one entry of another tree node
+	encoded      []byte // output buffer of the callback p.object
 	object       func(engine.Object)
 }
 
@@ -93,7 +93,7 @@ const (
 	partRow      = 10
 	partRowsOf   = 11
 	partOrigin   = 12 // the engine.Row.Origin of the preceding row
-	firstRoot    = 2  // field of the root node for engine.PartKind 0; the other kinds follow in order
+	firstRoot    = 2  // in a Roots message, a tree's field number is firstRoot plus its engine.PartKind
 )
 
 // part writes the tree node x and its descendants, unless an equal node has already been written. It returns the
@@ -132,7 +132,8 @@ func (p *partWriter) part(kind engine.PartKind, x engine.Part) int {
 		if fresh = p.write(where, there, fresh, base); fresh == 0 {
 			break
 		}
-		// placeholder for the partially written node, which serves only as the base of the next record
+		// Only some of the tree node's entries fit in this record. Give the record a number, so that the next
+		// record can use it as its base.
 		p.written = append(p.written, writtenPart{})
 		base = len(p.written)
 	}
@@ -193,9 +194,9 @@ func appendWhere(b []byte, pos engine.Position) []byte {
 	return appendUint(appendUint(b, 2, pos.Epoch), 3, pos.Serial)
 }
 
-// same compares the tree node being written with another node for the same OID range. The second argument is the
-// bitmap of occupied slots in the node being written. The result is the bitmap of the slots whose entries are equal
-// in both nodes.
+// same compares the tree node being written with another node for the same OID range. It returns a bitmap of the
+// slots whose entries are equal in both nodes. The second argument is the bitmap of the occupied slots in the node
+// being written.
 func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 	theirs := other.Occupied()
 	for rest := there & theirs; rest != 0; rest &= rest - 1 {
@@ -212,9 +213,9 @@ func (p *partWriter) same(other engine.Part, there uint64) (same uint64) {
 // occupied slots.
 func rank(there, bit uint64) int { return bits.OnesCount64(there & (bit - 1)) }
 
-// write writes one Part record. The bitmap in the argument fresh marks the entries that differ from the base node
-// and must be written. The record holds as many of them as fit in partBytes, but always at least one. The result is
-// the bitmap of the entries that did not fit.
+// write writes one Part record. The bitmap "fresh" marks the entries that must be written because they differ from
+// the base node. The record holds as many of those entries as fit in partBytes, but at least one. The result is the
+// bitmap of the entries that did not fit.
 func (p *partWriter) write(where partRange, there, fresh uint64, base int) (remaining uint64) {
 	size := 0
 	for remaining = fresh; remaining != 0; remaining &= remaining - 1 {
@@ -332,7 +333,7 @@ func (l *loader) roots(b []byte) error {
 	return l.pipeline.put(l.restore, decoded{roots: h})
 }
 
-// databaseRoots identifies the root node of each of a database's trees by the node's number in the snapshot.
+// databaseRoots lists the root nodes of a database's trees. Each root is identified by its number in the snapshot.
 type databaseRoots struct {
 	database engine.OID
 	roots    [engine.PartKinds]int

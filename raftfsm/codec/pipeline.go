@@ -17,8 +17,8 @@ type pipeline struct {
 	done   chan error     // receives the first error, or nil, when the goroutine exits
 }
 
-// decoded is one decoded snapshot record. It holds a tree node, the root nodes of a database, an object in a
-// database, or a sequence position.
+// decoded is one decoded snapshot record. It holds one of the following: a tree node, a database's root nodes, a
+// catalog object, or a sequence position.
 type decoded struct {
 	record   uint64
 	part     *engine.NewPart
@@ -38,8 +38,8 @@ const (
 // pipeline.end returns the actual error.
 var errRestoreFailed = errors.New("a snapshot record could not be restored")
 
-// put queues one record for restoring. From the first call of this method until pipeline.end returns, no other code
-// may use the engine.Restore.
+// put queues one record for restoring. The pipeline owns the engine.Restore from the first call of put until
+// pipeline.end returns. No other code may use it during that time.
 func (f *pipeline) put(to *engine.Restore, x decoded) error {
 	if f.full == nil {
 		f.full, f.empty, f.done = make(chan []decoded, pipelineBatches), make(chan []decoded, pipelineBatches), make(chan error, 1)

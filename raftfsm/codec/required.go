@@ -2,20 +2,22 @@ package codec
 
 import "seqd/engine"
 
-// Extensions, worker IDs and audit records are stored as security labels, which every release can decode. However,
-// a release that predates one of these features does not know that it must hide the feature's labels. It would
-// expose them, including role names and client addresses, in pg_seclabel and in dumps. Each constant is the lowest
-// cluster format that guarantees that all nodes hide the labels of that feature.
+// Extensions, worker IDs and audit records are stored internally as security labels. Every release can decode these
+// labels, but a release that predates a feature does not hide that feature's labels. It would show them in
+// pg_seclabel and in dumps, exposing role names and client addresses. Each constant is the first cluster format in
+// which all nodes hide the labels of one feature.
 const (
 	extensionsFormat = 4
 	workerIDsFormat  = 4
 	auditFormat      = 5
 )
 
-// RequiredFormat returns the log format that the cluster must have reached before an entry may be proposed. It can
-// be newer than the format in which the entry is encoded (FormatOf), because old releases must not see certain
-// internal security labels. Entries that only maintain or remove an existing extension, worker ID or audit trail do
-// not need the newer format.
+// RequiredFormat returns the log format that the cluster must have reached before an entry may be proposed. This is
+// usually the format in which the entry is encoded (FormatOf).
+//
+// Extensions, audit trails and worker IDs can require a newer format. They are stored as internal security labels,
+// which old releases would not hide. The newer format is needed to create an extension or an audit trail, and to
+// write a worker ID lease. It is not needed to remove them.
 func RequiredFormat(e Entry) uint64 {
 	var writes []engine.Write
 	if c, ok := e.Command.(*engine.Commit); ok {

@@ -110,8 +110,8 @@ func decodeRow(b []byte, r *engine.Row) error {
 	})
 }
 
-// appendRowsOf encodes the description of one table's rows as a RowsOf message. The last argument is the number of
-// the root node of the tree that holds the rows, or 0 if the table is empty.
+// appendRowsOf encodes a RowsOf message, which describes the rows of one table. The rows themselves are stored in a
+// tree. The last argument is the number of that tree's root node, or 0 if the table is empty.
 func appendRowsOf(b []byte, r *engine.Rows, part int) []byte {
 	return appendUint(appendUint(appendUint(appendUint(b, 1, r.Version), 2, uint64(r.Next)), 3, uint64(part)), 4, r.Relied)
 }

@@ -75,9 +75,11 @@ const (
 	tagEnd      byte = 0xff
 )
 
-// maxRecord returns the maximum length of a record, in bytes, for a snapshot version. Some records cannot be split
-// and have no size limit of their own: a row, the comments and labels of one object, and the result of a
-// transaction.
+// maxRecord returns the maximum length of a record, in bytes, for a snapshot version. Three kinds of records can be
+// arbitrarily long, because they cannot be split:
+//   - A row.
+//   - The comments and labels of one object.
+//   - The result of a transaction.
 func maxRecord(version int) int {
 	if version < 7 {
 		return 64 << 20

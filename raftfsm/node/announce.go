@@ -12,10 +12,10 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A member may restart with an address or version that differs from the one recorded in the Raft log. It can still
-// reach the other members, whose addresses are in its own log, but the leader would keep dialing its old address.
-// The member therefore announces itself to the leader, which updates the Raft configuration in place. The
-// alternative, removing the member and adding it again, would leave it without a vote for a while.
+// A member may restart with a new address or version, so that its record in the Raft log is outdated. The member
+// can still reach the other members, but the leader would keep dialing the old address. The member therefore
+// announces itself to the leader, and the leader updates the Raft configuration in place. Removing the member and
+// adding it again would also work, but the member could not vote for a while.
 
 // announceEvery is the interval, in election timeouts, at which a node resends its changed address or version to
 // the leader.

@@ -36,13 +36,15 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 	return r, err
 }
 
-// Execute proposes a command on behalf of a session that holds the locks in h, and returns the result of applying
-// it. If a lock was lost, the result's error is allocator.ErrLocksLost. The request may be retried, on this leader
-// or on another: the state machine executes it once and returns the same result every time. An engine.Commit must
-// already have been converted to the cluster's log format with codec.Fit.
+// Execute proposes a command for a session, and returns the result of applying the command. The argument h lists
+// the locks that the session must still hold. If a lock was lost, the result's error is allocator.ErrLocksLost.
 //
-// If the change invalidates state that other nodes cache, Execute returns only after each node has applied the
-// change or its cache lease has expired.
+// The request may be retried, even on another leader. The state machine executes it once and returns the same
+// result every time. If the command is an engine.Commit, the caller must first convert it to the cluster's log
+// format with codec.Fit.
+//
+// A command may invalidate state that other nodes cache. Execute then waits until each node has applied the command
+// or lost its cache lease.
 func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
 	var r raftfsm.Response
 	var err error
@@ -81,11 +83,12 @@ func (n *Node) CheckLocks(ctx context.Context, h allocator.Held) error {
 	return err
 }
 
-// Uses returns the usage statistics of sequences that this node has collected as leader since the previous call.
+// Uses returns the sequence usage statistics collected since the previous call. A node collects them only while it
+// is the leader.
 func (n *Node) Uses() []allocator.Use { return n.allocator.Uses() }
 
-// Replicated returns the position of a sequence that is stored in the Raft log, which is where the sequence resumes
-// after a crash. It returns false if the sequence does not exist.
+// Replicated returns a sequence's position as stored in the Raft log. The sequence resumes from that position after
+// a crash. The second result is false if the sequence does not exist.
 func (n *Node) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	_, pos, ok := n.fsm.Sequence(id)
 	return pos, ok
@@ -125,8 +128,9 @@ func (n *Node) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (en
 	return pos, err
 }
 
-// awaitRecheck waits until no node can return cached values of a locked sequence without first checking with the
-// leader. This covers both node caches and session caches. See allocator/recheck.go for the protocol.
+// awaitRecheck is called after a sequence has been locked. Other nodes and their sessions may still have cached
+// values of that sequence. awaitRecheck waits until every node will ask the leader before it returns such a value.
+// See allocator/recheck.go for the protocol.
 func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	s := n.allocator.Sequence(id)
 	if s == nil || n.grants.Disabled() || n.fsm.Format() < 3 {
@@ -153,9 +157,11 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	return nil
 }
 
-// Rechecked returns the log index of the last engine.Recheck entry that this node has applied, or of a snapshot
-// that may have contained one. Such an entry announces that a sequence may have been locked. Before the node
-// returns cached values of any sequence again, it must ask the leader whether that sequence is locked.
+// Rechecked returns the log index of the last engine.Recheck entry that this node has applied. That entry type
+// warns all nodes that some sequence may have been locked. A node must then ask the leader about the lock before it
+// returns a sequence's cached values.
+//
+// Restoring a snapshot also advances the index, because the snapshot may cover an engine.Recheck entry.
 func (n *Node) Rechecked() uint64 { return n.rechecked.Load() }
 
 // AwaitUnlock waits until no other session holds the sequence's lock. The argument owner identifies the calling
@@ -180,27 +186,28 @@ func (n *Node) UnlockKey(owner uint64, key engine.LockKey, exclusive bool) {
 	n.allocator.UnlockKey(owner, key, exclusive)
 }
 
-// KeysReclaimed records that a node has reacquired its sessions' advisory locks from this leader after a leader
-// change.
+// KeysReclaimed is called on a new leader. It records that the given node has finished reacquiring the advisory
+// locks of its sessions.
 func (n *Node) KeysReclaimed(node string) error { return n.allocator.KeysReclaimed(node) }
 
-// oids is the counter from which the leader assigns OIDs to new objects. Each new leader restarts the counter from
-// the catalog's next OID, because OIDs that were assigned but never committed are unused.
+// oids is the counter from which the leader assigns OIDs to new objects. A new leader restarts the counter from the
+// catalog's next OID.
 //
-// However, a CREATE statement that is in progress during a leader change keeps the OID that it already has. Before
-// it commits, the new leader could assign the same OID to another object and drop that object again. The OID would
-// then be used twice without a conflict being detected. To prevent this, each new leader of a multi-node cluster
-// starts in a different range of OIDs.
+// However, a CREATE statement may still be running with an OID from the previous leader. The new leader could
+// assign the same OID to another object. If that object were dropped before the CREATE statement commits, the reuse
+// of the OID would go undetected. To prevent this, each new leader of a multi-node cluster starts in a different
+// range of OIDs.
 type oids struct {
 	mu   sync.Mutex
 	term uint64 // Raft term in which the counter was last restarted.
 	next engine.OID
 }
 
-// A new leader's first OID is the catalog's next OID plus oidRange × (1 + term mod oidRangeCount). This avoids
-// OIDs that an earlier leader gave to CREATE statements that are still in progress, under two assumptions. Fewer
-// than oidRange such statements are in progress at once, and the leader changes fewer than oidRangeCount times
-// during any one of them.
+// A running CREATE statement may hold an uncommitted OID from an earlier leader. A new leader avoids such OIDs by
+// skipping ahead: it adds oidRange × (1 + term mod oidRangeCount) to the catalog's next OID. This relies on two
+// assumptions:
+//   - Fewer than oidRange CREATE statements are running at once.
+//   - The leader changes fewer than oidRangeCount times during one statement.
 const (
 	oidRange      = 1 << 10
 	oidRangeCount = 16
@@ -249,8 +256,8 @@ func (n *Node) snapshot() error {
 	return err
 }
 
-// Confirm returns nil if this node was the leader at some point during the call. A true result from the Serving
-// method does not prove this, because a deposed leader may not have learned of the new leader yet.
+// Confirm returns nil if this node was the leader at some point during the call. Node.Serving gives no such
+// guarantee, because a deposed leader may not know yet that it has been replaced.
 func (n *Node) Confirm(ctx context.Context) error { return n.allocator.Confirm(ctx) }
 
 // Applied returns the index of the last log entry applied on this node.
@@ -298,9 +305,9 @@ func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowReques
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 
-// Announce makes followers learn promptly that the log is committed up to index. Without this call, Raft would send
-// the commit index only with the next entry, or after the delay Timing.Commit. A session on a follower may be
-// waiting for that index while it holds a row lock, and would block other sessions for the whole delay.
+// Announce tells the followers promptly that the log is committed up to index. By default, Raft sends the commit
+// index with the next entry, or after the delay Timing.Commit. That delay matters when a session on a follower
+// holds a row lock and waits for the commit. Other sessions would be blocked for the whole delay.
 func (n *Node) Announce(index uint64) {
 	if last := n.announced.Load(); index > last && n.announced.CompareAndSwap(last, index) {
 		go n.raft.Barrier(n.timing.Commit) // Append an empty entry without waiting for it.

@@ -14,9 +14,10 @@ import (
 )
 
 // A backup is captured in constant time and then sent in chunks, one per request. It contains the sequence
-// positions from the Raft log. A sequence that resumes from such a position repeats no value that any node returned
-// before the backup started. This holds because a value is returned only after it has been reserved in the Raft
-// log, and because the node catches up with the leader before it captures the backup.
+// positions from the Raft log. These positions cover every value that was returned before the backup started, for
+// two reasons:
+//   - A value is returned only after it has been reserved in the Raft log.
+//   - The node catches up with the leader before it captures the backup.
 
 const (
 	backupPart = 1 << 20 // Size of one chunk of a backup, in bytes.
@@ -51,7 +52,8 @@ func (a admin) Index(ctx context.Context) (uint64, error) {
 	return a.n.Applied(), nil
 }
 
-// catchUp waits until this node has applied every change that any node acknowledged before the call.
+// catchUp waits until this node is up to date. Afterward, it has applied every change that was acknowledged to a
+// client before the call.
 func (n *Node) catchUp(ctx context.Context) error {
 	index, err := n.Admin().Index(ctx)
 	var elsewhere *peer.NotLeader

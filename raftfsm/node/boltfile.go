@@ -69,8 +69,8 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
 
-// readMetas reads both meta pages and returns an error unless both are intact. This does not reject a file after an
-// ordinary crash: a meta page cannot be left half written, because its data fits in one disk sector.
+// readMetas reads both meta pages of the bolt file, and returns an error if either is corrupt. An ordinary crash
+// cannot cause this error, because a meta page's data fits in one disk sector and is written atomically.
 func (f *boltFile) readMetas() error {
 	first, err := f.readMeta(0, 0)
 	if err != nil {
@@ -111,8 +111,8 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	return m, nil
 }
 
-// page validates the subtree whose root is the page with the given ID. The last two arguments are the inclusive
-// lower bound and the exclusive upper bound for the subtree's keys. A nil bound means no limit.
+// page validates the subtree whose root is the page with the given ID. Every key in the subtree must satisfy low <=
+// key < below. A nil bound means no limit.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
 	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
 		return fmt.Errorf("%w: invalid reference to page %d", errDamagedFile, id)

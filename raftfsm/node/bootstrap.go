@@ -17,9 +17,11 @@ import (
 )
 
 // bootstrap writes the Raft log and the snapshot for a new one-node cluster with the given state. The files look as
-// if the node had just compacted its log. The sequences in the state must already have been advanced past the
-// values that the old cluster may have returned (see newBootstrapState). Advancing them with a later log entry
-// would be unsafe, because a crash could lose that entry and cause duplicate values.
+// if the node had just compacted its log.
+//
+// The caller must already have advanced the sequences past all values that the old cluster may have returned (see
+// newBootstrapState). Advancing them with a later log entry would be unsafe. A crash could lose that entry and
+// cause duplicate values.
 func (d *dataDir) bootstrap(state *bootstrapState) error {
 	snapshots, err := openSnapshots(d.path, keepSnapshots, hclog.NewNullLogger())
 	if err != nil {
@@ -59,15 +61,15 @@ type bootstrapState struct {
 }
 
 // newBootstrapState derives a new cluster's initial state from the state of an old cluster. It advances every
-// sequence as the plan specifies, to skip values that the old cluster may have returned. This change counts as the
-// log entry that follows the old state.
+// sequence according to the skip.Plan, to skip values that the old cluster may have returned. The new state's log
+// index is one higher than the old state's.
 func newBootstrapState(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *bootstrapState {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
 	return &bootstrapState{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
 }
 
-// cluster returns the part of the new cluster's replicated state that is not in the engine.Store, such as the
-// format version. It omits the old cluster's members and its saved results for retried requests.
+// cluster returns the new cluster's metadata, such as the log format version. The old cluster's members and stored
+// request results are not carried over.
 func (f *bootstrapState) cluster() *codec.Cluster {
 	return &codec.Cluster{Format: codec.EntryVersion, Largest: f.largest, Lease: f.lease}
 }
@@ -83,8 +85,8 @@ func (f *bootstrapState) report(id identity, path string) Founded {
 	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped}
 }
 
-// ChecklistFile is the name of the file, in a restored or recovered data directory, that lists the sequences and
-// tables for the operator to check. The node does not read its contents.
+// ChecklistFile is the name of a file that a restore or a recovery writes to the data directory. The file lists the
+// sequences and tables that the operator should check. The node does not read its contents.
 const ChecklistFile = "checklist.tsv"
 
 // WriteChecklist writes ChecklistFile, and returns its path.

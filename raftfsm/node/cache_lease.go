@@ -10,17 +10,21 @@ import (
 
 // This file implements the leader's side of cache leases. See package lease for the protocol.
 
-// IssueCacheLease issues a cache lease, which lets another node use its catalog and cached values without
-// contacting the leader. The argument gateway identifies that node's server process, and the argument applied is
-// the last log index that it has applied. The cache lease takes effect once that node has applied the returned
-// index. By that node's clock, the lease lasts slightly less than d from the moment it sent its request (see
-// lease.UsableFor). Only a leader that holds the leader lease can issue a cache lease.
+// IssueCacheLease issues a cache lease to another node. The lease lets that node use its catalog and cached values
+// without contacting the leader. This node must hold the leader lease.
+//
+// The argument gateway is the ID of the requesting node's process. The argument applied is the last log index that
+// the requesting node has applied.
+//
+// The cache lease takes effect once the requesting node has applied the returned index. It lasts slightly less than
+// the returned duration, counted from when the request was sent (see lease.UsableFor).
 func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
-	// The order of the following steps matters. The cache lease is registered before the leader lease is confirmed,
-	// because the next leader waits only for cache leases that were registered before this leader's lease ended. It
-	// is also registered before the index of the last change is read, so that any later change waits for the
-	// requesting node.
+	// The cache lease must be registered first, for two reasons:
+	//   - Registration must precede reading the index of the last change. Any later change then waits for the
+	//     requesting node.
+	//   - Registration must precede confirming the leader lease. The next leader waits only for cache leases that
+	//     were issued under a valid leader lease.
 	if n.gate.current() == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
@@ -48,8 +52,8 @@ func (n *Node) Holds() bool { return n.gate.current() != 0 && n.holder.Holds() }
 // Now returns the time of a monotonic clock that keeps running while the machine is suspended.
 func (n *Node) Now() time.Duration { return n.clock() }
 
-// LastInvalidation returns the index of the last log entry that changed the catalog or invalidated cached values,
-// as setval does. The returned channel is closed when another such entry is applied.
+// LastInvalidation returns the index of the last log entry that made cached state stale. Examples are a catalog
+// change and a setval call. The returned channel is closed when the next such entry is applied.
 func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) { return n.invalidations.last() }
 
 // openGrants initializes the table of cache leases when this node becomes the leader. Node.serve calls it after the
@@ -58,8 +62,8 @@ func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
 	n.grants.SetDisabled(alone)
 	if alone {
-		// No other node can have a cache lease, because a cluster shrinks to one node only after all cache leases
-		// have expired.
+		// No other node can have a cache lease. Before the last other node is removed from a cluster, the leader
+		// waits for all cache leases to expire.
 		return
 	}
 	n.grants.Open(n.waiter.Ended() + n.timing.Lease)

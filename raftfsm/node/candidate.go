@@ -2,15 +2,17 @@ package node
 
 import "github.com/hashicorp/raft"
 
-// demoteStuckCandidate turns this node back into a follower if it is a Raft candidate that also has a known leader.
-// Such a candidate rejects all vote requests, because it has a leader. It also never notices a failure of that
-// leader, because only followers time out on heartbeats. If the other nodes need its vote, the cluster has no
-// leader until the old one returns.
+// demoteStuckCandidate works around a state in which hashicorp/raft gets stuck: the node is a candidate but also
+// has a known leader. The node then rejects all vote requests, because it has a leader. It also never notices when
+// that leader fails, because only followers time out on heartbeats. If the other nodes need its vote, they cannot
+// elect a new leader.
 //
-// hashicorp/raft reaches this state in two ways: a candidate installs a snapshot from its own term, or the target
-// of a leadership transfer hears from a leader of its own term. Normally the next heartbeat makes the node a
-// follower. If the leader fails before sending it, this function injects a synthetic heartbeat. The node then times
-// out as usual, forgets the leader, and starts an election.
+// The state arises in two ways:
+//   - A candidate installs a snapshot from its own term.
+//   - The target of a leadership transfer hears from a leader of its own term.
+//
+// Normally the next heartbeat makes the node a follower again. The leader may fail before sending one, so this
+// function injects a synthetic heartbeat. The node then times out as usual and starts an election.
 func (t *transport) demoteStuckCandidate() {
 	r := t.raft.Load()
 	if r == nil {

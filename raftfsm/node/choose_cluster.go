@@ -14,24 +14,24 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node that was started standalone has its own one-node cluster. If it is restarted with Config.Join, the
-// operator expects it to be part of the cluster at those addresses. It must not run independently of that cluster,
-// because both would return the same values. Before Open returns, the node therefore decides which cluster it
+// A node that was started standalone has its own one-node cluster. The operator may later restart it with
+// Config.Join, and then expects it to be part of the cluster at those addresses. If two separate clusters ran
+// instead, both would return the same values. The function Open therefore first decides which cluster the node
 // belongs to:
 //
-//   - If another cluster is running at those addresses, a node without data discards its own cluster and joins that
-//     one. A node with data refuses to start.
-//   - If all expected nodes are running and none has a cluster, the node keeps its cluster, and the others will
-//     join it.
-//   - Otherwise the node waits. The exception is a node whose cluster once had other members. That cluster already
-//     is the intended one, so the node continues alone.
+//   - If another cluster is running at those addresses, the node discards its own cluster and joins the other one.
+//     If the node holds data, it refuses to start instead.
+//   - If all expected nodes are running and no other node has a cluster, the node keeps its cluster. The other
+//     nodes will join it.
+//   - If the node's cluster once had other members, it already is the intended cluster, and the node continues
+//     alone.
+//   - Otherwise the node waits.
 //
-// Until it has decided, the node rejects join requests, so that no other node joins a cluster that may be
-// discarded.
+// The node rejects join requests until it has decided, so that no other node joins a cluster that may be discarded.
 
-// mustChooseCluster reports whether the node must check, before it serves, whether it should join the cluster at
-// the --join addresses instead of keeping its own. A node that has just bootstrapped or joined a cluster does not
-// need to check.
+// mustChooseCluster reports whether the node must contact the --join addresses before it serves. The node may have
+// to give up its own cluster and join the cluster at those addresses. The result is false for a node that has just
+// bootstrapped or joined a cluster.
 func (n *Node) mustChooseCluster() bool {
 	return n.config.Peer != nil && len(n.config.Join) > 0 && n.storage != nil && !n.storage.isFresh() && !n.joining && n.config.Seams.Disk == nil
 }
@@ -83,8 +83,8 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 }
 
 // otherCluster returns the error for a node that holds data and finds another running cluster at addr. The argument
-// fromCluster is true if the node's data came from a multi-node cluster, a restore or a recovery. The error then
-// does not suggest running without --join, because both clusters could return the same values.
+// fromCluster is true if the node's data came from a multi-node cluster, a restore or a recovery. In that case the
+// error warns against removing --join, because the two clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
 		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over from a cluster. Do not remove --join: this node and the running cluster could then return the same values. To keep the running cluster, start this node "+
@@ -99,8 +99,8 @@ func (n *Node) restored() bool {
 	return err == nil
 }
 
-// expected returns how many nodes the cluster is meant to have, including this one. If that many are running and
-// none of the others has a cluster, this node keeps its own cluster and lets them join it.
+// expected returns how many nodes the cluster is meant to have, including this one. It is Config.BootstrapExpect if
+// that is set, and is otherwise derived from the list in Config.Join.
 func (n *Node) expected(s probeResult) int {
 	if n.config.BootstrapExpect > 0 {
 		return n.config.BootstrapExpect
@@ -108,15 +108,15 @@ func (n *Node) expected(s probeResult) int {
 	return s.others + 1
 }
 
-// hadOthers reports whether this node's cluster ever had other voters. It looks for a leader lease in the
-// replicated state, because only a cluster with several voters uses one. Survivor.Recover also stores a lease, so
-// the result is true for a recovered cluster too.
+// hadOthers reports whether this node's cluster ever had other voters. The evidence is a leader lease in the
+// replicated state, because a cluster with a single voter writes none. The result is also true for a recovered
+// cluster, because a recovery stores a lease on purpose.
 func (n *Node) hadOthers() bool {
 	if n.fsm.Lease().Holder != "" {
 		return true
 	}
-	// A recovery by release 0.1.0 stored no lease, so also look for the directory in which a recovery keeps the old
-	// files.
+	// Release 0.1.0 stored no lease during a recovery. Detect such a recovery by the subdirectory that holds its
+	// old files.
 	_, err := os.Stat(filepath.Join(n.config.DataDir, beforeRecovery(n.identity.Cluster)))
 	return err == nil
 }
@@ -169,15 +169,18 @@ func (n *Node) probeJoinAddrs(ctx context.Context, by *peer.Transport) (s probeR
 // join another.
 var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was standalone when it last ran, and is still looking for the nodes in its --join list")
 
-// ErrForgot is returned by Open when the node has deleted its one-node cluster, which held no data, in order to
-// join another cluster. The caller must call Open again with the same configuration, except for a new Config.Peer
-// transport. The connections of the old transport still carry the old cluster ID.
+// ErrForgot is returned by Open when the node has deleted its empty one-node cluster in order to join another
+// cluster. The caller must call Open again. That call needs a new transport in Config.Peer, because the old
+// transport's connections still carry the old cluster ID.
 var ErrForgot = errors.New("the node has reset its unused data directory in order to join an existing cluster, and must be opened again")
 
-// Open starts a node. A standalone node returns once it is serving, and a joining node returns once it has received
-// the cluster's state. A member of a multi-node cluster returns immediately, because the other members may not be
-// running yet. If the data directory cannot be used, Open leaves it unchanged and returns an error that explains
-// why.
+// Open starts a node. When Open returns depends on the kind of node:
+//   - For a standalone node, Open returns once the node is serving.
+//   - For a joining node, it returns once the node has received the cluster's state.
+//   - For a member of a multi-node cluster, it returns immediately, because the other members may not be running
+//     yet.
+//
+// If the data directory cannot be used, Open leaves it unchanged and returns an error that explains why.
 func Open(ctx context.Context, c Config) (*Node, error) {
 	n, err := openAsIs(ctx, c)
 	if err != nil {

@@ -8,10 +8,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// The Raft log processes entries in order, so writing and replicating a 100 MB entry would block every session that
-// is waiting for sequence values to be reserved. A large transaction is therefore split into chunks, each in its
-// own log entry, so that other entries can be logged in between. The transaction takes effect atomically when its
-// last entry is applied.
+// Raft processes log entries in order. A 100 MB entry would therefore block every session that is waiting for new
+// sequence values. To avoid this, a large transaction is split into chunks, each in its own log entry. Other
+// entries can be logged between the chunks. The transaction takes effect atomically when its last entry is applied.
 
 const (
 	chunksFormat = 3
@@ -126,8 +125,8 @@ func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 		}
 		if _, err := n.log(codec.Entry{Term: e.Term, Chunk: chunk}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-				// It does not matter whether this chunk was logged. The transaction takes effect only with its last
-				// entry, so it has certainly not committed.
+				// The outcome of this chunk is unknown, but the transaction has certainly not committed. It would
+				// take effect only with its last entry, which has not been proposed.
 				err = allocator.ErrNotServing
 			}
 			return r, err

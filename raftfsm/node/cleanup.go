@@ -36,9 +36,9 @@ func (c *contents) cleanUp(d *dataDir, logger *slog.Logger) error {
 	return nil
 }
 
-// cleanUpLog deletes the Raft log entries that the startup check (the function verify) found to be obsolete.
-// Entries that a snapshot from the leader has replaced may never have been committed. If they were kept and this
-// node later became leader, it would send them to lagging followers.
+// cleanUpLog deletes the Raft log entries that the startup check found to be obsolete. For example, a snapshot from
+// the leader may have replaced entries that were never committed. If this node kept those entries and later became
+// leader, it would send them to lagging followers.
 func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	if c == nil {
 		return nil

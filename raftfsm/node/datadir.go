@@ -174,8 +174,8 @@ func (d *dataDir) isFresh() bool { return d.fresh }
 
 func (d *dataDir) setIdentity(id identity) { d.identity = id }
 
-// finish makes a new data directory valid by writing its identity file. The argument is true if the node has just
-// joined an existing cluster. Its Raft log is then allowed to be empty until markJoined is called.
+// finish makes a new data directory valid by writing its identity file. The argument joining is true if the node
+// has just joined an existing cluster. A joining node may have an empty Raft log until markJoined is called.
 func (d *dataDir) finish(joining bool) error {
 	if joining {
 		if err := os.WriteFile(d.file(joiningFile), nil, 0o600); err != nil {
@@ -193,8 +193,8 @@ func (d *dataDir) finish(joining bool) error {
 		return err
 	}
 	_, err = f.Write(append(b, '\n'))
-	// The identity file makes the directory valid. Before it is renamed into place, sync the directory's other
-	// files and its parent directories.
+	// Renaming the identity file into place makes the directory valid. Everything else must be durable before that,
+	// so sync the data directory and its parent directories first.
 	err = errors.Join(err, f.Sync(), f.Close(), syncDir(d.path), syncParents(d.path))
 	if err == nil {
 		err = os.Rename(tmp, d.file(identityFile))
@@ -237,9 +237,9 @@ var syncDir = func(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// syncParents makes sure that the path to a directory survives a power failure. It syncs every ancestor directory,
-// because any of them may have been created recently: by this process, by an interrupted earlier start, or by the
-// operator. It skips ancestors that this user cannot read, and ancestors on file systems that cannot sync.
+// syncParents syncs every ancestor of a directory, so that the path survives a power failure. Any ancestor may have
+// been created recently, even by another process. An ancestor is skipped if this user cannot read it, or if its
+// file system does not support syncing.
 func syncParents(path string) error {
 	path, err := filepath.Abs(path)
 	if err == nil {

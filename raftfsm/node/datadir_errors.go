@@ -44,9 +44,9 @@ var errOtherCluster = errors.New("the file belongs to another cluster")
 // replaceAdvice is the advice for a data directory that cannot be repaired.
 const replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. Otherwise, restore the data directory from a backup"
 
-// unusableFile returns the error for a file in the data directory that cannot be used, including advice on what to
-// do. The error advises replacing the data directory only if the file is corrupt, because all other causes can be
-// fixed without losing data.
+// unusableFile returns the error for a file in the data directory that cannot be used. The error includes advice.
+// For a corrupt file, the advice is to replace the data directory. All other causes can be fixed without losing
+// data.
 func unusableFile(path string, err error) error {
 	var newer *codec.VersionError
 	advice := replaceAdvice

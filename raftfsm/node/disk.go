@@ -9,9 +9,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Writes to the Raft log must leave some space free on the file system, because compacting the log and writing a
-// snapshot both need space. The space to keep free is reserveBytes or 1/reserveFraction of the file system,
-// whichever is smaller.
+// Compacting the Raft log and writing a snapshot both need disk space, so ordinary log writes must leave some space
+// free. That space is reserveBytes or 1/reserveFraction of the file system, whichever is smaller.
 const (
 	reserveBytes       = 64 << 20
 	reserveFraction    = 20 // 5%

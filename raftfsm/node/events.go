@@ -55,9 +55,9 @@ func (e *events) leads(leader raft.ServerID) {
 	e.leader = leader
 }
 
-// onlyForDebugging lists the warnings of hashicorp/raft that are logged at DEBUG level instead. Some of them
-// duplicate a clearer message that seqd logs itself. The others accompany every leader change and are useful only
-// for debugging elections.
+// onlyForDebugging lists the warnings of hashicorp/raft that seqd downgrades to DEBUG level. Some of them duplicate
+// a clearer message from seqd. The others accompany every leader change and are useful only for debugging
+// elections.
 var onlyForDebugging = map[string]bool{
 	"failed to contact": true,
 	"failed to contact quorum of nodes, stepping down":           true,

@@ -17,7 +17,7 @@ type followerProgress struct {
 
 type progress struct {
 	heard  time.Time
-	since  time.Time     // Time since which every request to the follower has got a response; zero after a failed request.
+	since  time.Time     // Start of the current run of answered requests; zero if the last request failed.
 	index  uint64        // Index of the last entry known to be in the follower's log.
 	commit uint64        // The highest commit index that the follower has acknowledged.
 	rtt    time.Duration // Estimate of the recent minimum round-trip time.
@@ -58,9 +58,10 @@ func (r *followerProgress) answered(id raft.ServerID, a *raft.AppendEntriesReque
 // sent to distant followers.
 const farRTT = 10 * time.Millisecond
 
-// isRedundant reports whether an AppendEntries request can be skipped. All three conditions must hold: the request
-// carries neither new entries nor a new commit index, the round trip to the follower is longer than farRTT, and the
-// follower has responded within the given duration.
+// isRedundant reports whether an AppendEntries request can be skipped. All of these conditions must hold:
+//   - The request carries no new entries and no new commit index.
+//   - The round trip to the follower is longer than farRTT.
+//   - The follower has responded recently, within the given duration.
 func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRequest, window time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false

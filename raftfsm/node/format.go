@@ -9,11 +9,12 @@ import (
 )
 
 // A node stops if it finds a command or field in the Raft log that it does not understand. A new command or field
-// may therefore be proposed only when every member supports it. The cluster's format version is the newest log
-// format that all members support. The leader raises it with a log entry, after asking every member which version
-// it supports. The leader does not rely on versions that were reported earlier, because a member may have been
-// downgraded since. The format version never decreases. An unreachable member prevents it from being raised, until
-// that member returns or is removed.
+// may therefore be proposed only when every member supports it.
+//
+// The cluster's format version is the newest log format that all members support. It never decreases. The leader
+// raises it with a log entry. Right before that, the leader asks every member for its version, because a member may
+// have been downgraded since its last report. An unreachable member therefore blocks the upgrade until it returns
+// or is removed.
 
 // formatEvery controls how often the leader tries to raise the cluster's format version: once in every formatEvery
 // iterations of the manageMembership loop.

@@ -11,13 +11,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// When the cluster cannot make progress, every node reports it: in the server log, on /readyz for load balancers,
-// and in the errors of statements that time out. The leader detects the condition when its commit index stops
-// advancing, and followers ask the leader.
+// When the cluster cannot make progress, every node reports it: in the server log, on /readyz, and in the errors of
+// statements that time out. The leader detects the problem when its commit index stops advancing. Followers learn
+// of it by asking the leader.
 //
-// A leader that sends heartbeats but cannot commit would prevent the followers from electing a working leader. Such
-// a leader therefore steps down. Stepping down lets the cluster recover from a network that drops large messages,
-// from a stuck Raft state, and from unforeseen causes.
+// A leader that cannot commit steps down, because its heartbeats would prevent the followers from electing a
+// working leader. The cluster can then recover even if the cause is unknown. Known causes are a network that drops
+// large messages, and a stuck Raft state.
 
 // These durations are expressed as multiples of the election timeout.
 const (
@@ -71,7 +71,7 @@ type healthMonitor struct {
 	n      *Node
 	commit uint64
 	term   uint64
-	moved  time.Time // Last time the commit index advanced, or no entry was pending.
+	moved  time.Time // Last time at which the leader made progress or had nothing to commit.
 	led    time.Time // Last time the cluster had a leader.
 	full   bool      // At the last check, writes were being rejected because the disk was almost full.
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// installable is a log store that makes hashicorp/raft discard the old log after it installs a snapshot from the
-// leader. By default the library keeps the last entries, although some of them may never have been committed. If
-// this node later became leader, it would send them to lagging followers as if they were committed.
+// installable is a log store that makes hashicorp/raft discard the old log after installing a snapshot from the
+// leader. By default the library keeps the last entries, although some may never have been committed. If this node
+// later became leader, it would send those entries to lagging followers as if they were committed.
 //
-// Discarding the log causes a second problem, because the library still caches the index of the last entry that it
-// wrote. Suppose this node was a partitioned leader and appended entries beyond the snapshot's index. The library
-// would try to compare the new leader's entries with the deleted ones, fail, and request the snapshot again
-// forever. This store therefore returns a placeholder for each deleted entry. A placeholder has term 0, so it
-// conflicts with any entry from the leader and is overwritten like any uncommitted entry. The cached index gives
-// this node no advantage in elections, because the snapshot was committed in a later term than the deleted entries,
-// and a quorum has an entry of that term.
+// Discarding the log causes a second problem: the library still remembers the index of the last entry that it
+// wrote. That index can be beyond the snapshot if this node was a partitioned leader. The library then tries to
+// read the deleted entries, fails, and requests the snapshot again forever. This store therefore returns a
+// placeholder with term 0 for each deleted entry. A placeholder conflicts with any entry from the leader, so the
+// library overwrites it.
+//
+// The remembered index cannot help this node win an election. Voters compare terms first, and a quorum already has
+// an entry from a later term than the deleted entries.
 type installable struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
@@ -38,8 +39,8 @@ func newInstallable(logs raft.LogStore, snapshots raft.SnapshotStore) (*installa
 }
 
 // IsMonotonic implements raft.MonotonicLogStore. The raft library calls it only after installing a snapshot, and
-// deletes the entire log if the result is true. The result is false if the log is consistent with the snapshot:
-// either it contains the snapshot's last entry, or it starts after that entry.
+// deletes the entire log if the result is true. IsMonotonic therefore returns true if the log is inconsistent with
+// the snapshot. A consistent log contains the snapshot's last entry or starts after it.
 func (s *installable) IsMonotonic() bool {
 	list, err := s.snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -66,17 +67,16 @@ func (s *installable) IsMonotonic() bool {
 	return true
 }
 
-// endsWith reports whether the last entry that the snapshot covers has the given index and term. The transport uses
-// this to stop the raft library from looking for that entry in the log. The lookup would fail, because the log
-// starts after the snapshot.
+// endsWith reports whether the installed snapshot ends with the entry of the given index and term. That entry is
+// not in the log, so the raft library would fail to look it up. The transport calls endsWith to avoid the lookup.
 func (s *installable) endsWith(index, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return index == s.end.Index && term == s.end.Term
 }
 
-// GetLog implements raft.LogStore. For an entry beyond the snapshot that was deleted when the snapshot was
-// installed, it returns a placeholder with term 0.
+// GetLog implements raft.LogStore. Installing a snapshot may have deleted entries that were newer than the
+// snapshot. For those entries, GetLog returns a placeholder with term 0.
 func (s *installable) GetLog(index uint64, l *raft.Log) error {
 	err := s.LogStore.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) {
@@ -93,8 +93,8 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Once new entries follow an installed snapshot, GetLog stops returning
-// placeholders for the deleted entries.
+// StoreLogs implements raft.LogStore. The first write after a snapshot installation also discards the placeholders
+// that GetLog returned for deleted entries.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	s.mu.Lock()
 	hasPlaceholders, next := s.lastPlaceholder > 0, s.end.Index+1

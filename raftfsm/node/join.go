@@ -10,8 +10,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A node waits joinRetryMin between attempts to join a cluster. If the address belongs to a server that is not a
-// seqd node, the delay doubles up to joinRetryMax, because that server may log every attempt.
+// A node normally waits joinRetryMin between attempts to join a cluster. The address may belong to an unrelated
+// server, which may log every attempt. In that case the delay doubles after each attempt, up to joinRetryMax.
 const (
 	joinRetryMin = 200 * time.Millisecond
 	joinRetryMax = 30 * time.Second
@@ -100,8 +100,8 @@ func (n *Node) shouldBootstrap(ctx context.Context) bool {
 	return len(there) >= n.config.BootstrapExpect
 }
 
-// publishIdentity passes this node's cluster ID and node ID to its storage, and to the transport of the cluster
-// port for use in handshakes.
+// publishIdentity passes the cluster ID and node ID to this node's storage and transport. The transport sends both
+// IDs in its handshakes.
 func (n *Node) publishIdentity() {
 	if n.storage != nil {
 		n.storage.setIdentity(n.identity)

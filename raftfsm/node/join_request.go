@@ -12,9 +12,9 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A standalone node that holds no data can be told to join another cluster while it is running. It then shuts down,
-// discards its own one-node cluster, and restarts as if it had been started with --join. Because of the restart,
-// this case needs no separate code for joining a cluster.
+// A running standalone node can be told to join another cluster, provided that it holds no data. The node shuts
+// down, discards its one-node cluster, and restarts as if --join had been given. The ordinary startup code then
+// joins the cluster.
 
 // Enter handles an administrator's request that this standalone node join another cluster. It checks that the node
 // can do so, and then calls Config.Enter, which restarts the node.

@@ -13,16 +13,15 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// A leadership is the period from this node's election until the node stops serving.
+// This file starts and stops serving as this node gains and loses Raft leadership.
 //
-// Invariant: a new leader serves no request and proposes no command, including setval and commits, until the
-// previous leader's lease has expired. Otherwise the previous leader could still return values that a change
-// acknowledged by the new leader has invalidated. For the same reason, the new leader does not propose its own
-// lease until then.
+// Invariant: a new leader serves no request and proposes nothing until the previous leader's lease has expired.
+// This includes setval, commits and the new leader's own lease. Otherwise the new leader could acknowledge a
+// setval, for example, while the previous leader still returns the old values.
 //
-// A cluster's only voter needs no leader lease, because no other node can be elected until this node adds a voter.
-// Node.promote acquires a lease before it adds one. The only voter still waits for another node's lease to expire,
-// because that node may have been removed from the cluster while it was serving.
+// A cluster's only voter needs no leader lease, because no other node can be elected. It acquires a lease before it
+// adds a second voter (see Node.promote). Even the only voter waits for the previous leader's lease to expire. The
+// previous leader may have been removed from the cluster while it was still serving.
 
 // leadership is one continuous period during which this node serves as leader, within one term.
 type leadership struct {
@@ -31,9 +30,8 @@ type leadership struct {
 	tasks sync.WaitGroup
 }
 
-// leadershipLoop starts and stops serving as this node gains and loses Raft leadership, and runs the functions
-// passed to onLeadershipLoop. Its goroutine is called the leadership goroutine. While it runs, no other goroutine
-// changes whether this node is serving.
+// leadershipLoop starts and stops serving as this node gains and loses Raft leadership. It also runs the functions
+// passed to onLeadershipLoop. While this loop runs, no other goroutine may start or stop serving.
 func (n *Node) leadershipLoop() {
 	defer close(n.left)
 	for {
@@ -53,8 +51,8 @@ func (n *Node) leadershipLoop() {
 	}
 }
 
-// onLeadershipLoop runs the given function on the leadershipLoop goroutine, and returns its error. That goroutine
-// also handles leadership changes, so none is handled while the function runs.
+// onLeadershipLoop runs the given function on the leadershipLoop goroutine, and returns the function's error.
+// Leadership changes are handled on the same goroutine, so they wait until the function returns.
 func (n *Node) onLeadershipLoop(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	select {
@@ -67,8 +65,8 @@ func (n *Node) onLeadershipLoop(ctx context.Context, do func() error) error {
 	select {
 	case err := <-done: // Once the function has started, canceling ctx has no effect.
 		return err
-	// The leadershipLoop goroutine has exited. It may have done so without finishing the function, if Config.Fatal
-	// did not return.
+	// The leadershipLoop goroutine has exited. The function may be unfinished, because a call of Config.Fatal can
+	// terminate that goroutine.
 	case <-n.left:
 	}
 	select {
@@ -135,9 +133,10 @@ func (n *Node) serve() {
 const retryAfter = 10 * time.Millisecond
 
 // applyAll waits until all earlier log entries are applied, and reports whether it succeeded. It retries for as
-// long as this node is the leader, because giving up would leave the cluster with a leader that never serves. If
-// the raft library keeps rejecting the Barrier call (hashicorp/raft issue 696), the node steps down so that another
-// node can take over.
+// long as this node is the leader. Giving up would leave the cluster with a leader that never serves.
+//
+// A bug can make the raft library reject every Barrier call (hashicorp/raft issue 696). The node then steps down,
+// so that another node can take over.
 func (n *Node) applyAll(term uint64) bool {
 	for begun := time.Now(); n.leads(term); {
 		err := n.await(func() error { return n.raft.Barrier(0).Error() }, n.leave)
@@ -201,8 +200,8 @@ func (n *Node) takeLease(term uint64) bool {
 	return false
 }
 
-// newLease returns a leader lease for this node that starts now. The start time is read here, before the lease is
-// proposed, so that this node's view of the lease never ends later than the other nodes' view.
+// newLease returns a leader lease for this node that starts now, before it is proposed. Other nodes measure the
+// lease from when they receive it. The lease therefore expires on this node no later than on any other node.
 func (n *Node) newLease(term uint64) *codec.Lease {
 	l := n.endedLease(term)
 	l.Millis, l.Asked = uint64(n.timing.Lease/time.Millisecond), uint64(n.clock())
@@ -236,9 +235,9 @@ func (n *Node) renewLease(l *leadership) {
 	}
 }
 
-// stopServing makes this node stop serving as the leader. It returns the term that ended, or 0 if the node was not
-// serving. After it returns, no values are served from memory. Only setval and commit proposals can still be in
-// flight, and the caller can wait for them with awaitProposals.
+// stopServing makes this node stop serving as the leader. It returns the term in which the node was serving, or 0
+// if it was not serving. Afterward, the node returns no more sequence values from memory. Proposals for setval and
+// commits may still be in flight; use awaitProposals to wait for them.
 func (n *Node) stopServing() (term uint64) {
 	n.gate.close()
 	n.holder.Close()
@@ -259,12 +258,12 @@ func (n *Node) stopServing() (term uint64) {
 	return term
 }
 
-// release commits the exact position of every sequence, so that no reserved values are skipped, and gives up the
-// leader lease. The node must already have stopped serving, or two leaders could serve at once. If the disk is
-// full, release returns without waiting for the commit.
+// release gives up the leader lease. It also commits the exact position of every sequence, so that no reserved
+// values are skipped. The node must already have stopped serving, or two leaders could serve at once. If the disk
+// is full, release does not wait for the commit.
 //
 // The returned channel is closed when Raft has finished processing the log entry. The node must not resume serving
-// before then, because the entry would move sequences back to values that the node has returned in the meantime.
+// before then. A late entry would move the sequences back, and values would be returned twice.
 func (n *Node) release(term uint64) (over <-chan struct{}) {
 	done := make(chan struct{})
 	e := codec.Entry{Term: term}

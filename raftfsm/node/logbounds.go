@@ -11,11 +11,12 @@ import (
 )
 
 // hashicorp/raft limits its log by the number of entries, but an entry can have any size. This file adds a limit in
-// bytes, called the budget. The budget is logBudget or the size of the newest snapshot, whichever is larger. It
-// grows with the snapshot so that writing snapshots never costs much more than writing the log. Two rules apply:
+// bytes, called the budget. The budget is the constant logBudget or the size of the newest snapshot, whichever is
+// larger. A large state thus causes fewer snapshots, so writing snapshots never costs much more than writing the
+// log. Two rules apply:
 //
 //   - After a snapshot, the log keeps only the newest entries that fit in the budget.
-//   - A snapshot is taken as soon as it would allow more than the budget to be removed from the log.
+//   - A new snapshot is taken as soon as it would free more bytes of the log than the budget.
 //
 // The log therefore holds at most twice the budget, plus the entries written during a snapshot.
 const (
@@ -31,8 +32,8 @@ const (
 // boundedLog is a log store that knows the size of its entries and caches the newest ones.
 type boundedLog struct {
 	raft.LogStore
-	// onChange is called, with mu held, when the number of entries that a snapshot may leave in the log changes. It
-	// is nil until Raft has started.
+	// onChange tells Raft how many entries to keep in the log after a snapshot. It is called, with mu held,
+	// whenever that number changes. It is nil until Raft has started.
 	onChange func(trailing uint64)
 	full     chan struct{} // Signals that the log may need a snapshot.
 
@@ -44,14 +45,14 @@ type boundedLog struct {
 }
 
 type logSlot struct {
-	// Byte offsets that the entry would have if all entries were concatenated. They give the size of any range of
-	// entries by subtraction.
+	// The entry's start and end offsets in bytes, as if all entries were concatenated. Subtracting two offsets
+	// gives the total size of a range of entries.
 	start, end int64
 	cached     *raft.Log // The entry, or nil if it is not cached.
 }
 
-// newBoundedLog wraps a log store. The last two arguments describe the entries that the store already has: the
-// index of its last entry, and the sizes in bytes of its newest entries, oldest first.
+// newBoundedLog wraps a log store that may already have entries. The argument last is the index of the store's last
+// entry. The argument sizes lists the sizes of the newest entries in bytes, in log order.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int) *boundedLog {
 	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, first: last + 1 - uint64(len(sizes))}
 	for _, size := range sizes {
@@ -73,15 +74,16 @@ func (b *boundedLog) position(index uint64) int {
 	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
 }
 
-// older returns how many of the oldest log entries must be dropped for the rest to fit in the given number of
-// bytes. The newest entry is always kept, because the raft library reads it for every message that it sends.
+// older returns how many of the oldest log entries must be dropped so that the rest fit in the given number of
+// bytes. It never counts the newest entry, because the raft library needs that entry for every message that it
+// sends.
 func (b *boundedLog) older(limit int64) int {
 	last := len(b.slots) - 1
 	return sort.Search(max(last, 0), func(i int) bool { return b.slots[last].end-b.slots[i].start <= limit })
 }
 
-// trailing returns how many of the newest log entries fit in the size limit, and may therefore stay in the log
-// after a snapshot. It returns 0 if all entries fit.
+// trailing returns how many of the newest log entries fit in the size limit. Only those entries are kept after a
+// snapshot. The result is 0 if the whole log fits.
 func (b *boundedLog) trailing() uint64 {
 	if n := b.older(b.budget); n > 0 {
 		return uint64(len(b.slots) - n)

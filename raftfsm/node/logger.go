@@ -9,9 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger adapts slog to the logger interface of hashicorp/raft. The library's INFO messages describe normal
-// operation and interest only developers, so they are logged at DEBUG level. So are the warnings that
-// onlyForDebugging lists.
+// raftLogger adapts slog to the logger interface of hashicorp/raft. It downgrades the library's INFO messages to
+// DEBUG level, because they interest only developers. It also downgrades the warnings listed in onlyForDebugging.
 type raftLogger struct {
 	out  *slog.Logger
 	name string

@@ -135,8 +135,8 @@ func (n *Node) promoteNext(l *leadership) {
 	}
 }
 
-// promote makes a node a voter. If this node has been the only voter, it has served without a leader lease. It must
-// then acquire one first, because the new voter could be elected.
+// promote makes the node x a voter. If this leader has been the only voter so far, it has no leader lease. It
+// acquires the lease first, because another leader can be elected once x is a voter.
 func (n *Node) promote(l *leadership, x raft.Server) error {
 	if n.holder.Exempted() && !n.config.Seams.Mistakes.NoLease {
 		n.holder.Exempt(false)
@@ -272,8 +272,8 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		term := n.leadership.term
 		last := len(n.servers()) == 2
-		// Only one node will remain. A single-node cluster never waits for cache leases, so let the departing
-		// node's lease expire first.
+		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
+		// departing node's cache lease has expired.
 		if last {
 			if err := n.awaitGrants(ctx); err != nil {
 				return err
@@ -292,8 +292,8 @@ func (n *Node) remove(ctx context.Context, id string) error {
 	})
 }
 
-// Transfer hands leadership to the named voter, or to the reachable voter with the longest log if no name is given.
-// A leadership transfer skips no sequence values.
+// Transfer hands leadership to the named voter, without skipping any sequence values. If the name is empty, it
+// picks the reachable voter with the longest log.
 func (a admin) Transfer(ctx context.Context, to string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
@@ -331,7 +331,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	id, addr, self := n.Leader()
 	if self && n.trans.isStuck() {
 		// Do not claim to be the leader. A write to the Raft log has hung for so long that the other nodes have
-		// elected a new leader, which this node cannot learn while it is blocked.
+		// elected a new leader. This node cannot learn of that election while the write is blocked.
 		id, addr, self = "", "", false
 	}
 	r := n.waiter.Record()

@@ -36,8 +36,8 @@ type Config struct {
 	DataDir   string // Created if it does not exist.
 	Ephemeral bool   // Keep nothing on disk, and ignore DataDir.
 	NodeID    string // If empty, the ID is read from the data directory or generated.
-	// PrelogMax is the maximum number of values per sequence that are reserved ahead of use, and thus skipped after
-	// a crash. If it is 0, every nextval waits for a write to the Raft log.
+	// PrelogMax is the maximum number of values per sequence that are reserved ahead of use. A crash skips the
+	// reserved values. If PrelogMax is 0, every nextval waits for a write to the Raft log.
 	PrelogMax uint64
 	Logger    *slog.Logger
 	// Release is the release name that this node reports to other nodes. It may be empty.
@@ -53,10 +53,11 @@ type Config struct {
 
 	// Peer is the transport of the cluster port. It is nil for a standalone node.
 	Peer *peer.Transport
-	// Join lists the cluster addresses through which a new node joins a cluster. A node that is already a member of
-	// a multi-node cluster ignores the list, so every start can use the same options. A node that is the only
-	// member of its cluster may give up that cluster to join the listed one (see chooseCluster). If BootstrapExpect
-	// is n and no cluster exists yet, n nodes that list each other form a new cluster.
+	// Join lists the cluster addresses through which a new node joins a cluster. If no cluster exists yet and
+	// BootstrapExpect is n, then n nodes that list each other form a new cluster.
+	//
+	// A member of a multi-node cluster ignores the list, so every start can use the same options. A standalone node
+	// may give up its own cluster to join the listed one (see chooseCluster).
 	Join            []string
 	BootstrapExpect int
 	NonVoter        bool // Join as a read replica that never votes or becomes leader.
@@ -67,9 +68,10 @@ type Config struct {
 	// the identity to the Config.Peer transport, for use in handshakes. A new node calls it twice: with an empty
 	// ClusterID while it looks for a cluster, and again when it has found one.
 	Identified func(peer.Identity)
-	// Enter is called when an administrator tells this node, which is standalone and holds no data, to join another
-	// cluster. The callback must arrange for the node to be closed, for its data directory to be reset with Forget,
-	// and for the node to be reopened with Config.Join set. If the field is nil, such requests are rejected.
+	// Enter is called when an administrator tells this node to join another cluster. At that point the node is
+	// standalone and holds no data. The callback must arrange three steps: close the node, reset its data directory
+	// with Forget, and reopen the node with Config.Join set. If the field is nil, the administrator's request is
+	// rejected.
 	Enter func(peer.EnterRequest)
 	// Timing configures elections and leases. The zero value selects the defaults. It must be the same on all
 	// nodes.
@@ -121,15 +123,13 @@ type Timing struct {
 // With defaultTiming, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
 //
 // A follower receives a heartbeat every 70 to 140 ms. It checks for heartbeats at random intervals of one to two
-// election timeouts, and considers the leader failed if none has arrived for a whole election timeout. In a
-// three-node cluster, both followers must reach that point, because a node that still has a leader refuses to vote.
-// The failed leader's lease expires in the meantime: it ends 1.2 s after its last renewal, which was at most 0.4 s
-// before the failure.
+// election timeouts. If none has arrived for a whole election timeout, it considers the leader failed. In a
+// three-node cluster, both followers must notice the failure, because a node that still has a leader refuses to
+// vote. Meanwhile the failed leader's lease expires, 0.8 to 1.2 s after the failure.
 //
-// A process, disk or network stall that is shorter than the election timeout causes no election. Thanks to
-// pre-voting, a longer stall of a single follower causes none either. An election timeout of 500 ms would make
-// failover 0.2 s faster, but on a machine with contended disks and CPUs it would occasionally depose a healthy
-// leader.
+// A process, disk or network stall causes no election if it is shorter than the election timeout. With pre-voting,
+// even a longer stall is harmless if it affects only one follower. An election timeout of 500 ms would make
+// failover 0.2 s faster. However, it would occasionally depose a healthy leader on a busy machine.
 var defaultTiming = Timing{Election: 700 * time.Millisecond, Commit: 20 * time.Millisecond, Lease: lease.Duration, Renew: lease.RenewEvery}
 
 // Node is a running cluster member.
@@ -165,8 +165,8 @@ type Node struct {
 	// rechecked is the log index of the last applied engine.Recheck entry; see Node.Rechecked.
 	rechecked  atomic.Uint64
 	leadership *leadership // Nil unless the node is serving as leader. Only the leadershipLoop goroutine uses it.
-	// Term in which this leader stopped serving because a follower's shutdown would lose the quorum. Only the
-	// leadershipLoop goroutine uses it.
+	// Term in which this leader stopped serving to let a follower shut down (see approveShutdown). Only the
+	// leadershipLoop goroutine uses this field.
 	paused          uint64
 	leadershipCalls chan func()
 	changes         changes
@@ -261,8 +261,8 @@ func newNode(c Config) *Node {
 	}
 	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewCacheLeases(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {
-		// With a random boot ID, this node does not recognize the lease of an earlier process as its own, and waits
-		// for it to expire.
+		// A new leader does not wait for a lease that carries its own node ID and boot ID. A random boot ID never
+		// matches, so this node waits for the lease of any earlier process to expire.
 		n.boot = rand.Text()
 	}
 	return n
@@ -298,8 +298,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 	return n.joinOrBootstrap(ctx)
 }
 
-// stalled is called by the log store with an error when it starts waiting for disk space, and with nil when the
-// wait ends.
+// stalled is a callback for the log store. The store passes an error when it starts waiting for disk space, and nil
+// when it stops waiting.
 func (n *Node) stalled(err error) {
 	if err == nil {
 		n.config.Logger.Info("disk space is available again: resuming writes to the Raft log")
@@ -365,9 +365,9 @@ func (n *Node) awaitProposals(ctx context.Context) {
 	}
 }
 
-// The snapshot at shutdown is skipped if fewer than compactAt entries follow the last snapshot, because they replay
-// quickly. It is also skipped if there are more than compactSize sequences, because writing them would delay the
-// shutdown too long.
+// A node normally takes a snapshot at shutdown. It skips the snapshot in two cases:
+//   - Fewer than compactAt entries follow the last snapshot. So few entries replay quickly.
+//   - There are more than compactSize sequences. Writing them would delay the shutdown too long.
 const (
 	compactAt   = 1024
 	compactSize = 100_000
@@ -379,8 +379,8 @@ func (n *Node) compact() {
 	for db := range n.fsm.Catalog().Databases {
 		objects += db.SequenceCount()
 	}
-	// Skip the snapshot only if writes are actually failing, not if the disk is merely almost full. The remaining
-	// space is kept free for snapshots.
+	// Skip the snapshot if writes are actually failing. A disk that is merely almost full is no obstacle, because
+	// its remaining space is reserved for snapshots.
 	_, stalled := n.stall.state()
 	if s := n.Status(); n.storage == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
 		return

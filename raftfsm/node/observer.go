@@ -19,8 +19,8 @@ import (
 // leader and on followers, and updates the lease state and the allocator.
 type logObserver struct{ n *Node }
 
-// Leased is called when a leader lease entry is applied. It records when that lease expires. If the lease is this
-// leader's own, it also lets the allocator serve the requests that were waiting for it.
+// Leased is called when a leader lease entry is applied. It records when that lease expires. If this node holds the
+// lease, Leased also wakes the requests that were waiting for the lease.
 func (o logObserver) Leased(index, _ uint64, l codec.Lease) {
 	o.n.succession.leased(index, o.n.waiter.Record(), l.Record)
 	o.n.waiter.Applied(l.Record, o.n.receipts.receivedAt(index))
@@ -134,9 +134,8 @@ func (n *Node) detectRemoval() {
 	}
 }
 
-// wasRemoved asks the other nodes whether this node has been removed from the cluster. A lagging follower may not
-// know yet that this node has joined. A follower's answer is therefore trusted only if that follower has applied
-// every entry that is in this node's log.
+// wasRemoved asks the other nodes whether this node has been removed from the cluster. It ignores the answer of a
+// follower that lags behind this node's log. Such a follower may simply not know yet that this node has joined.
 func (n *Node) wasRemoved() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -213,9 +212,9 @@ func (n *Node) Leader() (nodeID, clusterAddr string, isSelf bool) {
 	return string(id), string(addr), string(id) == n.identity.Node
 }
 
-// Silence returns the time since this node last heard from a leader or served as leader. It returns 0 while the
-// node is serving, and math.MaxInt64 if neither has ever happened. The node's state may be stale by slightly more
-// than this duration.
+// Silence returns the time since this node last heard from a leader or served as leader. The node's state may be
+// stale by slightly more than this duration. The result is 0 while the node is serving. It is math.MaxInt64 if the
+// node has never heard from a leader and never served.
 func (n *Node) Silence() time.Duration {
 	if n.Serving() {
 		return 0

@@ -19,9 +19,9 @@ import (
 // enqueueTimeout is how long a proposal waits for Raft to accept it.
 const enqueueTimeout = 5 * time.Second
 
-// gate allows proposals only while the node is serving as leader, and counts the proposals in flight. A proposal is
-// checked and counted in one atomic step. After gate.close, Node.awaitProposals therefore sees every proposal that
-// was allowed.
+// gate allows proposals only while the node is serving as leader, and counts the proposals in flight. It admits and
+// counts a proposal in one atomic step. Once the gate is closed, the count therefore includes every unfinished
+// proposal.
 type gate struct {
 	term atomic.Uint64 // Raft term in which this node is serving as leader; 0 if it is not serving. Written with mu held.
 
@@ -94,17 +94,17 @@ func (n *Node) Propose(ctx context.Context, c engine.Command) (engine.Result, er
 
 // awaitNodes waits until no node can still use a catalog or cached values that the change has invalidated.
 func (n *Node) awaitNodes(r raftfsm.Response) error {
-	// Also wait if the request is a retry of an already applied change. The first attempt may have been interrupted
-	// before all nodes had seen the change.
+	// A retry of an already applied change must wait too. The first attempt may have been interrupted before all
+	// nodes had seen the change.
 	if (r.Invalidates || r.Repeated) && !n.config.Seams.Mistakes.NoCacheLeases && !n.awaitApplied(r.Index) {
 		return sqlstate.UnknownOutcome(raft.ErrRaftShutdown)
 	}
 	return nil
 }
 
-// propose commits a command to the Raft log, but does not wait for other nodes to stop using the state that it
-// invalidates. The caller does that afterward with awaitNodes. That wait does not require leadership, and keeping
-// it separate ensures that it cannot delay a leadership transfer.
+// propose commits a command to the Raft log. The caller must then call awaitNodes, which waits until other nodes
+// have stopped using any state that the command invalidated. The two steps are separate so that this wait cannot
+// delay a leadership transfer.
 func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (r raftfsm.Response, err error) {
 	term := n.gate.enter()
 	if term == 0 {
@@ -142,8 +142,8 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 	return n.logPinned(e, h, c, stalled)
 }
 
-// logPinned proposes the log entry e, which completes the command c, provided that the session still holds the
-// locks in h. The locks cannot be released until the entry commits or fails, even if the caller stops waiting.
+// logPinned proposes the log entry e if the session still holds the locks in h. The entry is the last or only entry
+// of the command c. The locks stay held until the entry commits or fails, even if the caller stops waiting.
 func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, c)
 	switch {

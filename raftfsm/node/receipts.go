@@ -7,11 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receipts is a log store that records when this node received each of the newest entries. A new leader uses these
-// times to wait for the previous leader's lease to expire: it measures the lease from when it received the last
-// lease entry (see lease.Waiter). This is safe because the previous leader measures the lease from before it
-// proposed that entry. Measuring from when the entry was applied would delay failover. A follower learns that an
-// entry is committed only from a later message, so it may not apply the entry until after its own election.
+// receipts is a log store that records when this node received each of the newest entries.
+//
+// A new leader must wait for the previous leader's lease to expire. It counts the lease's duration from the time at
+// which it received the lease entry (see lease.Waiter). This is safe, because the previous leader started counting
+// earlier, before it proposed the entry. Counting from when the entry is applied would delay failover. A follower
+// may not apply the last entry until after its own election.
 type receipts struct {
 	raft.LogStore
 	now func() time.Duration

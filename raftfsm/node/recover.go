@@ -21,13 +21,13 @@ import (
 	"seqd/raftfsm/usage"
 )
 
-// Recovery creates a new one-node cluster from the data of a surviving node, after the other nodes of its cluster
-// are lost. The new cluster gets a new ID, so that old members are rejected if they come back. The lost nodes may
-// have returned values that the survivor never learned about, so every sequence is advanced to avoid duplicates.
+// Recovery creates a new one-node cluster from the data of a surviving node, after the other nodes are lost. The
+// new cluster gets a new ID, so that old members are rejected if they come back. The lost nodes may have returned
+// values that the survivor never learned about. Every sequence is therefore advanced to avoid duplicates.
 //
 // The new files are built in a subdirectory and then renamed into place, the identity file last. The old files are
-// kept. If a crash interrupts the renames, the data directory has no identity file. The server then refuses to
-// start until the recovery is run again, which completes the renames.
+// kept. If a crash interrupts the renames, the data directory has no identity file, and the server refuses to
+// start. Running the recovery again completes the renames.
 
 // rename is a variable so that tests can interrupt a recovery.
 var rename = os.Rename
@@ -165,8 +165,8 @@ func (s *Survivor) plan(steps *uint64) (*bootstrapState, identity) {
 	f := newBootstrapState(h, store, id.Cluster, skip.Plan{
 		Steps: steps, Rates: statistics.Rates(s.Cluster, s.state, s.Written), Largest: c.Largest, Written: s.Written, Now: time.Now()})
 	f.address = id.Node
-	// Store an already released leader lease. Node.hadOthers takes it as evidence that the cluster once had other
-	// members.
+	// Store a leader lease that is already released. Its only purpose is to show that the cluster once had other
+	// members (see Node.hadOthers).
 	f.lease = lease.Record{Holder: id.Node}
 	return f, id
 }
@@ -232,8 +232,7 @@ func finishRecovery(path string) error {
 }
 
 // swapInRecovered moves the old files aside and the recovered files into their place. It is safe to run again after
-// an interruption. It moves a file aside only while the recovered version of that file is still in the
-// subdirectory, so it never mistakes a recovered file for an old one.
+// an interruption. Files whose recovered version is already in place are skipped.
 func swapInRecovered(path, newCluster string) error {
 	from, old := filepath.Join(path, recoveredDir), filepath.Join(path, beforeRecovery(newCluster))
 	if err := os.MkdirAll(old, 0o700); err != nil {

@@ -16,7 +16,8 @@ import (
 type Replica struct {
 	ID, Addr string
 	Voter    bool
-	// Since is the time from which the node has responded to every request. Heard is the time of its last response.
+	// Since is the time at which the node began to respond without interruption. Heard is the time of its last
+	// response.
 	Since, Heard time.Time
 	Stored       uint64 // Index of the last entry known to be in the node's log.
 	Applied      uint64 // Index of the last entry that the node has applied. Set by AskApplied.

@@ -12,15 +12,14 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// A clean shutdown skips no sequence values, even if all nodes of a cluster are stopped, one after another or
-// simultaneously. To skip none, the leader must commit the exact position of every sequence, which it can do only
-// while it has a quorum. A follower therefore asks the leader before it stops. If the cluster keeps its quorum
-// without that follower, the follower may stop immediately. Otherwise the leader first stops serving and commits
-// the exact positions while the follower is still running.
+// A clean shutdown skips no sequence values, even if all nodes of a cluster are stopped. To avoid a gap, the leader
+// must commit the exact position of every sequence, and that requires a quorum. A follower therefore asks the
+// leader before it stops. If the cluster keeps its quorum without that follower, the follower may stop immediately.
+// Otherwise the follower waits until the leader has stopped serving and committed the exact positions.
 //
-// A leader that is being stopped keeps serving briefly. Nodes that are stopped at the same time can then give back
-// their unused cached values and announce their shutdown. The leader then commits the exact positions. If the
-// remaining nodes form a quorum, it transfers leadership. Otherwise it allows all other nodes to stop.
+// A leader that is told to stop keeps serving briefly. Other nodes may be stopping too, and need time to give back
+// their cached values and announce their shutdown. The leader then commits the exact positions. If the remaining
+// nodes form a quorum, it transfers leadership. Otherwise it allows all other nodes to stop.
 
 // departures records when other nodes notified this node that they are shutting down.
 type departures struct {
@@ -42,8 +41,8 @@ func (d *departures) of(id raft.ServerID) time.Time {
 	return d.since[id]
 }
 
-// end answers the other nodes' requests for permission to stop that arrived while this node was itself shutting
-// down.
+// end records that this node has finished its duties as leader during shutdown. Other nodes may be waiting for its
+// permission to stop, and they get their answer now.
 func (d *departures) end(hasSuccessor bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -189,8 +188,8 @@ func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	return stay > voters/2
 }
 
-// stays reports whether the given node can be expected to keep running: it is responding, and has not announced a
-// shutdown since it last started.
+// stays reports whether the given node can be expected to keep running. The node must be responding, and must not
+// have announced a shutdown since it last started.
 func (n *Node) stays(term uint64, id raft.ServerID) bool {
 	r := n.trans.progress.progressOf(term, id)
 	return time.Since(r.heard) < n.timing.Election && r.since.After(n.departures.of(id))
@@ -213,10 +212,12 @@ func (n *Node) othersStay(term uint64) bool {
 	return false
 }
 
-// resume makes this node serve again after it stopped serving to let the given node shut down, provided that it is
-// still the leader. It first waits for the channel from Node.release, which is closed when the exact positions have
-// been processed. It then waits until the given node is back, for at most three election timeouts. If this node is
-// still the leader after that time, the other node has probably not stopped at all.
+// resume makes this leader serve again after it paused to let the given node shut down. It has no effect if this
+// node has lost leadership.
+//
+// First, resume waits until Raft has processed the exact sequence positions (the channel comes from Node.release).
+// Then it waits up to three election timeouts for the other node to return. If this node is still the leader after
+// that, it evidently has a quorum, so the other node probably never stopped.
 func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	<-over
 	for end := time.Now().Add(3 * n.timing.Election); time.Now().Before(end) && n.leads(term) && !n.stays(term, id); {

@@ -35,8 +35,8 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	return reply, nil
 }
 
-// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence. The number
-// cannot be reduced for only that sequence, because the log entry has a single number for all sequences.
+// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence. Skipping
+// fewer values of just that sequence is impossible, because the log entry holds one number for all sequences.
 func (n *Node) checkDefaultSkip(steps uint64) error {
 	h, store, _ := n.fsm.State()
 	_, before, _ := AtLimit(store)
@@ -52,8 +52,8 @@ func (n *Node) checkDefaultSkip(steps uint64) error {
 // namesMax is the maximum number of sequence names that AtLimit returns.
 const namesMax = 20
 
-// AtLimit counts all sequences and the exhausted sequences. It also returns the names of the exhausted sequences,
-// at most namesMax of them.
+// AtLimit returns the total number of sequences, the number of exhausted sequences, and the names of up to namesMax
+// exhausted sequences.
 func AtLimit(s *engine.Store) (sequences, atLimit int, names []string) {
 	for id, pos := range s.Positions {
 		db, ok := s.Catalog().DatabaseByOID(id.Database)

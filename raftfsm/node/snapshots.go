@@ -18,9 +18,9 @@ type snapshotStore struct {
 	path string // Path of the snapshots directory.
 }
 
-// openSnapshots opens the snapshot store. It makes the snapshot directory accessible only to the operating system
-// user, because snapshots contain the password verifiers of all roles. The raft library would create the directory
-// world-readable, and the data directory itself may have been created with loose permissions.
+// openSnapshots opens the snapshot store. Snapshots contain the password verifiers of all roles, so their directory
+// must be accessible only to its owner. openSnapshots creates the directory itself, because the raft library would
+// make it world-readable. The permissions of the data directory may be too loose to protect it.
 func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, error) {
 	s := snapshotStore{path: filepath.Join(dir, snapshotsDir)}
 	err := os.Mkdir(s.path, 0o700)
@@ -38,10 +38,10 @@ func openSnapshots(dir string, keep int, logger hclog.Logger) (snapshotStore, er
 	return s, err
 }
 
-// errSuperseded rejects a snapshot that is older than the newest stored snapshot. This happens when a node receives
-// a snapshot from the leader while it is writing its own, or when an old snapshot arrives late. If the older
-// snapshot were accepted, the raft library would forget the newer one. The entries between the two would then be
-// lost, because they are not in the log.
+// errSuperseded rejects a snapshot that is older than the newest stored snapshot. For example, a node may receive a
+// snapshot from the leader while it is still writing its own. An old snapshot may also arrive late. If the older
+// snapshot were accepted, the raft library would forget the newer one. The changes between the two snapshots would
+// be lost, because they are not in the log.
 var errSuperseded = errors.New("a newer snapshot already exists")
 
 func (s snapshotStore) superseded(index uint64) error {
@@ -53,8 +53,8 @@ func (s snapshotStore) superseded(index uint64) error {
 }
 
 // Create implements raft.SnapshotStore. A snapshot's name consists of its term, its index and the current time in
-// milliseconds. Two snapshots of the same entry in the same millisecond would get the same name and make CHECKPOINT
-// fail. Create therefore sleeps for a millisecond if the entry already has a snapshot.
+// milliseconds. Two snapshots at the same index could thus get the same name, which would make CHECKPOINT fail. To
+// get a new name, Create sleeps for a millisecond if a snapshot at that index already exists.
 func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	known, err := s.List()
@@ -102,13 +102,12 @@ func (s *snapshotSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// Writing a snapshot of a million sequences takes a second of CPU time while clients are being served. Unthrottled,
-// the writer would occupy a core for as long as the scheduler allows, which delays clients on a two-core machine.
-// The writer therefore sleeps each time it has worked for the duration paceWork.
+// Writing a snapshot of a million sequences takes a second of CPU time. On a two-core machine, that would delay
+// clients. The writer is therefore throttled: after working for the duration paceWork, it sleeps briefly.
 const (
 	paceWork = time.Millisecond
-	// The writer sleeps as long as it has worked, but at most this long. A longer stretch of work was mostly spent
-	// waiting for a CPU.
+	// paceRest is the longest that the snapshot writer sleeps. Up to this limit, it sleeps as long as it has just
+	// worked. If the work took longer, most of that time was spent waiting for a CPU.
 	paceRest = 2 * time.Millisecond
 )
 

@@ -21,10 +21,10 @@ func (n *Node) logger(name string) *raftLogger {
 	return &raftLogger{out: n.config.Logger.With("part", name), name: name}
 }
 
-// raftConfig returns the configuration for hashicorp/raft. LeaderLeaseTimeout is as long as HeartbeatTimeout,
-// because a follower's fsync can delay its response to a heartbeat: seqd disables the library's heartbeat fast path
-// (see the type transport). BatchApplyCh stays off, because it gave no measurable gain and leaves futures
-// uncompleted at shutdown.
+// raftConfig returns the configuration for hashicorp/raft. Two settings need an explanation:
+//   - LeaderLeaseTimeout is raised to HeartbeatTimeout. seqd handles heartbeats in Raft's main loop (see the type
+//     transport), so a follower's fsync can delay its response.
+//   - BatchApplyCh stays off. It gave no measurable gain, and it leaves futures uncompleted at shutdown.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.identity.Node)

@@ -21,10 +21,11 @@ type bolt = seams.Log
 
 // logStore implements raft.LogStore and raft.StableStore on a bolt file. It adds two features to raft-boltdb.
 //
-// First, it checksums every record, because bolt checksums only its meta pages. Second, it handles write failures.
-// After a failed write, hashicorp/raft continues in ways that make replicas diverge or cause repeated elections, so
-// a running node must never see a write fail. This store therefore waits and retries while the disk is full, and
-// treats any other failure as fatal.
+// First, it checksums every record, because bolt checksums only its meta pages.
+//
+// Second, it handles write failures. hashicorp/raft keeps running after a failed write, which can make replicas
+// diverge or cause repeated elections. This store therefore retries while the disk is full, and treats any other
+// failure as fatal.
 type logStore struct {
 	bolt       bolt
 	onStall    func(error) // Called with the error when a wait for disk space begins, and with nil when it ends.
@@ -90,8 +91,8 @@ func (s *logStore) Close() error {
 }
 
 // write runs f, retrying while the disk is full. If f fails permanently, write disconnects this node from all other
-// nodes. The disconnect prevents a panic: after a failed append, the raft library assumes that the missing entries
-// exist, and would try to read them as soon as another node reported them as committed.
+// nodes, to prevent a panic in the raft library. After a failed append, the library still assumes that the entries
+// exist. It would try to read them as soon as another node reported them as committed.
 func (s *logStore) write(f func() error) error {
 	err := s.try(f)
 	if err != nil && s.disconnect != nil {

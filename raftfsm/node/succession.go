@@ -13,8 +13,8 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// succession holds the information about earlier leaders and members that a new leader needs. With it, the new
-// leader lets sessions reacquire the locks that they held before the leader change (see allocator/reclaim.go).
+// succession tracks leader changes and recent members of the cluster. A new leader needs this information to let
+// sessions reacquire the locks that they held under the previous leader (see allocator/reclaim.go).
 type succession struct {
 	began     atomic.Uint64                      // Log index at which the latest leader began to serve.
 	successor atomic.Pointer[raft.ServerAddress] // Address of the node to which this node last transferred its leadership.
@@ -32,8 +32,8 @@ func (s *succession) leased(index uint64, before, now lease.Record) {
 	}
 }
 
-// members records the cluster's current members, and returns the IDs of the nodes whose sessions may hold locks.
-// These include nodes that were removed from the cluster less than allocator.LockLease ago.
+// members records the cluster's current members, and returns the IDs of the nodes whose sessions may hold locks. A
+// removed node stays in the result for the duration allocator.LockLease.
 func (s *succession) members(servers []raft.Server) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// seqd does not use the LeadershipTransfer method of hashicorp/raft. If the target node hangs, that method may
-// never return, and the process then rejects all proposals in every later term that it leads (hashicorp/raft issue
-// 696).
+// seqd does not use the LeadershipTransfer method of hashicorp/raft, because that method may never return if the
+// target node hangs. The process would then reject all proposals whenever it is the leader again (hashicorp/raft
+// issue 696).
 //
 // This file implements the same three steps as that method. First, stopServing blocks new proposals. Then awaitLog
 // waits until the target has the entire log. Finally, electOther sends the TimeoutNow request, which makes the
 // target start an election.
 
-// transferLimit is the timeout of a leadership transfer that the node starts by itself because its disk is almost
+// transferLimit is the timeout for an automatic leadership transfer, which a leader starts when its disk is almost
 // full.
 const transferLimit = 5 * time.Second
 

@@ -19,11 +19,11 @@ type fullTransport interface {
 	raft.WithClose
 }
 
-// transport wraps the transport of hashicorp/raft, mainly to disable the library's heartbeat fast path. On that
-// path, a heartbeat is handled on the connection's goroutine. It can then advance the term while the main loop of a
-// deposed leader is still appending entries. Those entries get the new term, so two different entries can have the
-// same index and term (hashicorp/raft issue 695). With the fast path disabled, heartbeats go through the main loop
-// like all other requests.
+// transport wraps the transport of hashicorp/raft, mainly to disable the library's heartbeat fast path. The fast
+// path handles heartbeats outside Raft's main loop. A heartbeat can thus advance the term while a deposed leader is
+// still appending entries. Those entries get the new term, so two different entries can have the same index and
+// term (hashicorp/raft issue 695). With the fast path disabled, heartbeats go through the main loop like all other
+// requests.
 type transport struct {
 	fullTransport
 	rpcs   chan raft.RPC
@@ -38,11 +38,12 @@ type transport struct {
 	resigned atomic.Uint64
 	raft     atomic.Pointer[raft.Raft] // Used by demoteStuckCandidate; nil until Raft has started.
 	progress followerProgress
-	// skipWindow limits the skipping of AppendEntries requests that would tell a distant follower nothing new. They
-	// are skipped only if the follower has responded within this duration. The raft library sends such requests
-	// continually, and each new entry would have to wait for the request in flight, which costs half a round trip
-	// on average. Heartbeats are never skipped. The drawback is that a partitioned leader notices the partition
-	// later, by up to this duration.
+	// skipWindow controls when a redundant AppendEntries request to a distant follower is skipped. The request is
+	// skipped only if the follower has responded within this duration. Heartbeats are never skipped.
+	//
+	// The raft library continually sends requests that contain nothing new. A new entry must wait for such a
+	// request to finish, which costs half a round trip on average. Skipping avoids that delay. The drawback is that
+	// a leader takes up to this duration longer to notice a partition.
 	skipWindow time.Duration
 }
 
@@ -81,9 +82,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 // It limits how much must be resent if the connection breaks.
 const maxMessageBytes = 1 << 20
 
-// entriesToSend returns how many of the entries fit in one AppendEntries request. The caller may remove the
-// remaining entries from the request. The raft library sends them next, because it reads the request again after
-// the call to determine where to continue.
+// entriesToSend returns how many of the entries fit in one AppendEntries request. The caller may remove the other
+// entries from the request without losing them. The raft library continues after the last entry that is left in the
+// request.
 func entriesToSend(entries []*raft.Log) int {
 	size := 0
 	for i, x := range entries {
@@ -96,8 +97,8 @@ func entriesToSend(entries []*raft.Log) int {
 
 func (t *transport) isStuck() bool { return t.stuck != nil && t.stuck() }
 
-// wrapTransport wraps t and starts passing its incoming requests to Raft. The two function arguments may be nil.
-// They are described at the struct fields of the same names.
+// wrapTransport wraps t and starts passing its incoming requests to Raft. The two function arguments may be nil;
+// see the fields transport.collect and transport.endsWith.
 func wrapTransport(t fullTransport, collect func(io.Reader) (io.ReadCloser, error), endsWith func(index, term uint64) bool) *transport {
 	w := &transport{fullTransport: t, collect: collect, endsWith: endsWith, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
 	go w.forward()
@@ -123,8 +124,8 @@ func (t *transport) forward() {
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry > 0 && t.endsWith != nil && t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
 				known := *a
-				// The previous entry matches the end of the snapshot, but is not in the log. Setting its index to 0
-				// makes the raft library skip the lookup, which would fail.
+				// The request refers to a preceding entry that is the snapshot's last entry. The raft library would
+				// fail to find that entry in the log. An index of 0 makes the library skip the lookup.
 				known.PrevLogEntry, known.PrevLogTerm = 0, 0
 				rpc.Command = &known
 			}

@@ -28,8 +28,8 @@ import (
 //   - A crash can leave a snapshot partially written or partially deleted.
 type contents struct {
 	snapshot *raft.SnapshotMeta // The newest intact snapshot; nil if there is none.
-	// Corrupt snapshots that are newer than the intact one, newest first. The log must still contain the entries
-	// that they covered.
+	// Corrupt snapshots that are newer than the newest intact snapshot, newest first. The node can start only if
+	// the log still contains the entries that they covered.
 	broken  []brokenSnapshot
 	orphans []string // Names of the snapshot directories to delete.
 
@@ -167,7 +167,8 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 }
 
 // verifyOld checks the log entries that the snapshot already covers. Raft keeps these entries only to send them to
-// lagging followers. If one is corrupt, they are therefore all discarded instead of causing an error.
+// lagging followers, so corruption in them is not an error. If any of them is corrupt, verifyOld marks them all for
+// deletion.
 func (c *contents) verifyOld(s *logStore, current uint64) error {
 	base, _ := c.base()
 	if c.first == 0 || c.first > base {

@@ -21,9 +21,8 @@ type brokenSnapshot struct {
 	err         error
 }
 
-// findSnapshot finds the newest intact snapshot. Corrupt snapshots that are older than that one are harmless.
-// Corrupt snapshots that are newer are harmless only if the log still has their entries, which checkLogCoversBroken
-// verifies later.
+// findSnapshot finds the newest intact snapshot. Older corrupt snapshots are harmless. A newer corrupt snapshot is
+// harmless only if the log still has its entries; checkLogCoversBroken verifies that later.
 func (c *contents) findSnapshot(d *dataDir) error {
 	names, err := d.snapshotDirs()
 	if err != nil || len(names) == 0 {
@@ -98,8 +97,7 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 }
 
 // checkLogCoversBroken returns an error unless the data in the corrupt snapshots can be rebuilt from the Raft log.
-// For that, the log must contain every entry from the last intact snapshot up to the entry at which each corrupt
-// snapshot was taken.
+// The log must contain every entry between the newest intact snapshot and the newest corrupt one.
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
@@ -114,8 +112,8 @@ func (c *contents) checkLogCoversBroken(s *logStore) error {
 	return nil
 }
 
-// missing adds the errors of the corrupt snapshots to an error about missing log entries, because those snapshots
-// are its likely cause.
+// missing extends an error about missing log entries. It appends the errors of any corrupt snapshots, because they
+// are the likely cause.
 func (c *contents) missing(err error) error {
 	for _, b := range c.broken {
 		err = fmt.Errorf("snapshot %s: %w; %w", b.name, b.err, err)

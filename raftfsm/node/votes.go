@@ -15,14 +15,14 @@ var (
 )
 
 // voteStore wraps the raft.StableStore to protect against partially written votes. The raft library persists a vote
-// in two writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between the writes pairs
-// the new term with an earlier candidate. The library would conclude that it has already voted for that candidate
-// in the new term, and would repeat the vote without checking the candidate's log. Committed entries could then be
-// lost.
+// in two writes, first the term and then the candidate (hashicorp/raft issue 661). A crash between the writes
+// leaves the new term paired with an earlier candidate. The library would then believe that it has voted for that
+// candidate in the new term. It would repeat the vote without checking the candidate's log, and committed entries
+// could be lost.
 //
-// voteStore therefore reports any vote from before the restart as a vote for a nonexistent candidate, so the node
-// grants no further vote in that term. This is always safe, and it costs nothing, because a candidate that gets no
-// vote retries in a later term. It also works for data directories that older releases wrote.
+// After a restart, voteStore therefore reports the stored vote as a vote for a nonexistent candidate. The node then
+// grants no further vote in that term. This is safe, and a candidate that gets no vote simply retries in a later
+// term. The method also works for data directories that older releases wrote.
 type voteStore struct {
 	raft.StableStore
 	cast atomic.Bool // A complete vote has been persisted since startup.

@@ -30,8 +30,8 @@ type waiting struct {
 	err error // Error of the last attempt.
 }
 
-// beginWait starts logging periodically that the node is waiting, with the given description. When the wait is
-// over, the caller must call the function in the result's end field.
+// beginWait starts to log periodically what the node is waiting for. To stop the logging, the caller must call the
+// end function of the returned value.
 func (n *Node) beginWait(what string) *waiting {
 	over := make(chan struct{})
 	w := &waiting{what: what, end: sync.OnceFunc(func() { close(over) })}

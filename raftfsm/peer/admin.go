@@ -62,7 +62,7 @@ type NodeStatus struct {
 	Voter   bool   `json:"voter"`
 	Lag     *int64 `json:"lag"` // Number of entries by which the node lags the leader; nil if unknown.
 	Version int    `json:"version"`
-	// The next three fields are known only for a node whose lag is known (Lag is not nil).
+	// DiskFull, Release and Started are valid only if Lag is not nil.
 	DiskFull bool      `json:"disk_full"`
 	Release  string    `json:"release,omitempty"`
 	Started  time.Time `json:"started,omitzero"`
@@ -92,7 +92,7 @@ type SkipRequest struct {
 type SkipReply struct {
 	Steps     uint64 `json:"steps"`
 	Sequences int    `json:"sequences"`
-	// Names of some of the exhausted sequences. The next field holds the total number of exhausted sequences.
+	// AtLimit names some of the exhausted sequences. AtLimits is the total number of exhausted sequences.
 	AtLimit  []string `json:"at_limit"`
 	AtLimits int      `json:"at_limits"`
 }
@@ -109,7 +109,7 @@ type BackupPart struct {
 }
 
 // Announcement tells the leader a member's current address and supported format version. A member sends it when the
-// cluster's records of them are out of date.
+// cluster has an outdated address or version on record.
 type Announcement struct {
 	ID      string `json:"id"`
 	Addr    string `json:"addr"` // The advertised cluster address.

@@ -34,9 +34,11 @@ type attempt struct {
 	err  error
 }
 
-// Call invokes the peer's handler and waits for the reply until ctx is done. An error from the handler is returned
-// as *sqlstate.Error. A transport error wraps either ErrNotSent or ErrLost. When ctx is done, Call retracts the
-// request if it is still queued, and otherwise cancels the handler's context.
+// Call invokes the peer's handler and waits for the reply. An error from the handler is returned as
+// *sqlstate.Error. A transport error wraps either ErrNotSent or ErrLost.
+//
+// If ctx is done first, Call stops waiting. A request that is still queued is withdrawn. If the request has already
+// been sent, the handler's context is canceled.
 func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a request of %d bytes to another node exceeds the limit of %d bytes", len(body), MaxBody).

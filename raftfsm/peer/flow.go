@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// This file implements flow control for large messages. On a slow link, a large message may take any amount of
-// time, as long as it keeps making progress. It is written in chunks, and the amount of data in flight is limited.
+// This file implements flow control for large messages. A large message is written in chunks, and the amount of
+// data in flight is limited. The message may take any amount of time, as long as it keeps making progress.
 //
-// The limit is needed because heartbeats, votes and requests for sequence values share the same network link,
-// although they use separate connections. If they had to wait for an entire large message, they would time out and
-// the cluster would lose its leader.
+// Heartbeats, votes and requests for sequence values use separate connections, but they share the same network
+// link. Without the limit, they could be queued after an entire large message. They would time out, and the cluster
+// would lose its leader.
 
 const (
 	// writeChunkSize is the number of bytes written at a time. Smaller messages bypass flow control.
@@ -22,8 +22,9 @@ const (
 	maxQueueDelay = 100 * time.Millisecond
 	// minWindow is the number of bytes that may always be in flight, even before the link's bandwidth is known.
 	minWindow = 64 << 10
-	// slowestLink is the lowest supported bandwidth, in bytes per second. Timeouts allow for it, because a proxy
-	// between two nodes may accept a whole message immediately and then forward it this slowly.
+	// slowestLink is the lowest supported bandwidth, in bytes per second. Timeouts assume that a message may travel
+	// this slowly even after it has been written. A proxy may accept the whole message at once and then forward it
+	// slowly.
 	slowestLink = 64 << 10
 	// flowPoll is the interval at which the amount of data in flight is polled.
 	flowPoll = 2 * time.Millisecond
@@ -55,8 +56,8 @@ func newFlow(conn net.Conn) flow {
 	return f
 }
 
-// write writes b in chunks. It fails if there is no progress within the timeout; 0 means no timeout. On each sign
-// of progress it calls the given callback with the number of bytes written since the previous call.
+// write writes b in chunks. It fails if there is no progress within the timeout; 0 means no timeout. It calls the
+// callback whenever there is progress, and passes the number of newly written bytes.
 func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
 		if timeout > 0 {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inFlight returns the number of bytes that the peer has not acknowledged yet, and the flow control limit for that
-// number. The last result is false if the socket cannot be inspected.
+// inFlight returns the number of bytes that the peer has not acknowledged yet, and the most that flow control
+// allows. The last result is false if the socket cannot be inspected.
 func (f flow) inFlight() (waiting, most int, ok bool) {
 	if f.raw == nil {
 		return 0, 0, false

@@ -39,16 +39,15 @@ type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	flow  flow
-	// These two fields describe the message being sent: how long hashicorp/raft is willing to wait for the response
-	// (0 means forever), and how many bytes have been written. They need no lock, because only one goroutine uses a
-	// connection at a time.
+	// These two fields describe the message being sent. The field timeout is how long hashicorp/raft waits for the
+	// response; 0 means forever. The field sent counts the bytes written so far. No lock is needed, because only
+	// one goroutine uses a connection at a time.
 	timeout time.Duration
 	sent    int
 }
 
-// maxStall is how long writing a message may make no progress before it fails. The timeout that hashicorp/raft sets
-// for a snapshot is too long for this purpose, because it includes the time that the receiver needs to restore the
-// snapshot.
+// maxStall is how long a write may make no progress before it fails. The snapshot timeout of hashicorp/raft is too
+// long to detect a stall, because it includes the time to restore the snapshot.
 const maxStall = 10 * time.Second
 
 // SetDeadline implements net.Conn. hashicorp/raft sets a single deadline for a request and its response, regardless
@@ -83,8 +82,9 @@ func (c *raftConn) moved(bytes int) {
 	}
 }
 
-// SendingUntil returns the time until which a large Raft message may still be in transit. The time advances while
-// the message makes progress. Until then, the leader does not treat a lack of commits as a failure.
+// SendingUntil returns the time until which a large Raft message may still be in transit. That time is extended
+// whenever the message makes progress. Commits may have to wait for the message, so the leader's health check
+// tolerates a lack of commits until then.
 func (t *Transport) SendingUntil() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -124,8 +124,8 @@ func (l *link) write() error {
 	}
 }
 
-// transmit writes the given frames to the connection. Progress on a large message counts as a sign that the peer is
-// alive. Pings cannot serve that purpose in the meantime, because they are queued after the message.
+// transmit writes the given frames to the connection. Pings cannot be sent while a large message is being written.
+// Progress on that message therefore counts as a sign that the peer is alive.
 func (l *link) transmit(out []byte) error {
 	if len(out) <= writeChunkSize {
 		_, err := l.conn.Write(out)
@@ -165,8 +165,8 @@ func (l *link) writeNow() {
 	}
 }
 
-// wrote must be called after writing the frames that link.take returned. It reports whether the writer goroutine
-// has more work.
+// wrote reports whether the writer goroutine has more work. Call it after writing the frames that link.take
+// returned.
 func (l *link) wrote() (more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -194,7 +194,7 @@ func (l *link) take() (_ []byte, last bool) {
 	l.out = l.spare[:0]
 	l.spare = nil
 	if cap(out) <= keepBuffer {
-		l.spare = out // This is safe: only the next call to this method reuses the buffer, and only after the write has finished.
+		l.spare = out // The buffer is still about to be written, but it is not reused until that write has finished.
 	}
 	if l.space != nil {
 		close(l.space)
@@ -250,10 +250,11 @@ func (l *link) err() error {
 
 var errSilent = errors.New("heartbeat timeout: no data received from the peer")
 
-// heartbeat periodically checks for activity, and breaks the link if the peer has been silent for too long. The two
-// durations are the interval between checks and the longest silence allowed. On the client side, it also sends a
-// ping at each check. Without pings, a healthy connection would be silent while it is idle or while a handler is
-// slow.
+// heartbeat breaks the link if the peer has been silent for too long. The first argument is the interval between
+// checks, and the second is the longest silence allowed.
+//
+// On the client side, heartbeat also sends a ping at each check. Without pings, an idle connection or a slow
+// handler would look like a dead peer.
 func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -38,17 +38,16 @@ type Config struct {
 	// the node joins a cluster.
 	Identity func() Identity
 	// NodeAt, if set, returns the ID of the node expected at an address, or "" if there is none. The Transport
-	// refuses a Raft connection if a different node responds. This check is needed because hashicorp/raft counts
-	// votes by the address that it dialed. A node that is reachable at the addresses of two members could otherwise
-	// vote twice.
+	// refuses a Raft connection if a different node responds. Without this check, a node that is reachable at two
+	// members' addresses could vote twice. The reason is that hashicorp/raft counts votes by dialed address.
 	NodeAt func(addr string) string
 	Logger *slog.Logger // If nil, nothing is logged.
 	// OnRefusedUser is called whenever a connection from another OS user is refused. If it is nil, the refusal is
 	// logged.
 	OnRefusedUser func(from string, why error)
-	// OnOtherUser is set only by command-line tools. Setting it allows a tool that runs as root to connect to a
-	// node that runs as any OS user. The function is then called with that user. A node must not set this field,
-	// because the node could then send its Raft log to another user's process.
+	// OnOtherUser, if set, lets a command-line tool that runs as root connect to a node of any OS user. The
+	// function is called with the node's OS user. A node must never set this field, because it could then send its
+	// Raft log to another user's process.
 	OnOtherUser func(loopback.User)
 	// Network, if set, replaces TCP. Its connections are trusted without TLS.
 	Network Network
@@ -88,10 +87,11 @@ func (s StreamType) String() string {
 // may retain the reply.
 type Handler func(ctx context.Context, from Identity, kind byte, body []byte) (reply []byte, err error)
 
-// FastHandler serves a call if it can do so without blocking. It runs on the connection's reader goroutine and
-// delays all other calls, so it may wait only for briefly held mutexes. It appends the reply to the buffer b. If it
-// returns false, the call is passed to the regular Handler. A FastHandler must not retain the request body or the
-// buffer.
+// FastHandler serves a call if it can do so without blocking, and appends the reply to the buffer b. If it returns
+// false, the call is passed to the regular Handler.
+//
+// A FastHandler runs on the connection's reader goroutine, where any wait delays all other calls. It may take a
+// mutex only if that mutex is always held briefly. It must not retain the request body or the buffer.
 type FastHandler func(from Identity, kind byte, body, b []byte) (reply []byte, ok bool)
 
 // handlers holds the functions that serve the calls of one stream type.
@@ -100,8 +100,8 @@ type handlers struct {
 	fast FastHandler // May be nil.
 }
 
-// These errors describe failed calls. If a call fails in transit, or because its context is done, errors.Is matches
-// its error with exactly one of ErrNotSent and ErrLost.
+// These errors describe failed calls. A call can fail in transit or because its context is done. In both cases, the
+// returned error wraps either ErrNotSent or ErrLost, but never both.
 var (
 	// ErrNoNode means that the peer closed the connection during the handshake, so it is probably not a seqd
 	// cluster port.

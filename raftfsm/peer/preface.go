@@ -22,10 +22,11 @@ const (
 	statusNo    = 1
 	prefaceHead = len(magic) + 2
 
-	// prefaceVersion is sent in every handshake, but this release ignores the version that it receives. The value
-	// matters only to the old builds 95b8e21 and da950c7. They send 2 and 3 respectively, and refuse a peer whose
-	// version differs from theirs by more than one. Compatibility of Raft log formats is checked separately, before
-	// the cluster switches to a newer format.
+	// prefaceVersion is the version number that is sent in every handshake. This release ignores the peer's number,
+	// because the compatibility of Raft log formats is checked separately.
+	//
+	// The number matters only to the old builds 95b8e21 (version 2) and da950c7 (version 3). They refuse a peer
+	// whose version differs from theirs by more than one.
 	prefaceVersion = 3
 )
 
@@ -126,8 +127,8 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return id, err
 	}
-	// These two bytes and the format of a refusal are the same in every protocol version, so that incompatible
-	// nodes can still report why they refuse each other.
+	// The protocol and status bytes, and the format of a refusal, must never change. Nodes with incompatible
+	// protocols can then still report why they refuse each other.
 	switch {
 	case b[1] == statusNo:
 		if err := fill(r, b[:]); err != nil {

@@ -62,8 +62,8 @@ type spare struct {
 	err   error         // The read error that ended awaitClose.
 }
 
-// awaitClose blocks until the peer closes the idle connection, or until spare.take interrupts it in order to use
-// the connection.
+// awaitClose blocks until the peer closes the idle connection. The method spare.take interrupts this wait when the
+// connection is needed.
 func (s *spare) awaitClose() {
 	_, s.err = s.conn.Read(make([]byte, 1))
 	close(s.woken)
@@ -128,8 +128,8 @@ func (s *spares) missing(addr string) int {
 	return max(0, n)
 }
 
-// put reports the result of a connection attempt that spares.missing requested. It adds the connection x to the
-// pool; x is nil if the attempt failed.
+// put adds the idle connection x to the pool. It must be called once for each connection that spares.missing asked
+// for. If the connection attempt failed, x is nil.
 func (s *spares) put(addr string, x *spare) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

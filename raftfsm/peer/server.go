@@ -26,8 +26,8 @@ type serverConn struct {
 	running map[uint64]*worker // The worker of each running call, by call ID. Guarded by link.mu.
 }
 
-// worker is the state of a goroutine that runs calls one at a time. It uses the same context for successive calls
-// until that context is canceled, so that a typical call does not allocate.
+// worker is the state of a goroutine that runs calls one at a time. To avoid an allocation per call, it reuses one
+// context until that context is canceled.
 type worker struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -113,8 +113,8 @@ func (s *serverConn) read() error {
 }
 
 // answerNow tries to serve a call directly on the reader goroutine, and reports whether it did. This avoids the
-// handoff to a worker goroutine. The handoff is half of an RPC's overhead, and for most calls that overhead exceeds
-// the actual work.
+// handoff to a worker goroutine, which is half of an RPC's overhead. The saving matters because most calls do very
+// little work.
 func (s *serverConn) answerNow(f frame, last bool) bool {
 	reply, ok := s.fast(s.from, f.kind, f.body, s.reply[:0])
 	if !ok {
@@ -227,9 +227,9 @@ func (s *serverConn) run(w *worker, f frame) {
 	reply, err := s.full(w.ctx, s.from, f.kind, f.body)
 
 	if err != nil && w.ctx.Err() != nil {
-		// The caller has abandoned the call, or the connection is closing. The handler may have had an effect
-		// before it was canceled, so its error must not be sent: the caller would conclude that the call had no
-		// effect.
+		// The caller has abandoned the call, or the connection is closing. Do not send the handler's error. The
+		// caller would conclude that the call had no effect, but the handler may have had one before it was
+		// canceled.
 		s.mu.Lock()
 		delete(s.running, f.id)
 		s.mu.Unlock()

@@ -28,7 +28,7 @@ type Transport struct {
 	serving  sync.WaitGroup // Counts the accepted connections that are serving calls.
 	raft     *raftLayer
 
-	// Semaphore that limits how many processes of other OS users are being sent a refusal message at once.
+	// Semaphore that limits the number of concurrent refusal messages to processes of other OS users.
 	refusing chan struct{}
 	refusals logthrottle.Throttle[[2]string] // Throttles log messages by remote host and reason.
 

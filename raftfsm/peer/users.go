@@ -9,13 +9,14 @@ import (
 	"seqd/protocol/loopback"
 )
 
-// Without TLS, the cluster port accepts only local connections, and only from root and from the OS user that runs
-// this process. The dialing side also checks the owner of the listening socket, because another user could have
-// bound the port first. A node or tool that connected to such an impostor could leak the Raft log or a backup to
-// it, or could trust its forged responses.
+// Without TLS, the cluster port accepts only local connections. They must come from root or from the OS user that
+// runs this process.
+//
+// The dialing side also checks which OS user owns the listening socket. Another user could have bound the port
+// first, in order to receive the Raft log or a backup, or to forge responses.
 
-// maxRefusals limits how many refused connections from other OS users are kept open at once in order to send them
-// the reason.
+// maxRefusals limits the number of open connections from other OS users. Such a connection is refused, but stays
+// open until the reason has been sent.
 const maxRefusals = 16
 
 // certificateAdvice is appended to errors about a connection between different OS users.
@@ -36,9 +37,9 @@ func (t *Transport) checkCaller(raw net.Conn) error {
 	return loopback.Trust(ctx, raw)
 }
 
-// refuseUser sends the reason for a refusal to another OS user's process and closes the connection. Such
-// connections are limited separately, by maxRefusals. Otherwise another user could open idle connections until the
-// limit on concurrent handshakes locked out the real nodes.
+// refuseUser tells another OS user's process why it is refused, and closes the connection. These connections have
+// their own limit, maxRefusals. If they counted toward the limit on concurrent handshakes, another user could lock
+// out the real nodes by opening idle connections.
 func (t *Transport) refuseUser(conn net.Conn, why error) {
 	defer conn.Close()
 	if errors.Is(why, loopback.ErrClosed) {

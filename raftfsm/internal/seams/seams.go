@@ -17,8 +17,8 @@ type Node struct {
 	Boot string
 	// Disk, if set, replaces the data directory.
 	Disk Disk
-	// Proposing is called after the node has read the current term for a new entry, and before it passes the entry
-	// to Raft. The simulation can pause the node here, so that the entry reaches Raft in a later term.
+	// Proposing is called just before the node passes a new entry to Raft. The entry already contains the current
+	// term. The simulation can pause the node here, so that the entry reaches Raft in a later term.
 	Proposing func()
 	// Applying is called for every entry that the state machine applies.
 	Applying func(*raft.Log)
@@ -47,8 +47,8 @@ type Mistakes struct {
 	// NoCacheLeases makes the leader acknowledge a change without waiting for the other nodes. They may then still
 	// return cached values that the change has invalidated.
 	NoCacheLeases bool
-	// OldMoves makes a transaction commit the sequence position that it read while it held the sequence's lock,
-	// even if it has since lost the lock and other sessions have allocated values.
+	// OldMoves lets a transaction commit an outdated sequence position after it has lost the sequence's lock. Other
+	// sessions may have allocated values in the meantime.
 	OldMoves bool
 	// NoRecheck lets a transaction lock a sequence while other nodes may still return cached values of that
 	// sequence.
