@@ -10,8 +10,8 @@ import (
 // acl.Roles. It has no state of its own and is cheap to construct.
 type Access struct {
 	Catalog *Catalog
-	// Database determines the only member of pg_database_owner, which is the database's owner. If Database is nil,
-	// that role has no members.
+	// Database is needed to resolve the role pg_database_owner, whose only member is the owner of this database. If
+	// Database is nil, that role has no members.
 	Database *Database
 }
 
@@ -86,8 +86,8 @@ func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID 
 	return list
 }
 
-// Has returns those of the requested privileges (want) that role holds on an object with the given owner and ACL.
-// Superusers hold all privileges.
+// Has checks the privileges in the argument want, and returns the subset that role holds on an object. The object
+// is described by its kind, owner and ACL. Superusers hold all privileges.
 func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.Privileges) acl.Privileges {
 	if a.Superuser(role) {
 		return want
@@ -99,8 +99,8 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 	return have | want&a.Everywhere(role, kind)
 }
 
-// Everywhere returns the privileges that role holds on all objects of a kind because it is a member of
-// pg_read_all_data or pg_write_all_data. See pg_class_aclmask and pg_namespace_aclmask in PostgreSQL.
+// Everywhere returns the privileges that role holds on every object of the given kind. Such privileges come from
+// membership in pg_read_all_data or pg_write_all_data. See pg_class_aclmask and pg_namespace_aclmask in PostgreSQL.
 func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 	reads, writes := acl.Privileges(acl.Select), acl.Insert|acl.Update|acl.Delete
 	switch kind {

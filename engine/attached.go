@@ -9,7 +9,8 @@ type parent struct {
 	oid   OID
 }
 
-// parentsOf returns the objects that the object with key k is attached to. There are at most two.
+// parentsOf returns the parents of the object with key k. For example, the parent of a comment is the object that
+// it describes. An object has at most two parents.
 func parentsOf(k Key) [2]parent {
 	switch k.Class {
 	case ClassComment, ClassSharedComment, ClassSecurityLabel, ClassSharedSecurityLabel:
@@ -24,16 +25,16 @@ func parentsOf(k Key) [2]parent {
 	return [2]parent{}
 }
 
-// attachedTo reports whether dropping the object with the second key also drops the object with key k, as dropping
-// a table drops its comments.
+// attachedTo reports whether the first object is attached to the second, as a comment is attached to its table.
+// Dropping the second object then also drops the first.
 func attachedTo(k, gone Key) bool {
 	w := parentsOf(k)
 	return slices.Contains(w[:], parent{gone.Class, gone.OID})
 }
 
-// discardAttached is called when the object with key k is dropped. It discards the transaction's pending writes of
-// the objects attached to it, such as comments. Attached objects that are already committed need no write, because
-// applying the drop removes them.
+// discardAttached is called when the object with key k is dropped. It discards the transaction's pending writes to
+// attached objects, such as comments on the dropped object. Committed attached objects need no handling here,
+// because applying the drop removes them.
 func (t *Tx) discardAttached(k Key) {
 	for _, i := range t.attached[parent{k.Class, k.OID}] {
 		if i < len(t.writes) && t.writes[i] != nil && attachedTo(t.writes[i].key(), k) {

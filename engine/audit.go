@@ -8,10 +8,11 @@ import (
 	"seqd/engine/sequence"
 )
 
-// AllocationRecord describes a block of sequence values that one session allocated, or that were skipped.
+// AllocationRecord describes a block of sequence values. The values were either allocated by one session or
+// skipped.
 //
-// Records are stored only for sequences labeled audit=blocks. They are grouped into pages, and each page is a
-// security label on the sequence. The records are therefore replicated, durable, and dropped together with the
+// Records are stored only for sequences labeled audit=blocks. They are grouped into pages, and each page is stored
+// as a security label on the sequence. The records are therefore replicated, durable, and dropped together with the
 // sequence. Only the leader writes them (see raftfsm/forward).
 //
 // The field names are part of a JSON format (see raftfsm/usage).
@@ -31,11 +32,11 @@ type Taker struct {
 	PID  uint32 `json:",omitempty"` // backend process ID; 0 if the record combines several sessions that differ only in PID
 }
 
-// Fate describes what happened to the values in an AllocationRecord. It is one of the constants Allocated and
-// Unrecorded or, for skipped values, the SkipReason plus 1 (see Skipped).
+// Fate describes what happened to the values in an AllocationRecord. It is Allocated, Unrecorded, or a result of
+// the function Skipped, which encodes a SkipReason.
 type Fate byte
 
-// These are the values of Fate other than those for skipped values.
+// Two fates are constants. The function Skipped computes all the others.
 const (
 	Allocated  Fate = 0
 	Unrecorded Fate = 100 // there were too many records, so seqd discarded the details of these values
@@ -44,9 +45,9 @@ const (
 // Skipped returns the Fate of values that were skipped for the given reason.
 func Skipped(why SkipReason) Fate { return Fate(why) + 1 }
 
-// The allocation audit is stored in internal security labels with these provider names. A label whose provider is
-// auditProvider enables auditing for its sequence. Each page of records is a further label, whose provider is
-// pageProvider formatted with the page number.
+// The allocation audit is stored in two kinds of internal security label, which differ in their provider name. A
+// label with the name auditProvider enables auditing for its sequence. The other labels each hold one page of
+// records. Their name is the format string pageProvider with the page number filled in.
 const (
 	auditProvider = "seqd blocks"
 	pageProvider  = auditProvider + " %08d"
@@ -77,16 +78,16 @@ func (d *Database) AuditPages(seq OID) (pages []*SecurityLabel) {
 	return pages
 }
 
-// auditPage is the JSON body of a page, which follows the PageHead line. Each element of Runs is one allocation
-// record: index into Takers, fate, first value, last value, increment, start time and duration. The field names are
-// part of the stored format.
+// auditPage is the JSON body of an audit page. It follows the page's header line (PageHead). Each element of Runs
+// is one allocation record, with these columns: index into Takers, fate, first value, last value, increment, start
+// time and duration. The field names are part of the stored format.
 type auditPage struct {
 	Takers []Taker
 	Runs   [][7]int64
 }
 
-// PageHead is the first line of an audit page. It holds the range of values and the range of times that the page's
-// records cover.
+// PageHead is the header line of an audit page. Least and Most are the lowest and highest value in the page's
+// records. From and Until are the earliest and latest time.
 type PageHead struct{ Least, Most, From, Until int64 }
 
 const headFormat = "%d %d %d %d\n"
@@ -115,9 +116,9 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 	return runs
 }
 
-// AppendRecords appends records to the audit pages of a sequence. The argument last is the sequence's newest page,
-// or nil if it has no pages. The result lists the pages to write: the updated newest page, unless it was already
-// full, and any new pages.
+// AppendRecords appends records to the audit pages of a sequence and returns the pages that must be written. The
+// second argument is the sequence's newest page, or nil if there is none. That page is filled first. Records that
+// do not fit in it go into new pages.
 func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages []*SecurityLabel) {
 	number := 1
 	if last != nil {

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// RecordsContaining returns the stored allocation records of a sequence that contain the given value. The second
-// result is the range of values and times that all of the sequence's records cover together. It is zero if the
-// sequence has no records.
+// RecordsContaining returns the stored allocation records of a sequence that contain the given value. It also
+// returns a PageHead with the overall range of values and times in the sequence's audit pages. The PageHead is zero
+// if the sequence has no records.
 func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRecord, all PageHead) {
 	for i, page := range d.AuditPages(seq) {
 		h := ReadPageHead(page)
@@ -27,13 +27,13 @@ func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRec
 	return runs, all
 }
 
-// History takes the allocation records that contain one value and returns what happened to that value, oldest
-// first:
+// History returns what happened to one sequence value, oldest event first. Its argument lists the allocation
+// records that contain the value. It applies these rules:
 //
 //   - A record that was stored twice counts once.
-//   - If a session cached the value and then discarded it, the record of the discard replaces the record of that
-//     session's allocation. Allocations by other sessions are kept.
-//   - An approximate record (see Fate.uncertain) is returned only if no other record names a session or node.
+//   - A session may have cached the value and then discarded it. Only the discard is then reported for that
+//     session. Allocations by other sessions are kept.
+//   - An approximate record (see Fate.uncertain) is omitted if another record names a session or node.
 func History(runs []AllocationRecord) (list []AllocationRecord) {
 	slices.SortStableFunc(runs, func(a, b AllocationRecord) int { return cmp.Compare(a.From, b.From) })
 	recorded := slices.ContainsFunc(runs, func(r AllocationRecord) bool { return r.Taker != Taker{} })
@@ -51,16 +51,17 @@ func History(runs []AllocationRecord) (list []AllocationRecord) {
 	return list
 }
 
-// uncertain reports whether a record with this fate is only approximate, so that some values in its range may have
-// had a different fate.
+// uncertain reports whether a record with this fate is only approximate. Some values in an approximate record may
+// really have had a different fate.
 func (f Fate) uncertain() bool {
 	return f == Unrecorded || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
 }
 
-// repeats reports whether r is a second copy of an earlier record that contains the same value. The times of two
-// copies can differ, because either copy may have been merged with an adjacent record. Distinct records of one
-// session never overlap in time, so an overlap also indicates a copy. That test is skipped for records that combine
-// several sessions (PID 0), because they can overlap.
+// repeats reports whether r duplicates an earlier record. Both records must contain the value being looked up.
+//
+// Duplicates can have different times, because either one may have been merged with an adjacent record. Records
+// whose times overlap therefore also count as duplicates, since distinct records of one session never overlap. This
+// rule does not apply to records that combine several sessions (PID 0).
 func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
@@ -68,9 +69,10 @@ func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	return r.From == earlier.From || r.Until == earlier.Until || r.Taker.PID != 0 && r.From <= earlier.Until
 }
 
-// discards checks whether r records that a session discarded its cached values. If so, it returns the index in list
-// of the record in which that session allocated them. Otherwise it returns -1. Only values in a session cache are
-// recorded twice, first as allocated and later as skipped.
+// discards handles a record r which says that a session discarded its cached values. It searches the list for the
+// record in which that session allocated the values, and returns the index. It returns -1 if there is no match or r
+// is a different kind of record. Only values in a session cache are recorded twice, first as allocated and later as
+// skipped.
 func (r AllocationRecord) discards(list []AllocationRecord) int {
 	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
 		return -1

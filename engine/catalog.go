@@ -33,7 +33,7 @@ func (c *Catalog) fork() *Catalog {
 	}
 }
 
-// NextOID returns the lowest OID that is greater than the OID of every object ever committed.
+// NextOID returns the next unused OID. Every object that was ever committed has a lower OID.
 func (c *Catalog) NextOID() OID { return c.nextOID }
 
 // Database returns the database with the given name.
@@ -113,9 +113,9 @@ func (c *Catalog) Comments(yield func(*Comment) bool) { c.notes.comments(yield) 
 // SecurityLabels yields the security labels of all shared objects.
 func (c *Catalog) SecurityLabels(yield func(*SecurityLabel) bool) { c.notes.labels(yield) }
 
-// Mentions yields each database whose objects refer to role as an owner or in an ACL, with the number of
-// references. If role owns a database or appears in a database's own ACL, those references are yielded separately,
-// with InvalidOID as the database.
+// Mentions counts the references to a role as an owner or in an ACL. It yields one count for each database that
+// contains such references. References by the databases themselves, such as a database's owner, are yielded as a
+// separate count with InvalidOID as the database.
 func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	if n, ok := c.mentions.get(role); ok && !yield(InvalidOID, n) {
 		return

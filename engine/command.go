@@ -7,12 +7,12 @@ import (
 
 // Command is a change to the replicated state, stored in a Raft log entry. The types below implement it. The node
 // that proposes a command makes all choices, such as OIDs, and includes them in the command. Store.Apply only
-// validates the command and stores the result, so it is deterministic.
+// validates the command and stores the result. Every node therefore reaches the same state.
 type Command interface{ command() }
 
-// Reserve advances the replicated positions of sequences, so that the leader can allocate the values up to the new
-// positions from memory. This corresponds to PostgreSQL's pre-logging of sequence values. Each item succeeds or is
-// rejected independently.
+// Reserve is the command that reserves sequence values ahead of use, like pre-logging in PostgreSQL. It advances
+// the replicated position of each sequence. The leader can then allocate the reserved values from memory. Each item
+// succeeds or is rejected independently.
 type Reserve struct{ Items []ReserveItem }
 
 // ReserveItem reserves the next Count values of a sequence. Count must be at least 1.
@@ -48,18 +48,22 @@ type SetVal struct {
 type Commit struct {
 	Database OID
 	Writes   []Write
-	// Exact holds the last value that the leader has allocated from certain sequences in Writes. A sequence is
-	// listed if it has reserved values and continues from its current position (its Move is MoveNone or MoveOn).
-	// The leader fills in the list, sorted by OID. Apply ignores an item whose epoch is out of date.
+	// Exact holds the last value that the leader has allocated from some of the sequences in Writes. The leader
+	// fills in the list, sorted by OID. Apply ignores an item whose epoch is out of date. A sequence is listed if
+	// both conditions hold:
 	//
-	// Invariant: between reading these positions and applying this command, the leader allocates no values from
-	// these sequences to other sessions.
+	//   - It has reserved values.
+	//   - It continues from its current position (its Move is MoveNone or MoveOn).
+	//
+	// Invariant: after reading these positions, the leader allocates no values from these sequences to other
+	// sessions until the command is applied.
 	Exact []ReleaseItem
 	// Rows holds the changes to table rows. A table can have several entries. All entries are validated before the
 	// first is applied.
 	Rows []ChangeRows
-	// Ticket identifies the transaction's set of table and row locks, or is 0 if it has none. Store.Apply cannot
-	// check locks, so the leader must propose the command only while the transaction still holds them.
+	// Ticket identifies the set of table and row locks that the transaction holds. It is 0 if there are none.
+	// Store.Apply cannot check locks. The leader must therefore propose the command only while the locks are still
+	// held.
 	Ticket uint64
 	// Notifications are delivered, in this order, to the sessions that listen on their channels in the database.
 	// They are not stored in the replicated state. Each node delivers them when it applies the command.
@@ -72,9 +76,9 @@ type Commit struct {
 // process ID. The high 32 bits distinguish between nodes.
 type Notification struct{ Channel, Payload string }
 
-// SkipAll advances every sequence in every database by the number of values given in Steps. It is used when the
-// newest Raft log entries were lost. Clients may have received values that those entries reserved, and skipping
-// ahead prevents duplicates of them. The command invalidates all earlier reservations and cached values.
+// SkipAll advances every sequence in every database by the number of values given in Steps. It prevents duplicate
+// values after the newest Raft log entries were lost: those entries may have reserved values that clients have
+// already received. The command invalidates all earlier reservations and cached values.
 type SkipAll struct{ Steps uint64 }
 
 // CreateDatabase creates a database as a branch (a copy-on-write copy) of a template database. The branch starts
@@ -83,11 +87,13 @@ type SkipAll struct{ Steps uint64 }
 type CreateDatabase struct {
 	Database DatabaseInfo // Version is set by Apply
 	Template OID
-	// Exact holds the last value that the leader has allocated from each of the template's sequences that has
-	// reserved values. The sequences of the new database continue from these positions. Apply ignores an item whose
-	// epoch is out of date, because the command that started the newer epoch already stored an exact position.
+	// Exact lists the template's sequences that have reserved values. For each, it holds the last value that the
+	// leader has allocated. The sequences of the new database continue from these values.
 	//
-	// Invariant: the leader makes no reservation between reading these positions and applying this command.
+	// Apply ignores an item whose epoch is out of date. The command that started the newer epoch has already stored
+	// an exact position.
+	//
+	// Invariant: after reading these positions, the leader makes no reservation until the command is applied.
 	Exact []ReleaseItem
 }
 
@@ -97,9 +103,9 @@ type DropDatabase struct {
 	Expect uint64 // the command fails unless this is the database's current Version
 }
 
-// Recheck is a command that leaves the state unchanged and only notifies the nodes. The leader proposes it before a
-// transaction locks a sequence whose values other nodes may have cached. After applying the command, a node must
-// contact the leader once for each sequence before it returns more cached values of that sequence.
+// Recheck is a command that changes no state. It tells each node to contact the leader before the node returns more
+// values from its cache. The node must do so once for each sequence. The leader proposes Recheck before a
+// transaction locks a sequence, if other nodes may have cached values of that sequence.
 type Recheck struct{}
 
 // Write is a change to one catalog object. The types below implement it. A Commit holds at most one Write per
@@ -114,9 +120,15 @@ type Put struct {
 	Expect uint64
 }
 
-// Drop removes an object together with the objects attached to it: its comments and security labels, a role's
-// memberships and settings, a database's settings, and a schema's default privileges. The same Commit must remove
-// all other references to the object. Sequences use DropSequence instead.
+// Drop removes an object. The same Commit must remove all references to the object. Sequences use DropSequence
+// instead.
+//
+// These attached objects are removed automatically:
+//
+//   - the comments and security labels on any object
+//   - the memberships and settings of a role
+//   - the settings of a database
+//   - the default privileges of a schema
 type Drop struct {
 	Key    Key
 	Expect uint64
@@ -137,27 +149,27 @@ type PutSequence struct {
 	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
 }
 
-// Move specifies how a change to an existing sequence affects its position. A transaction can lose its locks, and
-// other sessions can then allocate values before it commits. Move ensures that even then the position moves
-// backward only if the client asked for that.
+// Move specifies how a change to an existing sequence affects its position. It guards against one risk: if a
+// transaction loses its locks, other sessions can allocate values before it commits. The commit must not then move
+// the position backward, unless the client asked for that.
 type Move byte
 
 // Values of Move.
 const (
-	// MoveSeen stores PutSequence.Position, provided that the stored position has not changed since the transaction
-	// read it (its Serial equals ExpectSerial). Otherwise the commit fails with 40001 (serialization_failure). If
-	// PutSequence.Position is nil, the position and its epoch stay unchanged.
+	// MoveSeen stores PutSequence.Position only if the stored position is still the one that the transaction read.
+	// That is checked by comparing its Serial with ExpectSerial. On a mismatch, the commit fails with 40001
+	// (serialization_failure). If PutSequence.Position is nil, the position and its epoch stay unchanged.
 	//
-	// The check does not detect values that the leader allocated from memory, because they do not change Serial.
-	// The proposer must ensure that there were none. Raft log formats before version 3 support only MoveSeen.
+	// Allocating values from the leader's memory does not change Serial, so the check cannot detect it. The node
+	// that proposes the command must ensure that no such values were allocated. Raft log formats before version 3
+	// support only MoveSeen.
 	MoveSeen Move = iota
 	// MoveNone leaves the sequence at its current exact position and starts a new epoch. It ignores
 	// PutSequence.Position, so it is safe even if other sessions have allocated values in the meantime.
 	MoveNone
-	// MoveOn is used when the transaction itself allocated the values between PutSequence.From and
-	// PutSequence.Position. It stores the latter as the new position. If the sequence is no longer at
-	// PutSequence.From, other sessions have allocated the same values, and the commit fails with 40001
-	// (serialization_failure).
+	// MoveOn is used when the transaction itself allocated values, advancing the sequence from PutSequence.From to
+	// PutSequence.Position. The commit stores PutSequence.Position. It fails with 40001 (serialization_failure) if
+	// the sequence is no longer at PutSequence.From, because other sessions have then allocated the same values.
 	MoveOn
 	// MoveTo stores PutSequence.Position unconditionally, for RESTART and setval. PutSequence.From is used only for
 	// statistics.

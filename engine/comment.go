@@ -28,9 +28,9 @@ type SecurityLabel struct {
 // columnRowsMissing is the Column value that distinguishes a RowsMissing marker from a user's comment.
 const columnRowsMissing = -1
 
-// RowsMissing returns the marker for a table that is incomplete because some of its rows did not fit in the
-// available space. The marker is stored as a comment on the table, for two reasons: nodes that run older seqd
-// releases preserve comments, and comments are dropped with their table.
+// RowsMissing returns a marker that flags a table as incomplete. A table is incomplete if some of its rows did not
+// fit in the available space. The marker is stored as a comment on the table, for two reasons: older seqd releases
+// preserve comments, and comments are dropped with their table.
 func RowsMissing(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnRowsMissing, Text: "rows are missing"}
 }
@@ -120,7 +120,8 @@ func (n *notes) remove(k Key) {
 	n.filter(k.OID, func(o Object) bool { return compareNotes(o, k) != 0 })
 }
 
-// filter removes those comments and security labels on oid for which the function keep returns false.
+// filter calls keep() for each comment and security label on the given OID. It removes an entry if the result is
+// false.
 func (n *notes) filter(oid OID, keep func(Object) bool) {
 	var kept []Object
 	list, _ := n.get(oid)

@@ -56,8 +56,8 @@ type Database struct {
 	references pairs // (table, table with a foreign key that references it)
 	viewed     pairs // (object, view that depends on it)
 
-	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. The counts are
-	// used by DROP ROLE, so built-in roles, which cannot be dropped, are not counted.
+	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. DROP ROLE uses
+	// the counts. Built-in roles cannot be dropped, so they are not counted.
 	mentions table[OID, int]
 }
 
@@ -69,12 +69,12 @@ func (p *pairs) add(a, b OID)    { p.put(pair(a, b), struct{}{}) }
 func (p *pairs) remove(a, b OID) { p.delete(pair(a, b)) }
 func (p *pairs) fork() pairs     { return pairs{p.table.fork()} }
 
-// of yields the second element of every pair whose first element is the given OID, in ascending order.
+// The method "of" finds all pairs (a, x) in the set and yields each x, in ascending order.
 func (p *pairs) of(a OID, yield func(OID) bool) {
 	p.from(pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }
 
-// any reports whether the set contains a pair whose first element is the given OID.
+// The method "any" reports whether the set contains a pair that starts with the given OID.
 func (p *pairs) any(a OID) (found bool) {
 	p.of(a, func(OID) bool { found = true; return false })
 	return found

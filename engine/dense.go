@@ -5,14 +5,12 @@ import (
 	"slices"
 )
 
-// dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. It stays compact even with a
-// million entries: OIDs are allocated consecutively, so most leaves are nearly full, and a leaf stores its values
-// in one slice. The method fork copies the map in constant time, because the copy shares all tree nodes with the
-// original until one of the two is modified.
+// dense is an ordered map keyed by OID, implemented as a copy-on-write radix tree. The method fork copies it in
+// constant time. The map stays compact even with a million entries, because OIDs are allocated consecutively and
+// most leaves are nearly full.
 //
 // Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. Restore relies on
-// this when it compares the tree of sequences with the tree of their positions. Both have the same keys, so their
-// nodes must correspond one to one.
+// this to compare the tree of sequences with the tree of their positions, node by node.
 type dense[V any] struct {
 	root  *node[V] // nil if the map is empty
 	owner *owner   // nil until the first modification
@@ -52,8 +50,8 @@ func (n *node[V]) covers(oid OID) bool {
 	return oid>>shift == n.first>>shift
 }
 
-// at locates the slot for oid. It returns the slot's index i in n.items or n.children, and the slot's bit in
-// n.occupied. If the slot is empty, the last result is false and i is the insertion point.
+// The method "at" locates the slot for oid. It returns the slot's index i in n.items or n.children, and the slot's
+// bit in n.occupied. If the slot is empty, the last result is false and i is the insertion point.
 func (n *node[V]) at(oid OID) (i int, bit uint64, found bool) {
 	bit = 1 << (oid >> (slotBits * uint(n.level)) % fanout)
 	return bits.OnesCount64(n.occupied & (bit - 1)), bit, n.occupied&bit != 0
@@ -82,8 +80,8 @@ func (t *dense[V]) put(oid OID, v V) {
 	t.root = t.set(t.root, oid, v)
 }
 
-// own returns a version of the node n that the map t may modify in place: n itself if t already owns it, and
-// otherwise a copy.
+// own returns a writable version of the tree node n. If the node belongs to the map t, the result is n itself.
+// Otherwise it is a copy.
 func (t *dense[V]) own(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
@@ -211,13 +209,14 @@ func (n *node[V]) all(yield func(OID, V) bool) bool {
 	return true
 }
 
-// differences compares the trees a and b. It calls before() for each entry that is only in the first tree, and
-// now() for each entry that is only in the second. The function same() decides whether two values with the same OID
-// are equal; if it is nil, they always count as different. Shared tree nodes are skipped, so the running time
-// depends on the size of the difference.
+// differences compares the trees a and b, and reports each difference through a callback:
 //
-// If the value for an OID differs, before() is called with the old value and then now() with the new one. The
-// indexes on table rows rely on this order.
+//   - For an entry that is only in the first tree, it calls before().
+//   - For an entry that is only in the second tree, it calls now().
+//   - For a changed entry, it calls before() and then now(). The indexes on table rows rely on this order.
+//
+// The callback same() decides whether an entry is unchanged. If it is nil, every compared entry counts as changed.
+// Shared tree nodes are skipped, so the running time depends on the size of the difference.
 func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	switch {
 	case a == b:

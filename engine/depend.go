@@ -30,11 +30,11 @@ func DefaultRef(table, attrdef OID) Ref { return Ref{Class: ClassDefault, OID: a
 // Dropped describes one object that a DROP statement removes.
 type Dropped struct {
 	Ref
-	// Because identifies the other dropped object that this object depends on. It is zero for an object that the
-	// DROP statement names directly.
+	// Because is the reason for a cascaded drop: it identifies the dropped object that this object depends on. It
+	// is zero if the DROP statement names this object directly.
 	Because Ref
-	// Silent is set if the object is dropped without CASCADE and without a notice, because the statement names it
-	// or it is part of another dropped object.
+	// Silent is set if dropping the object needs no CASCADE and causes no notice. That applies to the objects that
+	// the statement names, and to the parts of a dropped object.
 	Silent bool
 }
 
@@ -46,7 +46,7 @@ type Required struct{ Part, Owner Ref }
 type dependent struct {
 	Ref
 	silent bool // the dependency is automatic or internal, in PostgreSQL's terms
-	via    OID  // the flag ArrayTypes if the object depends on an array of the type rather than on the type itself; otherwise 0
+	via    OID  // ArrayTypes if the object uses an array of the dropped type, or 0 otherwise
 }
 
 // counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. Sorting
@@ -66,9 +66,11 @@ func appendIfUses(list []dependent, r Ref, x Ref, declared OID) []dependent {
 	return append(list, dependent{Ref: x, via: declared & ArrayTypes})
 }
 
-// DropPlan takes the objects that a DROP statement names (the roots) and returns all objects that must be dropped,
-// in the order in which PostgreSQL reports them (see its findDependentObjects). If a root is an internal part of an
-// object that is not being dropped, DropPlan returns no plan. Its second result then identifies the two objects.
+// DropPlan returns all objects that a DROP statement must remove. The argument lists the objects that the statement
+// names. The result is in the order in which PostgreSQL reports the objects (see its findDependentObjects).
+//
+// Some objects, such as the index of a primary key, can be dropped only together with their owner. If the statement
+// would drop such an object alone, DropPlan returns a *Required instead of a plan.
 func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	p := &dropPlan{d: d, seen: map[Ref]int{}, named: make(map[Ref]bool, len(roots))}
 	for _, r := range roots {
@@ -140,9 +142,9 @@ func (d *Database) AllExist(refs []Ref) bool {
 	})
 }
 
-// ownerOf returns the object that r is an internal part of. For an identity sequence that is its column, and for an
-// index it is the constraint that the index implements. An internal part can only be dropped together with that
-// object. For all other objects, ownerOf returns false.
+// ownerOf returns the object that r is an internal part of. An internal part can be dropped only together with its
+// owner. An identity sequence is part of its column, and a constraint's index is part of the constraint. For all
+// other objects, ownerOf returns false.
 func (d *Database) ownerOf(r Ref) (Ref, bool) {
 	if r.Class != ClassRelation || r.Sub != 0 {
 		return Ref{}, false

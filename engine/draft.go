@@ -102,8 +102,7 @@ func (v *draft) put(o Object) {
 	v.link(o)
 }
 
-// database returns a writable version of the database with the given OID. If the database does not exist, an empty
-// one is added.
+// database returns a writable version of the database with the given OID. It adds an empty database if none exists.
 func (v *draft) database(oid OID) *Database {
 	if oid == v.d.OID {
 		return v.d
@@ -183,8 +182,8 @@ func (v *draft) unlink(o Object) {
 	}
 }
 
-// uses calls its first argument for every sequence used in a column default, and its second argument for every
-// table referenced by a foreign key.
+// The method "uses" reports the objects that the table depends on. It calls inDefault() for each sequence in a
+// column default, and reference() for each table that a foreign key references.
 func (t *Table) uses(inDefault, reference func(OID)) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
@@ -232,8 +231,8 @@ func (v *draft) remove(o Object) {
 	}
 }
 
-// replace replaces a sequence's definition without updating the indexes by name and by owning column. It is faster
-// than calling remove() and then put(), but is valid only if keepsIndexKeys returns true.
+// replace stores a new definition of a sequence without updating the lookup indexes. It is faster than calling
+// remove() and then put(). It is valid only if the indexed fields are unchanged (see keepsIndexKeys).
 func (v *draft) replace(was, is *Sequence) {
 	if was.Owner != is.Owner || !was.ACL.Equal(is.ACL) {
 		v.mention(was, -1)
@@ -242,8 +241,8 @@ func (v *draft) replace(was, is *Sequence) {
 	v.d.sequences.put(is.OID, is)
 }
 
-// detach removes the objects attached to a dropped object: its comments and security labels, a role's memberships
-// and settings, a database's settings, and a schema's default privileges.
+// detach removes the objects that are attached to a dropped object, such as its comments. The type Drop has the
+// full list.
 func (v *draft) detach(k Key) {
 	switch k.Class {
 	case ClassRole:
@@ -278,8 +277,8 @@ func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	}
 }
 
-// detachParts compares the old and the new version of a table, and removes the comments and security labels on the
-// columns and constraints that no longer exist. The new version is nil if the table was dropped.
+// detachParts removes the comments and security labels on a table's dropped columns and constraints. It finds these
+// by comparing the old and the new version of the table. The new version is nil if the whole table was dropped.
 func (v *draft) detachParts(old, now *Table) {
 	if now == nil {
 		now = &Table{}
@@ -297,8 +296,8 @@ func (v *draft) detachParts(old, now *Table) {
 	}
 }
 
-// detachChecks compares the old and the new version of a domain, and removes the comments on the constraints that
-// no longer exist. The new version is nil if the type was dropped.
+// detachChecks removes the comments on a domain's dropped constraints. It finds these by comparing the old and the
+// new version of the domain. The new version is nil if the whole domain was dropped.
 func (v *draft) detachChecks(old, now *Type) {
 	if old.Domain == nil {
 		return
@@ -360,8 +359,8 @@ func rolesOf(o Object) (list []OID) {
 	return list
 }
 
-// ownOID returns the OID that was allocated to an object from the cluster's OID counter, or 0 if it has none. For a
-// table or type, it returns the highest OID of the object and its parts, such as constraints.
+// ownOID returns the OID that an object received from the cluster's OID counter, or 0 if it received none. A table
+// or type can have several OIDs, for example for its constraints. The result is then the highest one.
 func ownOID(o Object) OID {
 	switch o := o.(type) {
 	case *Role:

@@ -47,8 +47,8 @@ func namesType(text string, typ OID) bool {
 	return strings.Contains(text, "\x03"+strconv.FormatUint(uint64(typ), 10)+"\x03")
 }
 
-// refsNamingType returns the defaults, generated columns, check constraints and indexes of table t whose
-// expressions refer to the type typ. These objects depend on the type even if no column is declared with it.
+// refsNamingType returns the parts of table t that use the type typ in an expression. They can be defaults,
+// generated columns, check constraints or indexes. They depend on the type even if no column has that type.
 func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 	for i := range t.Columns {
 		c := &t.Columns[i]

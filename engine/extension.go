@@ -15,9 +15,9 @@ type Extension struct {
 	Owner   OID
 }
 
-// Extensions and their functions use a separate OID range. An extension is stored as a security label, and storing
-// a label does not advance Catalog.NextOID. If an extension had an OID from the normal range, that OID could
-// therefore be allocated again to another object.
+// Extensions and their functions use a separate OID range, because a normal OID could later be given to a second
+// object. The reason is that an extension is stored as a security label, and storing a label does not advance
+// Catalog.NextOID.
 const (
 	firstExtensionOID OID = 0xe0000000
 	extensionOIDs         = FirstTemporaryOID - firstExtensionOID
@@ -68,8 +68,8 @@ func (d *Database) Extensions(yield func(*Extension) bool) {
 	})
 }
 
-// internalLabels yields, in OID order, the security labels in the OID range that is used to store extensions and
-// worker IDs.
+// internalLabels yields the security labels that store extensions and worker IDs, in OID order. It finds them by
+// scanning the OID range that is set aside for them.
 func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 	if d.notes.root == nil {
 		return

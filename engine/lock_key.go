@@ -23,8 +23,8 @@ type LockKey struct {
 	Name     string
 }
 
-// Renewed reports whether the session's node must keep renewing this lock with the leader while the session holds
-// it. This is true for all classes except LockName.
+// Renewed reports whether a lock with this key needs periodic renewal with the leader. The node of the session that
+// holds the lock renews it. All classes except LockName need renewal.
 func (k LockKey) Renewed() bool { return k.Class != LockName }
 
 // OfTransaction reports whether the lock protects only the uncommitted changes of the transaction that holds it. If
@@ -36,9 +36,9 @@ func TableKey(database, table OID) LockKey {
 	return LockKey{Class: LockTable, Database: database, Number: uint64(table)}
 }
 
-// RowLevel reports whether the key belongs to a lock class that pg_locks does not list. These classes are LockRow
-// and LockUnique, of which a transaction can hold thousands, and LockSerializable. As in PostgreSQL, a session that
-// waits for such a lock is shown as waiting for a transaction.
+// RowLevel reports whether the key's class is LockRow, LockUnique or LockSerializable. pg_locks does not list such
+// locks, because a transaction can hold thousands of them. As in PostgreSQL, a session that waits for one is shown
+// as waiting for a transaction.
 func (k LockKey) RowLevel() bool { return k.Class >= LockRow }
 
 // LockState describes one lock that a session holds or is waiting for. The locked resource is either a sequence or

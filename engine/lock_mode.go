@@ -17,8 +17,8 @@ const (
 	AccessExclusive
 	// Writing is a mode that is added to a row lock when the transaction updates or deletes the row.
 	Writing
-	// AwaitingWriter is a mode that a session requests only to wait until no transaction holds the Writing mode on
-	// a row. It is never held.
+	// AwaitingWriter is a mode that is requested but never held. A session requests it to wait until no transaction
+	// holds the Writing mode on a row.
 	AwaitingWriter
 
 	// LockModeCount is the number of lock modes.

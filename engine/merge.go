@@ -3,12 +3,12 @@ package engine
 import "reflect"
 
 // Applying a large commit can take seconds. To avoid blocking other commands, the commit can be applied to a copy
-// of the Store. Meanwhile the original Store applies later commands that are independent of the commit. The
-// function Conflicts detects the commands that are not independent, and Store.Merge combines the two results.
+// of the Store. Meanwhile the original Store applies later commands, as long as they are independent of the commit.
+// The function Conflicts tests for that. Finally, Store.Merge combines the two Stores.
 
-// Conflicts reports whether a command that changes the position of the given sequence must wait until an earlier
-// command has been applied, because their order affects the result. If the earlier command is a Commit, the map
-// writes must hold its writes, keyed by relation OID. The argument c is the catalog before either command.
+// Conflicts reports whether a change to the position of the given sequence must wait for an earlier command. It
+// must wait if the order of the two affects the result. The argument c is the catalog before the earlier command.
+// If that command is a Commit, the map argument must hold its writes, keyed by relation OID.
 func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
 	switch earlier := earlier.(type) {
 	case *Commit:
@@ -41,11 +41,11 @@ func (w *PutSequence) definesOnly() bool {
 	return w.Expect != 0 && reflect.ValueOf(rest).IsZero()
 }
 
-// Merge incorporates into s the effects of commands that were applied to a copy of s. The argument start is the
-// state at the time of copying, and the argument next is the copy after those commands.
+// Merge adds to s the changes that were made in a copy of s. The first argument is the copy before those changes,
+// and the second is the copy after them. The result is the same as if s had applied all commands in Raft log order.
 //
-// Invariant: since the copy was made, only sequence positions have changed in s, and only those for which Conflicts
-// returned false. The result is then the same as if s had applied all commands in Raft log order.
+// Invariant: since the copy was made, nothing but sequence positions has changed in s. Conflicts returned false for
+// each of those sequences.
 func (s *Store) Merge(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
 	positions := next.positions.fork()

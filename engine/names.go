@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// names is the index of a database's relations, sorted by schema and then bytewise by name. To save memory it
-// stores only OIDs. Every method therefore takes a finder, a function that looks up a relation, and thus its name,
-// by OID. The method fork copies the index in constant time.
+// names is the index of a database's relations, sorted by schema and then bytewise by name. To save memory, it
+// stores only OIDs and no names. Every method therefore takes a finder, which is a function that looks up a
+// relation by OID. The method fork copies the index in constant time.
 //
 // Invariant: the finder can resolve every OID in the index. Store a relation in the database before adding it to
-// the index, and delete it from the index before removing it from the database.
+// the index. Delete it from the index before removing it from the database.
 type names struct {
 	// pages holds the OIDs in name order. A page's key is a lower bound of the names in the page. The first page
 	// has the key "", so every name maps to a page.
@@ -123,7 +123,7 @@ func (n *names) delete(by finder, r Relation) {
 	}
 }
 
-// in yields the relations in a schema, sorted by name.
+// The method "in" yields the relations in a schema, sorted by name.
 func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 	key, p := n.page(relationName(schema, ""))
 	if p == nil {

@@ -69,7 +69,7 @@ func collect(list []Option) (options, error) {
 type Definition struct {
 	Params    sequence.Params
 	State     sequence.State
-	Restarted bool // true if CREATE or RESTART set State; false if State is the sequence's previous position
+	Restarted bool // true if State comes from CREATE or RESTART; false if the position is unchanged
 }
 
 // CreateOptions resolves the options of CREATE SEQUENCE. The defaults, the checks, their order and the error
@@ -207,8 +207,8 @@ func (d *Definition) start(o *Option, create bool) error {
 	return inBounds("START", p.Start, *p)
 }
 
-// restart applies the RESTART option, which sets the position. If the option is absent, the current position must
-// be within the new bounds. As in PostgreSQL, the error for an out-of-bounds position mentions RESTART even then.
+// restart applies the RESTART option, which sets the position. Without that option, it checks that the current
+// position is within the new bounds. As in PostgreSQL, the out-of-bounds error mentions RESTART in both cases.
 func (d *Definition) restart(o *Option, create bool) error {
 	d.Restarted = o != nil || create
 	switch {

@@ -13,7 +13,7 @@ const (
 	NoteParts
 	SequenceParts
 	PositionParts
-	RowParts  // the rows of one table; an entry in the HeapParts tree points to each such tree
+	RowParts  // the rows of one table; the HeapParts tree points to one such tree per table
 	HeapParts // one entry per table, of type Rows
 	TypeParts
 
@@ -26,23 +26,23 @@ const (
 // A database that was created from a template shares a Part with that template until one of the two modifies it.
 // Shared Parts compare equal with ==. Snapshots rely on this to store a shared Part only once.
 type Part interface {
-	// Range returns the first OID that the tree node covers and the node's level. A node at level 0 covers 64 OIDs
-	// and holds their entries. A node at a higher level covers 64 times as many OIDs as a node one level below. It
-	// has children instead of entries, and each child lies within 1/64 of its range.
+	// Range returns the first OID that the tree node covers, and the node's level. A node at level 0 is a leaf,
+	// which holds the entries for 64 OIDs. Each higher level covers 64 times as many OIDs as the level below. A
+	// node above level 0 holds child nodes instead of entries, one for each occupied 1/64 of its range.
 	Range() (first OID, level int)
 	// Occupied returns a bitmap of the 64 slots that have an entry or a child. Bit 0 is the first slot.
 	Occupied() uint64
 	// Child returns the i-th child.
 	Child(i int) Part
-	// Objects yields the i-th entry of the node. An entry is a single object, except in a NoteParts tree, where it
-	// consists of all comments and security labels on one OID.
+	// Objects yields the objects in the i-th entry of the node. An entry is normally a single object. In a
+	// NoteParts tree, an entry holds all comments and security labels on one OID.
 	Objects(i int, yield func(Object))
 	// Position returns the i-th entry of a node in a PositionParts tree.
 	Position(i int) Position
 	// Row returns the i-th entry of a node in a RowParts tree.
 	Row(i int) Row
-	// Rows returns the i-th entry of a node in a HeapParts tree, which describes one table. It also returns the
-	// root of the tree that holds that table's rows, or nil if the table is empty.
+	// Rows returns the i-th entry of a node in a HeapParts tree. The entry describes one table. The second result
+	// is the root of the tree that holds the table's rows, or nil if the table is empty.
 	Rows(i int) (*Rows, Part)
 
 	size() int       // number of entries in the subtree

@@ -54,19 +54,20 @@ func objects(yield func(Object) bool, each ...func(func(Object) bool)) {
 }
 
 // Restore builds a Store from the records of a snapshot. The records must be added in this order: roles, databases,
-// the objects in the databases, and positions. Restore rejects any state that no series of commands could have
-// produced, so that a corrupt snapshot is detected immediately rather than by a later command.
+// the objects in the databases, and positions. Restore also checks that the state is consistent. A corrupt snapshot
+// is therefore detected immediately, and not by a later command.
 type Restore struct {
 	store *Store
-	// bare is set when restoring an old snapshot format that lacks some of the initial objects (see NewCatalog).
-	// NewRestoreBare then creates all initial objects itself, and any records for them in the snapshot are ignored.
+	// bare is set by NewRestoreBare, for an old snapshot format that lacks some of the initial objects (see
+	// NewCatalog). All initial objects are then created in advance, and the snapshot's own records for them are
+	// ignored.
 	bare bool
 	open map[OID]*draft // databases added so far, to which objects can be added
 
 	// The remaining fields are used for snapshots that store databases as tree nodes (Parts). See the method Fill.
 	parts   []Part
 	filled  map[OID]bool     // databases that the method Fill has populated and validated
-	matched map[[2]Part]bool // pairs of tree nodes (sequences, positions) that Restore.matches has already validated
+	matched map[[2]Part]bool // cache for Restore.matches: the pairs of tree nodes that it has already validated
 	lineage
 }
 
@@ -76,9 +77,9 @@ func NewRestore(nextOID OID) *Restore {
 		filled: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
 }
 
-// NewRestoreBare is like NewRestore, but for a snapshot written by a seqd release that had no template databases or
-// predefined roles. It starts from NewCatalog, which contains them. The result is then the same as on a node that
-// applied the Raft log from the beginning.
+// NewRestoreBare is like NewRestore, but for snapshots of old seqd releases. Those snapshots lack the template
+// databases and the predefined roles. NewRestoreBare therefore starts from NewCatalog, which contains these
+// objects. The result is the same as on a node that applied the Raft log from the beginning.
 func NewRestoreBare(nextOID OID) *Restore {
 	r := NewRestore(nextOID)
 	r.bare = true

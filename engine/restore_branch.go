@@ -5,12 +5,13 @@ import (
 	"fmt"
 )
 
-// Fill populates a previously added database from the tree nodes that Restore.Part has added. For each kind of
-// tree, the argument roots holds the number of the root node, or 0 if the tree is empty.
+// Fill populates a database from tree nodes. The database and the nodes must already have been added (see
+// Restore.Part). For each kind of tree, the argument roots holds the number of the root node, or 0 if the tree is
+// empty.
 //
-// Snapshots do not contain lookup indexes. Fill copies the indexes of the most similar database restored so far and
-// applies the differences. Databases created from the same template therefore share their indexes again after a
-// restore, and need time and memory only for their differences.
+// Snapshots do not contain lookup indexes, so Fill must build them. It copies the indexes of the most similar
+// database restored so far, and then applies the differences. Databases created from the same template therefore
+// share most of their indexes again, which saves time and memory.
 func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	v := r.open[database]
 	if v == nil || r.filled[database] {
@@ -39,8 +40,8 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	return nil
 }
 
-// tables returns a database that has the trees with the given roots but no lookup indexes. It also returns the
-// database's tree of positions.
+// tables builds a database from the root nodes of its trees. It does not build the lookup indexes. It also returns
+// the tree that holds the database's sequence positions.
 func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
 	d = &Database{}
 	for _, ok := range []bool{
@@ -55,8 +56,8 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 	return d, positions, err
 }
 
-// attachRows sets the table rows of a database. The second argument is the number of the root node of the
-// database's HeapParts tree.
+// attachRows sets the table rows of a database. They come from a HeapParts tree, whose root node has the given
+// number.
 func (r *Restore) attachRows(d *Database, number int) error {
 	var tables dense[*Rows]
 	if !root(r, number, &tables) {
@@ -86,10 +87,9 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 	return ok
 }
 
-// switchTo replaces the objects of the database being restored with those of the argument next. The database being
-// restored must be a copy of the argument base. The method updates the lookup indexes and checks references only
-// for the objects that differ between the two arguments. The other objects were checked when the base database was
-// restored.
+// switchTo changes the database being restored from one set of objects to another. The database must start as a
+// copy of the first argument, and it ends with the objects of the second. Only the objects that differ are indexed
+// and checked for dangling references. All others were already checked when the first argument was restored.
 func (v *draft) switchTo(base, next *Database) error {
 	var failed error
 	unlink, link, check := v.unlink, func(o Object) {
@@ -195,8 +195,9 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 
 var errPositions = errors.New("the sequence positions in the snapshot do not match the database's list of sequences")
 
-// matches checks that every sequence has a position within its bounds and that every position has a sequence.
-// Databases created from the same template share most tree nodes, so the result is cached for each pair of nodes.
+// matches checks that a tree of sequences and a tree of positions agree. Every sequence must have a position within
+// its bounds, and every position must have a sequence. The result is cached for each pair of tree nodes, because
+// databases created from the same template share most nodes.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
 		return nil

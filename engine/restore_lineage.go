@@ -1,7 +1,7 @@
 package engine
 
-// lineage finds, among the databases restored so far, the one that shares the most tree nodes with a new database.
-// Its map records, for each tree node seen so far, the most recently restored database that contains it. The search
+// lineage finds the already restored database that is most similar to a new one. Similarity is measured by shared
+// tree nodes. The map records, for each tree node, the most recently restored database that contains it. The search
 // does not descend into a shared node, because the node's whole subtree is shared too.
 type lineage struct{ last map[Part]*Database }
 

@@ -13,14 +13,13 @@ type NewPart struct {
 	First    OID
 	Level    int
 	Occupied uint64
-	// Base is the 1-based number of the earlier node that this node is a delta against, or 0 if there is none.
-	// Fresh is the bitmap of the slots whose contents this NewPart lists itself. All other occupied slots are
-	// copied from the base node.
+	// Base is the 1-based number of an earlier node, or 0 if there is none. This node is stored as a delta against
+	// that base node. The bitmap Fresh marks the slots that this NewPart stores itself. All other occupied slots
+	// are copied from the base node.
 	Base  int
 	Fresh uint64
-	// Children holds, for an inner node, the number of the child node in each slot that is marked in Fresh. A leaf
-	// (Level 0) holds its entries in one of the following fields instead, depending on Kind. All lists are in OID
-	// order.
+	// Children is used for an inner node. It holds one child node number for each slot that is marked in Fresh. A
+	// leaf (Level 0) uses one of the following fields instead, depending on Kind. All lists are in OID order.
 	Children  []int
 	Objects   []Object
 	Positions []Position
@@ -41,9 +40,11 @@ var (
 	errPartBase  = errors.New("a tree node in the snapshot refers to another tree node that is missing or of the wrong kind")
 )
 
-// Part adds a tree node. Nodes are numbered from 1 in the order in which they are added, and later nodes and the
-// method Fill refer to them by number. A node can occur only once in a tree, because its OID range fixes its place.
-// A corrupt snapshot therefore cannot expand into a huge tree by repeating a node.
+// Part adds a tree node. Nodes are numbered from 1 in the order in which they are added. Parent nodes and the
+// method Fill refer to a node by its number.
+//
+// A corrupt snapshot cannot expand into a huge tree by repeating a node. Each node has a fixed OID range, so it
+// fits in only one place in a tree.
 func (r *Restore) Part(p *NewPart) error {
 	var n Part
 	var err error

@@ -65,8 +65,8 @@ type DefaultACL struct {
 	Role   OID
 	Schema OID  // 0 means all schemas
 	Kind   byte // r, S, f, T or n, as in pg_default_acl
-	// ACL replaces the built-in default privileges if Schema is 0. Otherwise it is added to
-	// them.
+	// ACL holds the default privileges. If Schema is 0, they replace the built-in defaults. Otherwise they are
+	// granted in addition to the defaults.
 	ACL     acl.ACL
 	Version uint64
 }

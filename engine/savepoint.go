@@ -2,9 +2,9 @@ package engine
 
 import "seqd/engine/bigslice"
 
-// Savepoint is a state to which a transaction can roll back. Rolling back undoes CREATE SEQUENCE and ALTER
-// SEQUENCE, because these statements give the sequence a new PrivatePosition. It does not undo nextval and setval,
-// because they modify the existing PrivatePosition in place, and the savepoint refers to that same value.
+// Savepoint is a state to which a transaction can roll back. A rollback undoes CREATE SEQUENCE and ALTER SEQUENCE,
+// but not nextval and setval. The difference lies in how they treat the sequence's PrivatePosition. The two
+// statements replace it, so the rollback can restore the old one. The two functions modify it in place.
 type Savepoint struct {
 	base   *Catalog
 	view   *Catalog
@@ -13,8 +13,8 @@ type Savepoint struct {
 	rows   map[OID]txRows
 }
 
-// undo is the undo log of a transaction. Logging starts at the transaction's first savepoint. Thanks to this log,
-// creating a savepoint does not have to copy the pending writes, and a rollback takes time proportional to the
+// undo is the undo log of a transaction. Logging starts at the transaction's first savepoint. The log makes
+// savepoints cheap, because they need no copy of the pending writes. A rollback takes time proportional to the
 // number of steps undone.
 type undo struct {
 	on    bool // set once a savepoint has been created

@@ -17,15 +17,15 @@ type SequenceUse struct {
 	// cache count as allocated until the session discards them.
 	Values  int64
 	Skipped [SkipReasons]int64
-	// Minute, Hour and Day are allocation rates in values per second, averaged over roughly that period. Day stays
-	// 0 during the first hour of statistics, because that is too little data to predict when the sequence will be
-	// exhausted.
+	// Minute, Hour and Day are allocation rates in values per second. Each is averaged over roughly the period that
+	// it names. Day is used to predict exhaustion. It stays 0 until the statistics cover an hour, because a
+	// prediction from less data would be unreliable.
 	Minute, Hour, Day float64
 	// By describes the session that allocated the last value, if known.
 	By          Holder
 	Since, Last int64 // times at which the first and the last value were counted, in Unix microseconds
-	// Warned is 1 plus the number of values that were left when the last exhaustion warning was logged. It is 0 if
-	// no warning has been logged.
+	// Warned records the last exhaustion warning that was logged. It is the number of values that were left at that
+	// time, plus 1. It is 0 if no warning has been logged.
 	Warned uint64 `json:",omitempty"`
 	// Estimated is set if some node's counts were lost, for example because its process was killed. The fields
 	// Values and Skipped are then approximate.
@@ -57,8 +57,8 @@ const (
 // Room describes how close a sequence is to exhaustion.
 type Room struct {
 	Limit int64
-	// Table and Column identify the column whose type cannot hold values beyond Limit. They are 0 if Limit comes
-	// from MAXVALUE or MINVALUE.
+	// Table and Column are set if Limit comes from the data type of a column. They identify that column. They are 0
+	// if Limit comes from MAXVALUE or MINVALUE.
 	Table  OID
 	Column int16
 	Left   uint64  // number of values remaining
@@ -96,8 +96,8 @@ func (c *Column) integerRange() (least, most int64, narrow bool) {
 }
 
 // RoomOf returns how close a sequence at the given position is to exhaustion. It uses whichever limit the sequence
-// reaches first: its own MAXVALUE or MINVALUE, or the range of a column's type. The columns considered are those
-// that own the sequence or use it in their default.
+// reaches first: its own MAXVALUE or MINVALUE, or the range of a column's type. A column is considered if it owns
+// the sequence or uses the sequence in its default.
 func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 	p := s.Params
 	r := Room{Limit: p.Max, Ends: !p.Cycle}

@@ -6,9 +6,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// SequenceRate is the recorded allocation rate of a sequence. When seqd restores a backup or recovers a cluster
-// from old data, it uses the rate to estimate how many values were allocated after that data was written. It is not
-// part of the replicated state.
+// SequenceRate is the recorded allocation rate of a sequence. It is not part of the replicated state. seqd needs it
+// when restoring a backup or recovering a cluster from old data. The rate gives an estimate of how many values were
+// allocated since that data was written.
 type SequenceRate struct {
 	ID       SequenceID
 	PerDay   uint64 // values per day, using the highest of the minute, hour and day averages
@@ -16,9 +16,9 @@ type SequenceRate struct {
 	Observed uint64 // length of the observation period, in seconds
 }
 
-// SkipEach advances each sequence by the number of values that the callback steps() returns for it. The change is
-// not replicated, so SkipEach may only be used on a Store that will become the initial state of a new cluster.
-// Databases that shared their positions in memory continue to share the ones that remain equal.
+// SkipEach advances every sequence. The callback steps() returns the number of values to skip for each one. The
+// change is not replicated, so use SkipEach only to prepare the initial state of a new cluster. If databases shared
+// a position in memory, they keep sharing it as long as it stays equal.
 func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence.State) uint64) {
 	latest := map[*node[packed]]*node[packed]{} // most recent result for each input node
 	var skip func(db *Database, p *node[packed]) *node[packed]
@@ -68,9 +68,9 @@ type skipper struct {
 	nodes        map[skipKey]*node[packed]
 }
 
-// skipKey is the key under which a skipper caches its results. It pairs a tree node of positions with the tree node
-// that holds the definitions of the same sequences. Both are needed, because two databases can share the positions
-// but have different definitions.
+// skipKey is the key of a skipper's result cache. It consists of two tree nodes for the same sequences: one with
+// their positions and one with their definitions. Both are needed, because two databases can share positions but
+// have different definitions.
 type skipKey struct {
 	positions *node[packed]
 	sequences *node[*Sequence]

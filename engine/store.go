@@ -108,8 +108,8 @@ func (s *Store) writable(database OID) dense[packed] {
 	return t
 }
 
-// at looks up a sequence and its replicated position. It returns false if the sequence does not exist or if its
-// current epoch is not the given one.
+// The method "at" looks up a sequence and its replicated position. It returns false if the sequence does not exist
+// or is not in the given epoch.
 func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 	seq, ok := s.sequence(id)
 	if !ok {
@@ -258,8 +258,8 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 	return &at, nil
 }
 
-// exact returns the position of the last value actually allocated from a sequence. It uses the entry in c.Exact if
-// there is one for the current epoch, and otherwise the replicated position pos.
+// exact returns the position of the last value actually allocated from a sequence. It looks for an entry with the
+// current epoch in c.Exact. If there is none, it returns the replicated position pos.
 func (c *Commit) exact(oid OID, pos Position) sequence.State {
 	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
 	if ok && c.Exact[i].Epoch == pos.Epoch && c.Exact[i].ID.Database == c.Database {

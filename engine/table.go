@@ -12,8 +12,8 @@ type table[K cmp.Ordered, V any] struct{ m btree.Map[K, V] }
 
 // fork returns a writable copy. It only reads the receiver, so any number of goroutines can call it concurrently.
 //
-// Invariant: the receiver is not modified while the copy is in use. The receiver still owns the shared tree nodes
-// and would modify them in place. To change a table that readers can see, modify a copy instead.
+// Invariant: the receiver is not modified while the copy is in use. A write to the receiver would change shared
+// tree nodes in place and corrupt the copy. To change a map that readers can see, modify a copy instead.
 func (t *table[K, V]) fork() table[K, V] {
 	local := t.m
 	return table[K, V]{*local.Copy()}

@@ -76,8 +76,8 @@ func (t *Temp) Position(oid OID) (*PrivatePosition, bool) {
 }
 
 // Over returns the catalog c with the temporary objects added, or c itself if there are none. Repeated calls with
-// the same c return the same pointer until a temporary object changes. This matters because a cached query plan is
-// reused only while the catalog pointer is unchanged.
+// the same c return the same pointer until a temporary object changes. That keeps cached query plans valid, because
+// they depend on the catalog pointer.
 func (t *Temp) Over(c *Catalog) *Catalog {
 	if t == nil || t.schema == 0 {
 		return c

@@ -25,15 +25,17 @@ type Tx struct {
 	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
 	// canceled. If it returns an error, the change fails with that error.
 	Interrupted func() error
-	// attached finds the pending writes that must be discarded when an object is dropped, such as the writes of its
-	// comments. It maps the object to indexes into Tx.writes. An index can be stale if the write was discarded or
-	// rolled back.
+	// attached is used when an object is dropped, to find and discard the pending writes to its comments and other
+	// attached objects. It maps the object to indexes into Tx.writes. An index can be stale if the write was
+	// discarded or rolled back.
 	attached map[parent][]int
 }
 
-// PrivatePosition is the position of a sequence that only one session can currently use, either because the
-// sequence is temporary or because the session's open transaction created or altered it. In the second case,
-// rolling back the transaction also undoes nextval and setval.
+// PrivatePosition is the position of a sequence that only one session can currently use. There are two cases:
+//
+//   - The sequence is temporary.
+//   - The session's open transaction created or altered the sequence. Rolling back that transaction also undoes
+//     nextval and setval.
 type PrivatePosition struct {
 	State sequence.State
 	// Epoch always has its top bit set, unlike a committed epoch. Values cached from a private position are
@@ -120,9 +122,11 @@ func (t *Tx) Refresh(c *Catalog) {
 	t.base, t.view = c, v.c
 }
 
-// graft is the fast path of Refresh. Instead of reapplying all writes, it inserts the transaction's version of its
-// database into the newer catalog. This is correct only if no other transaction has changed this database, and this
-// transaction has changed nothing outside it. Otherwise graft does nothing and returns false.
+// graft is the fast path of Refresh. Instead of reapplying all writes, it inserts the transaction's version of the
+// database into the newer catalog. It does nothing and returns false unless both conditions hold:
+//
+//   - No other transaction has changed this database.
+//   - This transaction has changed nothing outside this database.
 func (t *Tx) graft(c *Catalog) bool {
 	if t.shared || t.temp.Schema() != 0 {
 		return false // with a temporary schema, t.base can be nil (see Temp.Make)
@@ -224,8 +228,8 @@ func (t *Tx) CreateSequence(n NewSequence) error {
 }
 
 // AlterSequence replaces the options of a sequence and starts a new epoch, which invalidates cached values. The
-// last argument must be the sequence's exact position (the last value actually allocated), and the definition d
-// must have been computed from that position.
+// last argument must be the position of the last value actually allocated. The definition d must have been computed
+// from that position.
 func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	next := *seq
 	next.Params = d.Params
@@ -360,9 +364,9 @@ func (t *Tx) record(w Write) {
 	}
 }
 
-// fold combines two writes of the same object into one. The result keeps the expected version (the field Expect) of
-// the earlier write, because the commit must be checked against the version that the transaction originally saw.
-// The result is nil if the transaction created the object and then dropped it.
+// fold combines two writes of the same object into one. The result takes its Expect field from the earlier write,
+// so that the commit is checked against the version that the transaction first saw. The result is nil if the
+// transaction created the object and then dropped it.
 func fold(earlier, next Write) Write {
 	_, before, expect := write(earlier)
 	switch next := next.(type) {

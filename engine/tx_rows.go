@@ -23,7 +23,7 @@ type txRows struct {
 }
 
 // over rebases the transaction's changes onto the given committed rows and returns the result. It returns false on
-// a conflict, that is, if the transaction and another, committed transaction changed the same row or used the same
+// a conflict with a committed transaction. Two transactions conflict if they changed the same row or used the same
 // row number.
 func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
@@ -46,8 +46,8 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	return rows, ok
 }
 
-// Rows returns the rows of a table as the transaction sees them. It returns false if the transaction has not
-// changed the rows and does not depend on them. The caller must then use the committed rows.
+// Rows returns the rows of a table as the transaction sees them. It returns false if the transaction neither
+// changed the rows nor depends on them. The caller must then use the committed rows.
 func (t *Tx) Rows(table OID) (*Rows, bool) {
 	if r := t.rows[table]; r != nil {
 		r.unshared = false
@@ -131,9 +131,11 @@ func (t *Tx) Insert(table OID, values string) Row {
 // Add adds a row to a table and returns the stored row. For a new version of an existing row, row.Origin must be
 // the existing row's ID.
 //
-// If the transaction locks individual rows (Tx.Follow), row.Number must have been allocated by the leader, and Add
-// returns false if an older row still uses that number. If the transaction has locked the whole table (Tx.RelyOn),
-// Add assigns the next free number itself.
+// The row's number depends on what the transaction locks:
+//
+//   - Individual rows (Tx.Follow): row.Number must be a number that the leader allocated. Add returns false if an
+//     older row still uses it.
+//   - The whole table (Tx.RelyOn): Add assigns the next free number itself.
 func (t *Tx) Add(table OID, row Row) (Row, bool) {
 	r, x := t.writable(table), t.rows[table]
 	if x.exclusive {
@@ -161,8 +163,9 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r.Next, t.rows[table].rewritten = next, true
 }
 
-// Recast must be called before a table's column types change. It makes Rows.Committed return nil, so that the new
-// rows are never compared with committed rows in the old encoding. RelyOn must have been called for the table.
+// Recast must be called before a table's column types change. The committed rows still use the old types, so they
+// must not be compared with the new rows. Recast prevents that by making Rows.Committed return nil. RelyOn must
+// have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 
 // Made reports whether the transaction itself wrote the given row. The row must be visible to the transaction, and
@@ -183,8 +186,8 @@ func (t *Tx) Truncate(table OID) {
 func (t *Tx) rowChanges() (list []ChangeRows) {
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
-		// If another transaction has dropped a table that this transaction changed, keep the changes in the list,
-		// so that the commit fails.
+		// Another transaction may have dropped a table that this transaction changed. Keep such changes in the
+		// list, so that the commit fails.
 		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}

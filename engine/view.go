@@ -2,9 +2,9 @@ package engine
 
 import "slices"
 
-// View holds the definition of a Table that is a view. The query is stored as written, together with the objects
-// that its names resolved to when the view was created. Its meaning therefore does not change when objects are
-// renamed, and does not depend on search_path.
+// View holds the definition of a view, which is a kind of Table. The query is stored as written. The objects that
+// the query names are resolved once, when the view is created, and are stored too. The view is therefore not
+// affected by renames or by search_path.
 type View struct {
 	Rule  OID // OID of the view's row in pg_rewrite
 	Query string
@@ -33,11 +33,11 @@ type Binding struct {
 	Kind    BindingKind
 	Written string
 	OID     OID // OID of the relation or type; for a literal, the OID of its type
-	// Value depends on the Kind. For a relation, it is the name that the relation's schema had when the view was
-	// created. For a literal, it is a canonical text that does not depend on names, settings or the current time.
+	// Value depends on the Kind. For a relation, it is the schema name at the time the view was created. For a
+	// literal, it is a canonical text that does not depend on names, settings or the current time.
 	Value string
-	// Columns holds the column names that the table or view had when the view was created, in column number order.
-	// Dropped columns are "".
+	// Columns holds the column names of the referenced relation at the time the view was created. They are in
+	// column number order. Dropped columns are "".
 	Columns []string
 }
 
@@ -105,8 +105,8 @@ func (d *Database) dependentViews(r Ref) (list []dependent) {
 	return list
 }
 
-// HasAll reports whether all objects that a view depends on exist. They can be missing only for a temporary view:
-// other sessions cannot see such a view, so nothing stops them from dropping an object that it uses.
+// HasAll reports whether all objects that a view depends on exist. Only a temporary view can lose such an object.
+// Other sessions cannot see the view, so nothing stops them from dropping the object.
 func (d *Database) HasAll(v *View) bool {
 	return !slices.ContainsFunc(v.Uses, func(u Use) bool { return !d.has(u) })
 }
@@ -129,8 +129,8 @@ func (d *Database) has(u Use) (ok bool) {
 	return ok
 }
 
-// viewRefsExist checks the views that depend on t and, if t is a view, t itself. It reports whether all objects
-// that these views depend on still exist.
+// viewRefsExist reports whether the views that depend on t still have all the objects that they use. If t is itself
+// a view, it is checked too.
 func (d *Database) viewRefsExist(t *Table) bool {
 	ok := t.View == nil || d.HasAll(t.View)
 	d.ViewsOn(t.OID, func(above *Table) bool {

@@ -21,8 +21,8 @@ type WorkerID struct {
 	Holder Holder
 }
 
-// Holder describes, for display, a session that holds a worker ID or allocated values. The field names are part of
-// a stored JSON format.
+// Holder describes a session for display. The session holds a worker ID or has allocated sequence values. The field
+// names are part of a stored JSON format.
 type Holder struct{ Role, Application, Address string }
 
 // LastToken is the WorkerID.Number of a special record that stores the most recently issued fencing token. The

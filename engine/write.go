@@ -86,8 +86,8 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			v.detachChecks(typ, now)
 		}
 	}
-	// Insert schemas before their contents. checkInsert requires an object's schema to exist, and the loop above
-	// removed the schema if it is also being changed.
+	// Insert schemas before their contents, because checkInsert requires an object's schema to exist. A schema that
+	// is being changed does not exist at this point: the loop above removed it.
 	for _, within := range []bool{false, true} {
 		for i, w := range writes {
 			_, o, _ := write(w)
@@ -117,9 +117,11 @@ func inSchema(o Object) bool {
 }
 
 // keepsIndexKeys reports whether two objects are versions of a sequence with the same schema, name and owning
-// column. In that case draft.apply does not update the lookup indexes, which matters because one statement can
-// change a million sequences. The result is false for an oversized definition, so that the definition reaches
-// checkInsert, which rejects it.
+// column. If so, draft.apply skips updating the lookup indexes. That saves much time when one statement changes a
+// million sequences.
+//
+// The result is also false if the new definition is too large. The definition then reaches checkInsert, which
+// rejects it.
 func keepsIndexKeys(was, is Object) bool {
 	old, ok := was.(*Sequence)
 	if !ok {
@@ -277,8 +279,8 @@ func (v *draft) refsExist(o Object) bool {
 	return true
 }
 
-// tableRefsExist reports whether all objects that t refers to exist, and whether t still has every column that owns
-// a sequence.
+// tableRefsExist reports whether all objects that t refers to exist. It also checks that t still has every column
+// that owns a sequence.
 func (v *draft) tableRefsExist(t *Table) bool {
 	ok := v.d.viewRefsExist(t)
 	t.uses(func(seq OID) {
@@ -325,7 +327,7 @@ func (v *draft) exists(class Class, oid OID, column int32) bool {
 
 // fits reports whether w is the right kind of write for the existing object o. Sequences require PutSequence or
 // DropSequence, because they have positions. A Put must not change a relation's kind, for example from table to
-// index. The key cannot detect such a change, because all relations have the same Key.Class.
+// index. Comparing keys would not catch that, because all relations have the same Key.Class.
 func fits(w Write, o Object) bool {
 	_, isSequence := o.(*Sequence)
 	switch w := w.(type) {

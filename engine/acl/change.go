@@ -29,8 +29,8 @@ type Change struct {
 	// Option is set for GRANT … WITH GRANT OPTION. It is also set for REVOKE GRANT OPTION FOR, which revokes only
 	// the grant option and keeps the privilege. A plain REVOKE always revokes both.
 	Option bool
-	// Cascade also revokes the privileges from the roles to which the grantee has granted them. Without Cascade,
-	// such dependent grants make the REVOKE fail.
+	// Cascade is set for REVOKE … CASCADE. If the grantee has passed the privileges on to other roles, those
+	// grants are revoked too. Without Cascade, such dependent grants make the REVOKE fail.
 	Cascade bool
 }
 
@@ -47,8 +47,9 @@ func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	return a.update(roles, owner, item, c.Revoke, c.Cascade)
 }
 
-// update corresponds to PostgreSQL's aclupdate. It returns a copy of the list in which the item for mod's grantee
-// and grantor is updated, or appended if there was none. An item with no privileges left is removed.
+// update returns a copy of the list with one item changed, like PostgreSQL's aclupdate. That item has the same
+// grantee and grantor as the argument mod. It is appended if it does not exist, and removed if it has no privileges
+// left.
 func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL, error) {
 	if !revoke && mod.Option != None {
 		if err := a.checkCircularity(roles, owner, mod); err != nil {
@@ -104,8 +105,9 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 	return a, nil
 }
 
-// checkCircularity rejects granting a grant option back to the role from which the grantor received it. Otherwise
-// the two roles would hold the option from each other, and would keep it even after the original grant was revoked.
+// checkCircularity rejects a circular grant, in which a role passes a grant option back to the role that it came
+// from. The two roles would then hold the option from each other. They would keep it even after the original grant
+// was revoked.
 func (a ACL) checkCircularity(roles Roles, owner OID, mod Item) error {
 	if mod.Grantor == owner {
 		return nil

@@ -1,8 +1,8 @@
 package acl
 
-// Has returns those of the requested privileges (want) that the list grants to role, like PostgreSQL's aclmask. It
-// includes privileges granted to PUBLIC and privileges inherited from other roles. The caller must handle
-// superusers, who have all privileges.
+// Has checks the privileges in the argument want, and returns the subset that the list grants to role. It
+// corresponds to PostgreSQL's aclmask. Privileges granted to PUBLIC or inherited from other roles count too. The
+// caller must handle superusers, who have all privileges.
 func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	for _, i := range a {
 		if i.Grantee == Public || i.Grantee == role {
@@ -17,15 +17,14 @@ func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	return have
 }
 
-// Options returns those of the requested privileges (want) for which role has the grant option.
+// Options checks the privileges in the argument want, and returns the subset for which role has the grant option.
 func (a ACL) Options(roles Roles, owner, role OID, want Privileges) Privileges {
 	return a.options(roles, owner, role, want)
 }
 
 type inheritance interface{ Inherits(member, role OID) bool }
 
-// direct is an implementation of the interface inheritance that ignores memberships, so a role has only its own
-// privileges.
+// direct implements the interface named inheritance. It ignores memberships, so a role has only its own privileges.
 type direct struct{}
 
 func (direct) Inherits(member, role OID) bool { return member == role }
@@ -43,9 +42,9 @@ func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have 
 }
 
 // BestGrantor chooses the grantor to record when the given role runs GRANT, like PostgreSQL's select_best_grantor.
-// It also returns which of the requested privileges (want) that grantor can grant. The grantor is the object's
-// owner if the role has the owner's privileges. Otherwise the candidates are the role itself and the roles that it
-// inherits from, and the candidate with the most matching grant options is chosen.
+// If the role has the owner's privileges, the grantor is the object's owner. Otherwise the candidates are the role
+// itself and the roles that it inherits from. The candidate that can grant the most of the requested privileges
+// wins. The second result holds the requested privileges that it can grant.
 func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor OID, can Privileges) {
 	if role == owner || roles.Superuser(role) {
 		return owner, want

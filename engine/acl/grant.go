@@ -47,8 +47,8 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 	return next, outcome, err
 }
 
-// execute returns the list after a GRANT or REVOKE. The privileges that the role actor is allowed to grant are
-// looked up in the argument effective, not in the receiver.
+// execute returns the list after the role actor runs a GRANT or REVOKE. The argument effective is the ACL that
+// determines which privileges this role may grant. It can differ from the receiver.
 func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&

@@ -78,8 +78,8 @@ type Params struct {
 // Invariant: Params.Min ≤ LastValue ≤ Params.Max.
 type State struct {
 	LastValue int64
-	// LogCount is PostgreSQL's log_cnt: the number of values after LastValue that the last WAL record has
-	// pre-logged.
+	// LogCount is PostgreSQL's log_cnt. It is the number of values after LastValue that are already pre-logged in
+	// the WAL.
 	LogCount int64
 	// IsCalled is set if LastValue has been allocated, or setval has marked it as allocated. Otherwise LastValue
 	// itself is the next value.
@@ -124,12 +124,12 @@ type Fetch struct {
 	Covered uint64
 }
 
-// Next computes the next fetch of up to p.Cache values from position s. A fetch stops at the sequence's limit, and
-// only the following fetch wraps around.
+// Next computes the next fetch of up to p.Cache values from position s. A fetch never wraps around in the middle.
+// It stops at the sequence's limit, and the following fetch wraps around.
 //
-// The argument logVals is the number of values to pre-log. It is normally the constant LogVals, and can be lower to
-// reduce the gap after a crash. If the argument force is true, Next requests a new log record even if an earlier
-// record covers the fetch, as PostgreSQL does after a checkpoint.
+// The argument logVals is the number of values to pre-log, normally the constant LogVals. A lower number reduces
+// the gap after a crash. If the argument force is true, Next always requests a new log record, as PostgreSQL does
+// after a checkpoint.
 func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 	want := uint64(p.Cache)
 	logged := uint64(s.LogCount)
@@ -169,8 +169,8 @@ func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 }
 
 // Repeat computes up to n consecutive fetches in constant time, with the same result as calling Next repeatedly. It
-// stops early near the sequence's limit, where there is no room to pre-log the full logVals values. It returns the
-// values of all fetches as one block, the resulting position, and the number of fetches computed, which can be 0.
+// stops early when the sequence is too close to its limit to pre-log logVals more values. It returns the values of
+// all fetches as one block, the resulting position, and the number of fetches. That number can be 0.
 func Repeat(p Params, s State, logVals, n uint64) (block Block, state State, fetches uint64) {
 	size, logged, left := uint64(p.Cache), uint64(s.LogCount), stepsLeft(p, s.LastValue)
 	covered := logged / size // number of fetches that need no new log record
@@ -230,8 +230,8 @@ func Skip(p Params, s State, n uint64) State {
 	default:
 		n -= left + 1
 		at = lapStart(p)
-		// If lap is 0, the cycle has 2^64 values and the addition overflowed. No reduction is needed then, because
-		// n is always smaller.
+		// The variable lap is the number of values in one cycle. It overflows to 0 if there are 2^64 values. The
+		// modulo is not needed then, because n is always less than 2^64.
 		if lap := stepsLeft(p, at) + 1; lap != 0 {
 			n %= lap
 		}
