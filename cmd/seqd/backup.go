@@ -54,8 +54,8 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	return err
 }
 
-// runBy returns a note that names the OS user who runs the node, or "" if that is the current user. Root can
-// connect to any user's node and needs to see whose data the backup contains.
+// runBy returns a note that names the OS user who runs the node. It returns "" if that is the current user. The
+// note is for root, who can back up any user's node and must know whose data the backup contains.
 func runBy(u loopback.User) string {
 	if u == loopback.Self() {
 		return ""
@@ -69,8 +69,8 @@ type backupReader struct {
 	timeout time.Duration // Timeout for each chunk.
 	begun   bool
 	part    peer.BackupPart
-	// The error from the failed request, if any. It is more useful to the user than the "truncated" error that it
-	// causes.
+	// The error from a failed request for a chunk, if any. Such a failure also makes the backup look truncated, but
+	// this error tells the user the real cause.
 	err error
 }
 
@@ -130,8 +130,8 @@ func replaceable(path string) error {
 	return nil
 }
 
-// followLinks resolves symbolic links, even if the target does not exist yet, so that a backup replaces the target
-// and not the link.
+// followLinks resolves the symbolic links in path, even if their target does not exist yet. A backup is then
+// written to the link's target and does not replace the link.
 func followLinks(path string) string {
 	for range 40 { // Linux's limit on nested symbolic links.
 		to, err := os.Readlink(path)

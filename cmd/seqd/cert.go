@@ -85,8 +85,8 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	return err
 }
 
-// exampleHost returns the host name to use in the example psql command. It prefers a name that is in the server
-// certificate, because a previous "seqd cert" may have created that certificate for different host names.
+// exampleHost returns the host name to use in the example psql command. It prefers a name from the server
+// certificate to the given name. The two can differ if an earlier "seqd cert" created the certificate.
 func exampleHost(set *certs.Set, given string) string {
 	pair, err := certs.LoadPair(set.Path(certs.ServerCert), set.Path(certs.ServerKey))
 	if err != nil || pair.Leaf.VerifyHostname(given) == nil && given != machineName() {

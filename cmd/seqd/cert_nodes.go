@@ -11,8 +11,8 @@ import (
 	"seqd/server/certs"
 )
 
-// nodesDir is the subdirectory for the certificates of cluster nodes. They are signed by a different CA than client
-// certificates, because any certificate from the nodes' CA gives full control of the cluster.
+// nodesDir is the subdirectory for the certificates of cluster nodes. Node certificates have their own CA, separate
+// from the CA for clients. This is because any node certificate gives full control of the cluster.
 const nodesDir = "cluster"
 
 // makeNodeCertificates implements the command "seqd cert --cluster-node". The certificates are also valid for the

@@ -75,9 +75,11 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	return err
 }
 
-// dialer returns a transport for connecting to cluster ports as an administrator. Its arguments are the two results
-// of config.Certificates.TLS. Its second result points to the OS user who runs the contacted node. That value
-// starts as the current user, and is updated when the transport connects to another user's node.
+// dialer returns a transport that an administrator uses to connect to cluster ports. Call it as dialer(c.TLS()),
+// where c is a config.Certificates. If the error argument is not nil, dialer just returns that error.
+//
+// The result named runs identifies the OS user who runs the contacted node. It is initially the current user. The
+// transport updates it on connecting to another user's node.
 func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopback.User, err2 error) {
 	if err != nil {
 		return nil, nil, err

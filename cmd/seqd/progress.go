@@ -45,8 +45,8 @@ func newCounter(out io.Writer) *counter {
 	return c
 }
 
-// at updates the progress display. Its arguments are the number of completed steps, the total number of steps, and
-// a description of the next step.
+// The method "at" updates the progress display. Its arguments are the number of completed steps, the total number
+// of steps, and a description of the next step.
 func (c *counter) at(done, total int, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +100,7 @@ func (c *counter) end() {
 	}
 }
 
-// left estimates the remaining time from the average speed so far.
+// The function "left" estimates the remaining time from the average speed so far.
 func left(began time.Time, done, total int) time.Duration {
 	return (time.Since(began) * time.Duration(total-done) / time.Duration(done)).Round(time.Second)
 }

@@ -16,7 +16,8 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// probeTimeout is the timeout for connecting to a member of the old cluster, and again for requesting its status.
+// probeTimeout limits each of the two steps of checking a member of the old cluster: connecting, and requesting its
+// status.
 var probeTimeout = 3 * time.Second
 
 // recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
@@ -63,9 +64,9 @@ type probe struct {
 	err     error // The error from connecting or from requesting the status.
 }
 
-// probeMember decides whether a member is up by opening a plain TCP connection to it. A failed handshake would not
-// prove that the member is down: the handshake also fails if the member is paused, or if the certificates or OS
-// users differ. The member's status is requested only to make the output more informative.
+// probeMember checks whether a member is up by opening a plain TCP connection to it. It also requests the member's
+// status, but only to make the output more informative. That request can fail for a member that is up, for example
+// if the member is paused or uses other certificates.
 func probeMember(t *peer.Transport, addr string) probe {
 	conn, err := net.DialTimeout("tcp", addr, probeTimeout)
 	if err != nil {
@@ -78,9 +79,9 @@ func probeMember(t *peer.Transport, addr string) probe {
 	return probe{accepts: true, status: status, err: err}
 }
 
-// requireDown prints the state of each of the other members, and returns an error unless all are down. A member
-// named by --assume-down counts as down even if its address accepts connections, unless it responds as a node of
-// this cluster.
+// requireDown prints the state of every other member, and returns an error unless all are down. A member normally
+// counts as up if its address accepts connections. A member named by --assume-down counts as up only if it also
+// identifies itself as a node of this cluster.
 func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
 	for _, id := range assumeDown {
 		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return x.ID == id }) {

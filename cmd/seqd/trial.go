@@ -94,13 +94,14 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
 		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i),
 		"--cluster-listen", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, i)),
-		"--admin-listen", "127.0.0.1:0", // Any free port, so that the trial needs no further fixed ports.
+		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
 	}
 	if i > 0 {
 		args = append(args, "--join", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, 0)))
 	}
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
-	// Use a separate process group, so that Ctrl-C reaches only this process, which signals each node once.
+	// Put the node in its own process group, so that Ctrl-C reaches only this process. This process then signals
+	// each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed, for example when its terminal is closed.
 	pipe, err := n.StderrPipe()

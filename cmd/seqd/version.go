@@ -10,8 +10,8 @@ import (
 // commands "make build" and "make packages" set it with a linker flag.
 var commit string
 
-// versionLine returns the output of "seqd version". It includes the commit because releases are identified by
-// commit, and because many builds share one version number.
+// versionLine returns the output of "seqd version". It includes the Git commit, because many builds share one
+// version number and only the commit identifies a release.
 func versionLine() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {

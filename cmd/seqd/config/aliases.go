@@ -6,13 +6,14 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// renamedFlags maps the old name of a renamed flag to its current name. The old name keeps working as a
-// configuration key and as an environment variable. On the command line, it works through the "aliases" struct tag
-// of the flag. The help does not show it.
+// renamedFlags maps the old name of each renamed flag to its current name. The map keeps the old name working as a
+// configuration key and as an environment variable. For the command line, the flag's "aliases" struct tag does the
+// same. The help does not show old names.
 var renamedFlags = map[string]string{"rights": "print-grants"}
 
 // acceptOldVariables makes the command-line parser (kong) accept the old environment variable of each renamed flag.
-// It registers such a variable only if it is set, because the help would otherwise always list the old name.
+// The help lists every variable that kong knows. To keep old names out of it, a variable is registered only if it
+// is set.
 func acceptOldVariables(k *kong.Kong) error {
 	return kong.Visit(k.Model.Node, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {

@@ -140,8 +140,8 @@ func inOrder(values map[string]yaml.Node) []string {
 func (f *file) Validate(app *kong.Application) error {
 	var known []string
 	for _, n := range append([]*kong.Node{app.Node}, app.Children...) {
-		// Skip the flags of "seqd trial". Its --port would make the key "port" valid, although the server has no
-		// such setting.
+		// Skip the flags of "seqd trial". That command has a --port flag, but the server does not, so the key
+		// "port" must be rejected.
 		if n.Name == "trial" {
 			continue
 		}
@@ -217,8 +217,8 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		}
 		return nil, nil
 	case flag.Name == "node-id" || flag.Name == "data-dir":
-		// Release 0.1.0 let the YAML parser convert these two values, so that 007 became 7. Do the same here, so
-		// that existing nodes keep their node IDs and data directories.
+		// Let the YAML parser convert the node ID and the data directory, so that 007 becomes 7. Release 0.1.0 did
+		// that, and existing nodes must keep their IDs and directories.
 		var value any
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err

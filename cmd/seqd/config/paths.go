@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// emptyKey is the name of the data directory that release 0.1.0 created when the configuration file had the key
-// "data-dir" without a value.
+// emptyKey is a directory name that release 0.1.0 used by accident. It became the data directory if the
+// configuration file had the key "data-dir" without a value.
 const emptyKey = "<nil>"
 
-// expandDataDir returns the path of the data directory. It expands ~ and removes quotes, because values from a
-// configuration file or an environment variable have not passed through a shell.
+// expandDataDir returns the path of the data directory. It expands ~ and removes quotes, because no shell has
+// processed a value from a configuration file or an environment variable.
 //
-// Release 0.1.0 took such values literally, so a directory with the literal name may exist. If it does, it is used.
-// Starting with a new, empty directory instead would lose the sequences and lead to duplicate values.
+// Release 0.1.0 did neither, so it may have created a directory whose name contains the ~ or the quotes. If that
+// directory exists, it is used. Starting with a new, empty directory would lose the sequences and lead to duplicate
+// values.
 func expandDataDir(written string) string {
 	path := expandHome(unquote(written))
 	if path != written && isDir(written) {

@@ -13,9 +13,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// valueMappers returns the kong options that parse values leniently, whether they come from the command line, the
-// environment or the configuration file. They accept postgresql.conf units, spaces after commas, and surrounding
-// quotes.
+// valueMappers returns the kong options that make the parsing of values lenient. The parser then accepts
+// postgresql.conf units, spaces after commas, and surrounding quotes. This applies to the command line, the
+// environment and the configuration file.
 func valueMappers() []kong.Option {
 	options := []kong.Option{
 		kong.KindMapper(reflect.Bool, boolMapper{}),

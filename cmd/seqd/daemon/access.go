@@ -81,17 +81,17 @@ func (a *access) reloadOnSignal(signals <-chan os.Signal) (stop func()) {
 }
 
 // mockSecret returns the secret from which package auth derives fake salts for unknown users. The secret must be
-// the same on all nodes and unknown to clients, so it is derived from the random cluster ID, which no SQL statement
-// reveals.
+// the same on all nodes and unknown to clients. It is therefore derived from the cluster ID, which is random and
+// not visible through SQL.
 func (a *access) mockSecret() []byte {
 	mac := hmac.New(sha256.New, []byte(a.member.node.Status().ClusterID))
 	mac.Write([]byte("mock authentication"))
 	return mac.Sum(nil)
 }
 
-// Authenticate implements server.Authenticator. After a restart, a node has only the roles and passwords of its
-// last snapshot, so logins wait until it has caught up with the leader. The in-process connections of the web
-// console need no authentication.
+// Authenticate implements server.Authenticator. After a restart, logins wait until the node has caught up with the
+// leader. Before that, the node's roles and passwords may be out of date. The web console's in-process connections
+// need no authentication.
 func (a *access) Authenticate(ctx context.Context, client *server.Client) error {
 	if err := a.member.forward.AwaitInitialSync(ctx); err != nil {
 		return err
@@ -130,8 +130,8 @@ func postgresTime(t time.Time) int64 {
 	return t.UnixMicro() - time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
 }
 
-// warnIfLocked logs a warning if no superuser can log in. This happens when a new server, which has no passwords,
-// uses a pg_hba.conf that always requires one.
+// warnIfLocked logs a warning if no superuser can log in. That happens if pg_hba.conf always requires a password,
+// but the server is new and has no passwords yet.
 func (a *access) warnIfLocked(logger *slog.Logger) {
 	for role := range a.member.backend.Catalog().Roles {
 		if role.Superuser && a.CanLogIn(role.Name) {

@@ -18,7 +18,8 @@ import (
 )
 
 // adminServer connects the admin port to the running server. A nil *adminServer means that the port is disabled.
-// The port opens before the node does, so that operators can see a node that is waiting for its cluster.
+// The port opens before the Raft node starts, so operators can inspect a node that is still waiting for its
+// cluster.
 type adminServer struct {
 	version string
 	server  *admin.Server
@@ -38,7 +39,8 @@ type running struct {
 	access      *access
 	exhaustion  *exhaustionMonitor
 	psql        string // A psql command that connects to this server.
-	// Number of statements that the web console itself has run. It subtracts them from the total that it shows.
+	// Number of statements that the web console itself has run. They are subtracted from the statement count on the
+	// console's page.
 	ownStatements atomic.Uint64
 }
 

@@ -51,9 +51,9 @@ const (
 	levelsMaxAge  = 5 * time.Second
 	// minRateHistory is how long a sequence must be observed before its rate is used to predict exhaustion.
 	minRateHistory = time.Hour
-	// These constants limit which sequences get their own metrics. shownSequences applies twice: to the sequences
-	// that have used the largest fraction of their values, and to those with the highest rate. shownEnding applies
-	// to the sequences that have passed a warning threshold.
+	// These constants limit the number of sequences that get their own metrics. The shownSequences most used
+	// sequences get metrics, and so do the shownSequences busiest ones. So do up to shownEnding sequences that have
+	// passed a warning threshold.
 	shownSequences = 10
 	shownEnding    = 1000
 	// maxWarnings is the maximum number of sequences for which one periodic check logs an individual warning.
@@ -87,8 +87,8 @@ func (f *exhaustionMonitor) run(m *member) {
 	}
 }
 
-// levels returns how close each sequence in use is to exhaustion, starting with the one that has used the largest
-// fraction of its values. It returns nil on a follower.
+// levels returns how close each sequence in use is to exhaustion. The list is sorted by the fraction of values
+// used, highest first. It is nil on a follower.
 func (f *exhaustionMonitor) levels() []fillLevel {
 	if !f.leads() {
 		return nil
@@ -173,8 +173,8 @@ func (f *exhaustionMonitor) warn() {
 			}
 		case l.Warned == 0 || l.Left <= 2*l.Warned:
 		case l.nearlyExhausted:
-			// More values are left than at the last warning, for example because the limit was raised. Use the new
-			// number as the baseline.
+			// The number of remaining values has grown since the last warning, for example because the limit was
+			// raised. Record the new number, so that the next warning comes when it has halved.
 			f.warned(l.ID, l.Left+1)
 		default:
 			f.warned(l.ID, 0)
@@ -194,7 +194,8 @@ func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
 		return "change the type of the column to bigint in every database that has the column, and change the sequence to bigint"
-	// ALTER SEQUENCE … AS bigint raises the limit only if the limit equals that of the current data type.
+	// ALTER SEQUENCE … AS bigint helps only if the sequence's limit is that of its data type. The statement
+	// leaves any other limit unchanged.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
 		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:
@@ -205,9 +206,9 @@ func (l *fillLevel) remedy() string {
 	return "the sequence's limit cannot be raised any further; find out what is consuming so many values"
 }
 
-// metrics returns the sequences that get their own Prometheus metrics. These are the sequences that have passed a
-// warning threshold, have used the largest fraction of their values, or have the highest rate. The second result is
-// the total number of sequences that have passed a warning threshold.
+// metrics returns the sequences that get their own Prometheus metrics. There are three groups: the nearly exhausted
+// sequences, the most used ones, and the busiest ones. A sequence is nearly exhausted if it has passed a warning
+// threshold. The second result is the total number of nearly exhausted sequences.
 func (f *exhaustionMonitor) metrics() (list []admin.Sequence, ending int) {
 	levels := slices.Clone(f.levels())
 	chosen := map[engine.SequenceID]bool{}

@@ -39,8 +39,9 @@ all:
 		}
 	}
 	if found > 0 {
-		// The scan used the positions in the Raft log. For a sequence that has just come into use, that is the end
-		// of its reserved range, which overstates its usage. Get the actual positions from the allocator.
+		// The scan used the positions in the Raft log, which include values that are reserved but not yet
+		// allocated. That overstates the usage of a sequence that has just come into use. Get the actual positions
+		// from the allocator.
 		m.usage.Count(m.node.Uses)
 		f.mu.Lock()
 		f.list = nil

@@ -8,11 +8,12 @@ import (
 	"sync"
 )
 
-// By default, Go lets the heap grow to twice the live data before it collects garbage. With a million sequences
-// that wastes a lot of memory, because seqd creates little garbage. So GOGC is lowered as the live heap grows.
+// By default, Go lets the heap grow to twice the live data before it collects garbage. With a million sequences,
+// that wastes a lot of memory. seqd therefore lowers GOGC as the live heap grows. This costs little, because seqd
+// creates little garbage.
 const (
 	smallHeap  = 48 << 20 // Up to this many live bytes, GOGC is 100.
-	spareShare = 8        // Above smallHeap, the heap may grow by only one more byte for every 8 further live bytes.
+	spareShare = 8        // For live data beyond smallHeap, allow 1 byte of garbage per 8 live bytes.
 	minChange  = 5        // GOGC is updated only if it would change by at least this much.
 )
 

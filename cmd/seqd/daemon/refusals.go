@@ -11,8 +11,9 @@ import (
 	"seqd/server/audit"
 )
 
-// refusals writes audit log entries for local OS users who try to access something that is restricted to the
-// server's user. It logs at most one entry per minute for each user and port.
+// refusals writes an audit log entry when a port refuses a local OS user. That happens when the user requests
+// something that is restricted to the server's own OS user. At most one entry per minute is written for each user
+// and port.
 type refusals struct {
 	audit    audit.Sink
 	now      func() time.Time
@@ -22,8 +23,8 @@ type refusals struct {
 // refusal is the key by which audit entries are rate limited.
 type refusal struct{ port, who string }
 
-// at returns the callback that writes an audit log entry when the named port ("admin" or "cluster") refuses a
-// connection.
+// The method "at" returns a callback for the named port ("admin" or "cluster"). The port calls it on refusing a
+// connection, to write an audit log entry.
 func (r *refusals) at(port string) func(string, error) {
 	return func(from string, why error) {
 		address, _, _ := net.SplitHostPort(from)

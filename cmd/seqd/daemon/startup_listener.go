@@ -28,8 +28,8 @@ type startupListener struct {
 	served sync.WaitGroup // Tracks the accept loops.
 }
 
-// borrowed wraps a listener that the real server will use after the temporary startup server has stopped. Its Close
-// method interrupts Accept but leaves the socket open.
+// borrowed wraps a listener so that a temporary server can use it during startup. Its Close method interrupts
+// Accept but leaves the socket open. The real server then takes over the socket.
 type borrowed struct{ net.Listener }
 
 // Close implements net.Listener.
@@ -53,9 +53,9 @@ func (l *startupListener) open(why string) {
 	}
 }
 
-// waitForOthers is called when the node must wait for other nodes. It starts rejecting logins, and tells systemd
-// that the service is ready although it cannot serve yet. Otherwise "systemctl start" would block until the other
-// nodes are up, which would stall a script that starts the nodes one by one.
+// waitForOthers is called when the node must wait for other nodes. It starts rejecting logins. It also tells
+// systemd that the service is ready, although the node cannot serve yet. Otherwise "systemctl start" would block,
+// and a script that starts the nodes one by one would hang.
 func (l *startupListener) waitForOthers(what string) {
 	l.open(what)
 	notifySystemd(l.logger, sdnotify.Ready, sdnotify.Status(what))

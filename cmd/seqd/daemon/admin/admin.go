@@ -41,14 +41,17 @@ type State struct {
 	Errors               map[string]uint64
 	LogEntries, LogBytes int64 // Written to the Raft log since startup.
 	LogSyncs             int64
-	// How often this node, as leader, reserved a range of sequence values, and the total number of values reserved.
+	// Refills counts the reservations of sequence values that this node made as leader. Reserved is the total
+	// number of values in them.
 	Refills, Reserved uint64
 	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
-	// Sequences returns the sequences that get their own metrics (the nearly exhausted, the most used and the
-	// busiest ones), and the total number of nearly exhausted sequences. It returns nothing on a follower. The
-	// field is a function because the list is slow to compute and /readyz does not need it. It is nil during
-	// startup.
+	// Sequences returns the sequences that get their own metrics: the nearly exhausted, the most used and the
+	// busiest ones. Its second result is the total number of nearly exhausted sequences. It returns nothing on a
+	// follower.
+	//
+	// The field is a function because the list is slow to compute and /readyz does not need it. The field is nil
+	// during startup.
 	Sequences   func() (list []Sequence, ending int)
 	ending      int   // Number of nearly exhausted sequences; set during a metrics scrape.
 	MemoryLimit int64 // Memory available to the process, in bytes.
@@ -87,8 +90,8 @@ type Sequence struct {
 type Config struct {
 	Version string
 	State   func() State
-	// TurnedAway is called when a request for a profile or the console is refused because it does not come from the
-	// server's OS user or root.
+	// TurnedAway is called when a request for a profile or the console is refused. Such requests must come from the
+	// server's OS user or from root.
 	TurnedAway func(from string, why error)
 	Logger     *slog.Logger
 	// Console is the web console; nil disables it.
@@ -104,8 +107,8 @@ type Server struct {
 	tls    func() *tls.Config // Nil if the port serves only plain HTTP.
 }
 
-// silenceMax is how long a node can be without contact to a leader before /readyz fails. It is longer than an
-// election, so that load balancers do not remove nodes during a failover.
+// silenceMax is how long a node can be out of contact with a leader before /readyz fails. It is longer than an
+// election takes, so that load balancers do not remove nodes during a failover.
 const silenceMax = 5 * time.Second
 
 // New returns a Server. Call Serve to start it.
@@ -171,9 +174,8 @@ func trust(r *http.Request) error {
 	return loopback.Trust(ctx, socket(r))
 }
 
-// ownerOnly restricts the handler h to root and the OS user who runs the server. Profiles and the command line can
-// reveal the contents of the process's memory. These two users can read that memory anyway, but other users must
-// not.
+// ownerOnly restricts the handler h to root and the OS user who runs the server. It protects the profiles and the
+// command line, which can reveal the process's memory. Only those two users may see that memory.
 func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := trust(r); err != nil {
@@ -193,9 +195,13 @@ func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler 
 var errHostName = errors.New("the host name in the URL is not allowed, as a protection against DNS rebinding attacks; " +
 	"use 127.0.0.1 or localhost")
 
-// trustBrowser returns nil if a request comes from root or from the OS user who runs the server, and also has a
-// loopback name in its Host header. The second check prevents DNS rebinding, in which a website points its own name
-// at this machine and reads the page through the user's browser.
+// trustBrowser returns nil if a request passes two checks:
+//
+//   - It comes from root or from the OS user who runs the server.
+//   - Its Host header has a loopback name.
+//
+// The second check prevents DNS rebinding. In that attack, a website points its own name at this machine and reads
+// the page through the user's browser.
 func trustBrowser(r *http.Request, turnedAway func(string, error)) error {
 	if err := trust(r); err != nil {
 		var stranger *loopback.UntrustedError

@@ -47,9 +47,9 @@ type Console struct {
 // fetchTimeout is the timeout for collecting the page's data.
 const fetchTimeout = 5 * time.Second
 
-// Register adds the console's routes to mux. The first callback must return nil if a request comes from the OS user
-// who runs the server, and otherwise an error that explains why the request is not trusted. The second callback
-// reports whether a request arrived over TLS.
+// Register adds the console's routes to mux. The first callback checks that a request comes from the OS user who
+// runs the server. It returns nil if so, and otherwise an error with the reason. The second callback reports
+// whether a request arrived over TLS.
 func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, encrypted func(*http.Request) bool) {
 	mux.Handle("GET /{$}", http.RedirectHandler("/console", http.StatusFound))
 	mux.HandleFunc("GET /console", func(w http.ResponseWriter, r *http.Request) {
@@ -98,8 +98,8 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	}
 	data, err := c.Fetch(ctx, from, login)
 	if err == nil && c.counted.none(data.Now) {
-		// Computing rates needs two readings of the counters. There is no recent reading, so pause briefly and
-		// fetch the data again.
+		// A rate is computed from two readings of the counters, but there is no recent earlier reading. Record this
+		// one, pause briefly, and fetch the data again.
 		c.counted.add(data)
 		time.Sleep(firstPause)
 		data, err = c.Fetch(ctx, from, login)
@@ -143,8 +143,8 @@ func render(w http.ResponseWriter, status int, name string, data any) {
 	_, _ = w.Write(b.Bytes()) // An error means that the client has disconnected.
 }
 
-// The rates on the page are averaged over a period of at most ratesOver. If there is no recent reading of the
-// counters, the console takes two readings that are firstPause apart.
+// ratesOver is the longest period over which the page's rates are averaged. A rate needs two readings of the
+// counters. If there is no recent reading, the console takes two, and waits for firstPause in between.
 const (
 	ratesOver  = 10 * time.Second
 	firstPause = 250 * time.Millisecond

@@ -42,8 +42,8 @@ type Certificate struct {
 type Node struct {
 	ID, Address string
 	Voter       bool
-	// Lag is the replication lag in Raft log entries. The field Away is true if the node is unreachable. The field
-	// Heard then holds the time of the node's last response, if known.
+	// Lag is the replication lag in Raft log entries. The field Away is true if the node is unreachable. In that
+	// case, the field Heard is the time of its last response, if known.
 	Lag      int64
 	Away     bool
 	Heard    time.Time
@@ -60,9 +60,9 @@ type Sequence struct {
 	Used           float64 // Fraction of the values that is used, from 0 to 1.
 	PerSecond      float64
 	LimitedBy      string    // MAXVALUE, MINVALUE or a column.
-	Ends           time.Time // Predicted time of exhaustion at the last day's rate; zero if there is no prediction.
+	Ends           time.Time // Predicted time of exhaustion, using the average rate of the last day; zero if there is no prediction.
 	Ending         bool      // The sequence has passed a warning threshold.
-	Cycle          bool      // The sequence wraps around before it reaches any column's limit.
+	Cycle          bool      // The sequence has CYCLE, and wraps around before it overflows any column.
 }
 
 // Wait describes a session that is waiting for a lock, and the session that blocks it.

@@ -21,8 +21,8 @@ type page struct {
 	Unanswered         string
 	Sequences          []sequenceRow
 	Waits              []waitRow
-	// The leader's ID if this node is a follower. The page mentions it because only the leader knows all lock
-	// waits.
+	// The leader's ID if this node is a follower. Only the leader knows all lock waits, so the page refers the user
+	// to that node.
 	WaitsElsewhere string
 	Events         []eventRow
 	Psql           string
@@ -56,8 +56,8 @@ const (
 	bad  = "bad"
 )
 
-// SequencesMax limits the sequences on the page. The page shows up to this many sequences that are closest to
-// exhaustion, plus up to this many with the highest rate.
+// SequencesMax limits the number of sequences on the page. The limit applies separately to two groups: the
+// sequences closest to exhaustion, and those with the highest rate.
 const SequencesMax = 8
 
 // queryMax is the maximum length of a query on the page, in bytes.
@@ -185,8 +185,8 @@ func (s *Sequence) concern(now time.Time) int {
 func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
 // lasts returns the number of seconds until the sequence is exhausted, or +Inf if there is no prediction. The
-// prediction uses the current rate or, if the sequence is idle, the average rate of the last day. The second result
-// is a phrase for the page that says which rate was used.
+// prediction uses the current rate. For an idle sequence, it uses the average rate of the last day. The second
+// result is a phrase for the page that says which rate was used.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():

@@ -23,7 +23,7 @@ type Event struct {
 }
 
 // Ring is a ring buffer of the most recent server log messages, which the page shows (see Ring.Tee). It omits audit
-// messages, because they contain user names as typed, and users sometimes type a password there.
+// messages. They contain login names, and users sometimes type their password as the name by mistake.
 type Ring struct {
 	mu     sync.Mutex
 	events []Event

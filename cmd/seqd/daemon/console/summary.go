@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// These are the thresholds at which a sequence with a warning is shown as critical: the fraction of its values that
-// is used, and the time until its exhaustion. Reaching either one is enough.
+// A sequence with a warning is shown as critical if it reaches either of these thresholds. One is the fraction of
+// its values that is used. The other is the time left until exhaustion.
 const (
 	badUsed = 0.95
 	badEnds = 7 * day

@@ -43,9 +43,9 @@ type runner struct {
 	count   int  // number of sequences created so far
 }
 
-// Run connects to the servers under test and measures them. It always cleans up afterward, even if ctx is canceled.
-// It stores the workloads, the measurements and each server's problems in the argument run. The returned error
-// reports only cleanup failures.
+// Run connects to the servers under test and measures them. It stores all results, including each server's errors,
+// in the last argument. It always cleans up afterward, even if ctx is canceled. The returned error reports only
+// cleanup failures.
 func Run(ctx context.Context, c Config, run *result.Run) error {
 	r := &runner{Config: c, run: run, dead: make([]bool, len(c.Targets))}
 	run.Points = c.Points

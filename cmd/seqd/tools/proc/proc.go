@@ -30,8 +30,8 @@ type Process struct {
 }
 
 // Start starts cmd and collects its stdout and stderr. If onLine is not nil, it is called with each line. The
-// argument orphan is the signal that the child receives if this process exits first. If cmd.Stderr is set, it
-// receives a copy of all output.
+// signal argument is sent to the child if this process exits first. If cmd.Stderr is set, it receives a copy of all
+// output.
 func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{}), onLine: onLine}
 	pr, pw := io.Pipe()
@@ -49,9 +49,8 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 	}()
 	started := make(chan error)
 	go func() {
-		// The kernel sends the parent-death signal as soon as the thread that forked the child exits, even if this
-		// process keeps running. To keep that thread alive, this goroutine stays locked to it until the child has
-		// exited.
+		// Keep this OS thread alive until the child has exited. The kernel sends the parent-death signal when the
+		// thread that forked the child exits, even if the process keeps running.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()

@@ -30,9 +30,9 @@ func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	return p, addr, err
 }
 
-// Environment returns the environment for a seqd child process: this process's environment without the SEQD_
-// variables. It adds SEQD_SOCKET_DIR=off, so that the server creates no Unix socket in a system directory unless a
-// flag requests one.
+// Environment returns the environment for a seqd child process. It is this process's environment without the SEQD_
+// variables, plus SEQD_SOCKET_DIR=off. That setting stops the server from creating a Unix socket in a system
+// directory by default.
 func Environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "SEQD_") })
 	return append(env, "SEQD_SOCKET_DIR=off")

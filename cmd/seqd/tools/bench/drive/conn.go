@@ -34,9 +34,9 @@ const (
 func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	// Capture pgconn's reader, and use it for all later reads. After a slow write, pgconn starts a goroutine that
-	// reads ahead, and that goroutine may still be blocked in Read after authentication. Reading directly from the
-	// connection would miss the bytes that the goroutine receives.
+	// Keep pgconn's reader, and use it for all later reads. pgconn may have started a read-ahead goroutine during
+	// authentication, which it does after a slow write. That goroutine can still consume bytes, so reading directly
+	// from the connection could miss them.
 	var in io.Reader
 	server = server.Copy()
 	server.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
@@ -94,9 +94,10 @@ func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Erro
 // received accumulates the responses to one pipeline of nextval statements.
 type received struct {
 	values, statements int64
-	// These fields detect out-of-order values. The field floor is the largest value that any client had received
-	// before the pipeline was sent. The field top is the largest value seen so far, and the field below counts the
-	// values that were not above floor.
+	// These fields detect out-of-order values:
+	//   - floor: the largest value that any client had received before the pipeline was sent
+	//   - top: the largest value seen so far
+	//   - below: the number of out-of-order values, which are those <= floor
 	floor, top, below int64
 	failed            *result.Error
 	ready             bool // whether ReadyForQuery has arrived

@@ -1,9 +1,9 @@
 // Package drive is the load generator of seqd bench. It calls nextval over the PostgreSQL protocol as fast as
 // possible and counts the results.
 //
-// Connections are established with pgconn, which handles passwords, TLS and service files. After that, requests are
-// encoded once and reused, and responses are parsed only as far as counting requires, so that the load generator is
-// not the bottleneck.
+// Connections are established with pgconn, which handles passwords, TLS and service files. After that the package
+// speaks the protocol itself, so that the load generator is not the bottleneck. It encodes each request only once,
+// and parses only the parts of a response that it counts.
 package drive
 
 import (
@@ -33,9 +33,9 @@ type Load struct {
 	Depth    int    // statements sent before the first response is read
 	Batch    int    // values per statement
 	Session  string
-	// Every is the average number of statements between reconnects or DISCARD ALL statements. The actual number is
-	// random, uniformly distributed from 1 to 2·Every-1. A fixed number would distort the results: if it were a
-	// multiple of CACHE, every session would use up its cache exactly and lose no values.
+	// Every is the average number of statements after which a client reconnects or runs DISCARD ALL. The actual
+	// number is random, uniformly distributed from 1 to 2·Every-1. A fixed number would distort the results. If it
+	// were a multiple of CACHE, every session would use up its cache exactly and lose no values.
 	Every int
 }
 
@@ -154,8 +154,8 @@ func (f *Fleet) Take() *Tally {
 	return all
 }
 
-// Close closes all sessions. It returns the numbers of disconnects and of DISCARD ALL statements that this caused,
-// counting only sessions that had received a value.
+// Close closes all sessions. It returns how many of them ended with a plain disconnect, and how many with DISCARD
+// ALL. Sessions that never received a value are not counted.
 func (f *Fleet) Close() (ends, discards int64) {
 	var wg sync.WaitGroup
 	var e, d atomic.Int64
@@ -358,8 +358,8 @@ func (c *client) discard(deadline time.Time) error {
 	return nil
 }
 
-// end closes the session. With the session style "discard", it runs DISCARD ALL first, so that all lost values can
-// be attributed to DISCARD ALL and none to the disconnect.
+// end closes the session. If the workload uses DISCARD ALL, that statement is run first. All lost values are then
+// due to DISCARD ALL, and none to the disconnect.
 func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return

@@ -51,8 +51,8 @@ func Presets() []string {
 	return names
 }
 
-// Preset returns the parameter values of the named preset. Each non-empty list in the argument given replaces the
-// preset's list for that parameter.
+// Preset returns the parameter values of the named preset. The second argument holds overrides. Each non-empty list
+// in it replaces the preset's list for that parameter.
 func Preset(name string, given Axes) (Axes, error) {
 	a, ok := presets[name]
 	if !ok {
@@ -89,8 +89,8 @@ const (
 	pointsMax  = 10000
 )
 
-// Points returns one workload for each combination of the parameter values. CACHE varies fastest, so that workloads
-// that differ only in CACHE are measured one after another and appear in adjacent table rows.
+// Points returns one workload for each combination of the parameter values. CACHE varies fastest. Workloads that
+// differ only in CACHE are therefore measured one after another and appear in adjacent table rows.
 func (a Axes) Points() ([]result.Point, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -197,8 +197,8 @@ type Plan struct {
 	Kill             bool // whether to kill the servers that the benchmark started after each measurement
 }
 
-// Estimate returns the expected duration of the plan for the given number of servers under test. The argument own
-// lists the number of nodes in each cluster that the benchmark starts itself.
+// Estimate returns the expected duration of the plan for the given number of servers under test. The last argument
+// describes the clusters that the benchmark starts itself, by their number of nodes.
 func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Duration {
 	var sum time.Duration
 	for _, at := range points {
@@ -216,11 +216,12 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 	return sum * time.Duration(p.Rounds)
 }
 
-// The default duration of a measurement is chosen so that the whole run takes fitTime, but it stays between
-// durationMin and durationMax. Measurements shorter than durationMin are too noisy, and those longer than
-// durationMax add no information. Many short measurements are better than a few long ones, because a brief slowdown
-// of the machine then affects all the servers being compared. docs/choosing-cache.md shows how much two runs
-// differ.
+// By default, the duration of one measurement is chosen so that the whole run takes fitTime. It is then clamped to
+// the range from durationMin to durationMax. Shorter measurements are too noisy, and longer ones add no
+// information.
+//
+// Many short measurements are better than a few long ones. A brief slowdown of the machine then affects all
+// servers, and not just one. docs/choosing-cache.md shows how much two runs differ.
 const (
 	fitTime     = 112 * time.Second
 	durationMin = 120 * time.Millisecond

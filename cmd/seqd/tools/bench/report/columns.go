@@ -44,8 +44,8 @@ func quantile(header string, q float64) column {
 	}, func(c *cell) bool { return c.latency.TotalCount() > 0 }}
 }
 
-// groups returns all groups of table columns. The argument first is the name of the baseline server, to which
-// ratios refer. The argument targets is the number of servers under test.
+// groups returns all groups of table columns. Its arguments are the name of the baseline server and the number of
+// servers under test. Ratios are relative to the baseline server.
 func groups(first string, targets int) []group {
 	rate := []column{
 		numeric("values/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),

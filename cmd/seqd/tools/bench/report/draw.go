@@ -16,8 +16,7 @@ import (
 // lines, and renders the same drawing as SVG and PNG. Web chart libraries such as go-analyze/charts have only
 // categorical x axes and no error bars. gonum/plot adds 9 MB to the binary, half of it fonts.
 
-// Sizes are in points. A figure is small enough to fit a mobile screen without scaling, and for two figures to fit
-// side by side on a desktop.
+// Sizes are in points. One figure fits a mobile screen without scaling, and two fit side by side on a desktop.
 const (
 	figureWidth  = vg.Length(400)
 	figureHeight = vg.Length(280)
@@ -44,9 +43,9 @@ type spot struct {
 	tip string
 }
 
-// drawFigure draws the legend and the plot of f on a canvas of the figure's size, and returns the positions of the
-// data points. It draws the title only if the argument headed is true. Figures in the HTML page need no title,
-// because the page has its own captions.
+// drawFigure draws the legend and the plot of f on a canvas, and returns the positions of the data points. The last
+// argument says whether to draw the title. Figures in the HTML page need no title, because the page has its own
+// captions.
 func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	c = draw.Crop(c, 4, -8, 4, -4)
 	if headed {
@@ -102,7 +101,8 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 	return c.Max.Y - 9 - y + row + 4
 }
 
-// ring draws the circle that highlights a knee, the smallest CACHE that comes close to the best throughput.
+// ring draws a circle around a data point. It highlights the smallest CACHE that comes close to the best
+// throughput.
 func ring(c *draw.Canvas, at vg.Point) {
 	c.SetLineStyle(draw.LineStyle{Color: foreground.light, Width: 1.4})
 	var p vg.Path
@@ -170,8 +170,8 @@ func plottersOf(f figure, s series) []plot.Plotter {
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})
 }
 
-// bars draws a vertical line through each data point, from its slowest to its fastest round. It replaces gonum's
-// error bars, whose caps would hide the small markers.
+// bars is a plotter that draws a vertical line through each data point. The line shows the range from the slowest
+// to the fastest round. gonum's error bars are not used, because their caps would hide the small markers.
 type bars struct {
 	marks []mark
 	color color.Color

@@ -13,10 +13,10 @@ import (
 type figure struct {
 	id       string // identifier used in file names and HTML anchors
 	title    string
-	subtitle string // values of the parameters that vary in the run but are fixed in this figure
+	subtitle string // the parameter values that distinguish this figure from similar ones
 	x, y     scale
 	series   []series
-	knees    bool // whether any data point is circled as a knee (see kneeRule), so that the legend must explain the circle
+	knees    bool // whether any data point is circled (see kneeRule), so that the legend must explain the circle
 }
 
 // section is a group of figures on one topic.
@@ -232,8 +232,8 @@ func (v *page) tradeOff(f family) figure {
 	return fig
 }
 
-// flat returns a data point without an error bar. It is used for values that are computed from the totals of all
-// rounds, and therefore have no per-round range.
+// flat returns a data point without an error bar. It is for values that are computed from the totals of all rounds.
+// Such values have no minimum or maximum to show.
 func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }

@@ -66,9 +66,8 @@ func (f figure) png() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// svg renders the figure as SVG. If the argument alone is true, the result is a standalone file with a title, a
-// background and theme colors. Otherwise the result is meant for embedding in the HTML page, which provides those
-// three things.
+// svg renders the figure as SVG. If the argument is true, the result is a standalone file with a title, a
+// background and theme colors. Otherwise it omits these, and is meant for embedding in the HTML page.
 func (f figure) svg(alone bool) string {
 	height := figureHeight
 	if alone {
@@ -118,8 +117,8 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 	return strings.TrimSuffix(strings.TrimSpace(body), "</svg>")
 }
 
-// fonts is the CSS font list for SVG text. The fonts have the same character widths as Liberation Sans, with which
-// the layout is computed.
+// fonts is the CSS font list for SVG text. The layout is computed with Liberation Sans, and the other fonts have
+// the same character widths.
 const fonts = "Liberation Sans,Arimo,Arial,Helvetica,sans-serif"
 
 // stripFonts removes the font attributes that gonum repeats on every text element.

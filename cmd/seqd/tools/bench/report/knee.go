@@ -2,31 +2,32 @@ package report
 
 import "fmt"
 
-// kneeShare defines the knee of a throughput curve: the smallest CACHE that reaches this fraction of the best
-// throughput. A CACHE above the knee loses more values and gains about 10% at most, which is within the noise of a
-// small machine.
+// kneeShare defines the knee of a throughput curve, the point beyond which a larger CACHE gains little. The knee is
+// the smallest CACHE that reaches this fraction of the best throughput. A larger CACHE loses more values and gains
+// about 10% at most, which is within the noise of a small machine.
 //
-// This rule depends only on the best throughput. Curvature-based methods such as Kneedle were not chosen, because
-// they are sensitive to noise in neighboring points and to the measured range.
+// Curvature-based methods such as Kneedle are not used, because they are sensitive to noise and to the measured
+// range.
 const kneeShare = 0.9
 
 // kneeRule is the sentence with which reports explain the term "knee" to their readers.
 var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a server reaches %.0f%% of its best throughput (using the median over all rounds).", 100*kneeShare)
 
-// knee identifies the smallest CACHE that reaches the fraction kneeShare of the best throughput.
+// knee identifies the point of a throughput curve beyond which a larger CACHE gains little. It is the smallest
+// CACHE that reaches 90% (kneeShare) of the best throughput.
 type knee struct {
 	at int // index of the knee in the list of measured CACHE settings; -1 if there is no knee
-	// The knee is also computed for each round separately, to show how uncertain it is. These fields hold the
-	// smallest and the largest of the resulting indexes.
+	// These fields show how uncertain the result is. The same CACHE index is also computed for each round
+	// separately. They hold the smallest and the largest of those indexes.
 	low, high int
-	// This field is true if the knee is the largest CACHE measured, in which case an even larger CACHE might be
-	// faster still.
+	// This field is true if the result is the largest CACHE that was measured. An even larger CACHE might then be
+	// faster.
 	open bool
 }
 
-// kneeOf finds the smallest CACHE that comes close to a server's best throughput. The slice medians holds the
-// median throughput for each CACHE, in order of increasing CACHE. The slice rounds[i] holds the per-round
-// throughputs from which medians[i] was computed.
+// kneeOf finds the smallest CACHE that comes close to a server's best throughput. Both arguments have one element
+// per CACHE setting, in increasing order of CACHE. The first holds the median throughputs, and the second holds the
+// throughputs of the individual rounds.
 func kneeOf(medians []float64, rounds [][]float64) knee {
 	k := knee{at: reaches(medians, kneeShare)}
 	k.low, k.high = k.at, k.at

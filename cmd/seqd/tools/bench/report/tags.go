@@ -8,8 +8,8 @@ import (
 )
 
 // tags is a plotter that draws the labels of all data points without overlaps. It tries to place each label above
-// its point, then below it, then beside it, and omits a label that fits nowhere. The labels of highlighted points
-// (knees) are placed first.
+// its point, then below it, then beside it. It omits a label that fits nowhere. The labels of circled points are
+// placed first.
 type tags []series
 
 func tagStyle() text.Style {

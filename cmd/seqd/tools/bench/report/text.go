@@ -78,12 +78,12 @@ func describeTarget(t result.Target) string {
 	return what
 }
 
-// finding is a sentence for the report that describes one server's knee: the smallest CACHE that comes close to its
-// best throughput.
+// finding is a sentence for the report. It names the smallest CACHE at which one server comes close to its best
+// throughput.
 type finding struct{ Name, Where, Text string }
 
-// findings returns a sentence about the knee (see kneeRule) for each server and each set of workloads that differ
-// only in CACHE.
+// findings returns sentences that name the smallest CACHE that comes close to the best throughput (see kneeRule).
+// There is one sentence per server for each set of workloads that differ only in CACHE.
 func (v *page) findings() []finding {
 	if !v.axes.varies(cacheAxis) {
 		return nil
@@ -177,13 +177,13 @@ func (v *page) notes() []string {
 	return list
 }
 
-// noiseThreshold is a deviation of a round's throughput from the median, as a fraction of the median. If the
-// typical deviation is larger, the report warns that the results are noisy. On an otherwise idle machine, rounds
-// stay within 10% of their median.
+// noiseThreshold is the noise level above which the report warns that the results are noisy. Noise is the typical
+// deviation of a round's throughput from the median, as a fraction of the median. On an otherwise idle machine,
+// rounds stay within 10% of their median.
 const noiseThreshold = 0.15
 
-// noise measures how noisy the run was. For each server and workload, it takes the largest relative deviation of a
-// round from the median throughput. It returns the median of these deviations.
+// noise measures how noisy the run was. For each server and workload, it finds the round whose throughput is
+// farthest from the median. It returns the median of these relative deviations.
 func (v *page) noise() float64 {
 	var spreads []float64
 	for _, c := range v.cells {

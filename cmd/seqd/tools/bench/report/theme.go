@@ -31,8 +31,8 @@ var (
 )
 
 // hues is the Okabe-Ito color palette. Each color is darkened for the light theme and lightened for the dark theme,
-// until it has a contrast ratio of 3:1 with the background. Tests check the contrast, and that the first four
-// colors remain distinguishable with red-green color blindness.
+// to reach a 3:1 contrast with the background. Tests check the contrast. They also check that people with red-green
+// color blindness can tell the first four colors apart.
 var hues = []paint{
 	{"--plot-1", rgb(0x0072B2), rgb(0x56B4E9)}, // blue
 	{"--plot-2", rgb(0xD55E00), rgb(0xF0883E)}, // vermilion
@@ -65,15 +65,14 @@ var (
 )
 
 // styleOf returns the line style of a server, which is the same in all figures. The first thirty servers get
-// distinct styles. Lines that are drawn first are thicker, so that they stay visible if a later line is drawn
-// exactly on top of them.
+// distinct styles. Earlier servers get thicker lines, which stay visible when a later line is drawn on top of them.
 func styleOf(target int) seriesStyle {
 	scale := max(0.9, 1.3-0.2*vg.Length(target))
 	return seriesStyle{hues[target%len(hues)], glyphs[target%len(glyphs)], dashes[target%len(dashes)], scale}
 }
 
-// polygon is a marker in the shape of a filled regular polygon. The field rotation is the angle of its first
-// corner, in degrees. It replaces gonum's outlined markers, which are too thin to tell apart.
+// polygon is a marker in the shape of a filled regular polygon. It is used instead of gonum's outlined markers,
+// which are too thin to tell apart. The field rotation is the angle of the first corner, in degrees.
 type polygon struct {
 	corners  int
 	rotation float64

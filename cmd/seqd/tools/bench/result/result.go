@@ -57,9 +57,8 @@ type Target struct {
 	Local   bool   `json:"local"`           // whether the server runs on the same machine as the load generator
 	Own     bool   `json:"own,omitempty"`   // whether the benchmark started the server, with a temporary data directory
 	Nodes   int    `json:"nodes,omitempty"` // number of nodes, if the benchmark started the server; otherwise 0
-	// PrelogMax is the --prelog-max with which the benchmark started the server: the maximum number of values that
-	// the server reserves in advance. It is nil if the server used the default, or if the benchmark did not start
-	// it.
+	// PrelogMax is the server's --prelog-max, the maximum number of values that it reserves in advance. It is set
+	// only if the benchmark started the server with that flag.
 	PrelogMax *uint64 `json:"prelog_max,omitempty"`
 	// CPUUnknown is the reason why the server's CPU time could not be measured, or "" if it was measured.
 	CPUUnknown string `json:"cpu_unknown,omitempty"`
@@ -104,8 +103,8 @@ type Sample struct {
 	Round  int `json:"round"`  // round number, starting at 1
 
 	Values int64 `json:"values"` // number of values received, excluding the warm-up
-	// Drawn is the number of values received, including the warm-up. The fields SessionEnds, Discards, Lost,
-	// LogRecords and LogSyncs also include the warm-up.
+	// Drawn is the number of values received, including those received during the warm-up. The fields SessionEnds,
+	// Discards, Lost, LogRecords and LogSyncs also include the warm-up.
 	Drawn      int64   `json:"drawn"`
 	Statements int64   `json:"statements"` // statements that completed without an error
 	Seconds    float64 `json:"seconds"`    // wall-clock time under load
@@ -120,13 +119,13 @@ type Sample struct {
 	LogRecords *int64 `json:"log_records,omitempty"`
 	LogSyncs   *int64 `json:"log_syncs,omitempty"`
 
-	// SessionEnds counts the disconnects of sessions that had received values, including the disconnects at the end
-	// of the measurement.
+	// SessionEnds counts disconnects, including those at the end of the measurement. It ignores sessions that never
+	// received a value.
 	SessionEnds int64 `json:"session_ends"`
 	Discards    int64 `json:"discards"` // DISCARD ALL statements in sessions that had received values
 	Lost        Lost  `json:"lost"`
-	// OutOfOrder counts the values that were returned out of order. A value is out of order if some client had
-	// already received a larger value before the statement was sent.
+	// OutOfOrder counts the values that were returned out of order. A value is out of order if any client had
+	// received a larger one before this value was requested.
 	OutOfOrder int64   `json:"out_of_order"`
 	Errors     []Error `json:"errors,omitempty"` // most frequent first
 }
@@ -135,7 +134,8 @@ type Sample struct {
 type Lost struct {
 	SessionEnd *int64 `json:"session_end,omitempty"`
 	Discard    *int64 `json:"discard,omitempty"`
-	// Kill counts the values lost when the server was killed (kill -9) under the same load, after the measurement.
+	// Kill counts the values lost in a crash. After the measurement, the benchmark applies the same load again and
+	// kills the server with SIGKILL.
 	Kill *int64 `json:"kill,omitempty"`
 }
 

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuMeter measures the total CPU time of a server: its top-level processes and all their descendants. The time of
-// a child that has exited is included in the time of its parent, provided that the parent waited for the child, as
-// PostgreSQL's postmaster does.
+// cpuMeter measures the total CPU time of a server: its top-level processes and all their descendants. Exited
+// children are included too, if their parent waited for them. The kernel then adds their time to the parent's.
+// PostgreSQL's postmaster waits for its children.
 type cpuMeter struct {
 	roots []int
 	proc  string // mount point of procfs

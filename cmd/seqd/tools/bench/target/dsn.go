@@ -19,7 +19,7 @@ type DSN struct {
 }
 
 // keywords are the parameter names with which a libpq key=value connection string can start. They cannot be used as
-// target names: for example, "host=…" could then mean either a connection string or a target named "host".
+// server names. Otherwise "host=…" could be either a connection string or a server named "host".
 var keywords = strings.Fields(`host hostaddr port dbname user password passfile service servicefile sslmode sslrootcert
 	sslcert sslkey sslpassword sslnegotiation sslcertmode sslsni connect_timeout application_name options target_session_attrs
 	channel_binding min_protocol_version max_protocol_version krbspn krbsrvname require_auth client_encoding fallback_application_name

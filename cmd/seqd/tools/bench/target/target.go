@@ -117,8 +117,8 @@ func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (str
 }
 
 // create runs a CREATE statement and reports whether the object may have been created. After an error response the
-// result is false. After a lost connection it is true, because the outcome is unknown. Canceling ctx does not
-// interrupt a statement that has been sent, because that would also leave the outcome unknown.
+// result is false. After a lost connection it is true, because the outcome is unknown. To avoid further unknown
+// outcomes, canceling ctx does not interrupt a statement that has been sent.
 func (t *Target) create(ctx context.Context, sql string) (made bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -143,7 +143,7 @@ func (t *Target) DropSequence(ctx context.Context, name string) error {
 }
 
 // LastValue returns the last_value of a benchmark sequence, or 0 if the sequence is unused. The sequence counts up
-// from 1, so this is also the number of values allocated to sessions, including cached values.
+// from 1, so the result is also the number of values allocated. That includes values in session caches.
 func (t *Target) LastValue(ctx context.Context, name string) (int64, error) {
 	text, err := t.query(ctx, "SELECT CASE WHEN is_called THEN last_value ELSE 0 END FROM "+name)
 	if err != nil {
@@ -184,8 +184,8 @@ func (t *Target) CPU() (used time.Duration, ok bool) {
 	return used, err == nil
 }
 
-// Related reports whether two open targets may be the same server or cluster, for example two of its nodes or
-// databases, or the server and a pooler in front of it.
+// Related reports whether two open targets may be the same server or cluster. Examples are two nodes of one
+// cluster, two databases of one server, or a server and its pooler.
 func (t *Target) Related(ctx context.Context, earlier *Target) bool {
 	a, b := t.Servers[0], earlier.Servers[0]
 	if a.Host == b.Host && a.Port == b.Port {
@@ -231,8 +231,8 @@ func (t *Target) Restart(ctx context.Context) (err error) {
 	return err
 }
 
-// Close drops the objects that the benchmark created, and nothing else. If the benchmark started the server, Close
-// stops the server instead.
+// Close cleans up after the benchmark. If the benchmark started the server, Close stops it. Otherwise Close drops
+// the objects that the benchmark created, and nothing else.
 func (t *Target) Close(ctx context.Context) error {
 	var errs []error
 	if t.spawned != nil { // This also deletes the server's data.
