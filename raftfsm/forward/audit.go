@@ -35,12 +35,12 @@ type auditBuffer struct {
 }
 
 const (
-	// maxAuditRecords is the maximum number of allocation records that are buffered for a sequence between two
-	// reports to the leader. Further allocations are combined into one record, which stores the range of values but
-	// not the sessions that received them.
+	// maxAuditRecords is the maximum number of allocation records that a sequence buffers between two reports to
+	// the leader. Further allocations are combined into one record. That record stores the range of values, but not
+	// the sessions that received them.
 	maxAuditRecords = 2000
-	// mergeThreshold is the number of allocation records above which the records lose their process IDs. Records of
-	// different sessions can then be merged to save space.
+	// mergeThreshold controls when audit records are merged to save space. If a list has more records than this,
+	// their process IDs are dropped. Records of different sessions can then be merged.
 	mergeThreshold = 100
 	// auditWriteTimeout limits the time for committing records to the Raft log.
 	auditWriteTimeout = 5 * time.Second
@@ -64,8 +64,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	k := &b.audit
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	// Give the record a start time that is later than the last report to the leader. Otherwise its time range could
-	// overlap a reported record of the same session, and queries would discard it as a duplicate.
+	// The new record must start after the last report to the leader. Otherwise it could overlap in time with an
+	// already reported record of the same session. Queries would then discard the new record as a duplicate.
 	now := max(time.Now().UnixMilli(), k.drainedAt+1)
 	r.From, r.Until = now, now
 	if k.records == nil {
@@ -75,8 +75,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	if len(list) == maxAuditRecords {
 		list = b.identify(list)
 	}
-	// Records of discarded values may fill the buffer to twice the normal limit. If such a record were omitted, the
-	// audit would wrongly show the discarded values as used.
+	// Allow twice the normal buffer size for records of discarded values. Without these records, the audit would
+	// wrongly show the discarded values as used.
 	if len(list) >= maxAuditRecords && (r.Fate == engine.Allocated || len(list) >= 2*maxAuditRecords) {
 		last := &list[len(list)-1]
 		if last.Fate != engine.Unrecorded {
@@ -108,7 +108,7 @@ func (b *Backend) drainAudit() (all []usage.Taken) {
 }
 
 // identify fills in the node, role, application and address of each record's session. If there are more than
-// mergeThreshold records, it also drops the process IDs, so that adjacent records of the same application can be
+// mergeThreshold records, it also drops the process IDs. Adjacent records of the same application can then be
 // merged.
 func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRecord {
 	who := map[uint32]engine.Holder{}
@@ -138,11 +138,11 @@ func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRe
 	return engine.MergeRecords(runs)
 }
 
-// writeAudit commits allocation records to the Raft log: the records that another node reported, and the records
-// queued on this node. It also drops the oldest stored records if they exceed the retention limits. This node must
-// be the leader.
+// writeAudit commits allocation records to the Raft log. It writes both the records that another node reported and
+// the records queued on this node. It also drops the oldest stored records if they exceed the retention limits.
+// This node must be the leader.
 //
-// After any error, including an unknown outcome, this node's records stay queued and the other node must resend its
+// After any error, including an unknown outcome, this node's records stay queued. The other node must resend its
 // records.
 func (b *Backend) writeAudit(reported ...usage.Taken) error {
 	b.audit.writing.Lock()
@@ -161,8 +161,10 @@ func (b *Backend) writeAudit(reported ...usage.Taken) error {
 	}
 }
 
-// commitRecords commits allocation records, using one log entry for each database. It does not use b.ctx, because a
-// leader that is shutting down still accepts reports after Close. b.audit.writing must be held.
+// commitRecords commits allocation records, using one log entry for each database. b.audit.writing must be held.
+//
+// It must keep working after Close, because a leader still accepts reports while it shuts down. It therefore does
+// not use b.ctx, which Close cancels.
 func (b *Backend) commitRecords(list []usage.Taken) error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.

@@ -123,9 +123,9 @@ func (b *Backend) Leads() bool { return b.route.Load().self }
 // Silence returns the time since this node last heard from the leader, or 0 if it is the leader.
 func (b *Backend) Silence() time.Duration { return b.node.Silence() }
 
-// CatchUp waits until this node has applied every entry that the leader had applied at the time of the call. A
-// session calls it before reporting that an object does not exist, because a session on another node may have just
-// created the object.
+// CatchUp waits until this node has applied the Raft log as far as the leader had at the time of the call. A
+// session calls CatchUp before it reports that an object does not exist. The object may have just been created on
+// another node.
 func (b *Backend) CatchUp(ctx context.Context) error {
 	var index uint64
 	err := b.run(ctx, &operation{
@@ -203,8 +203,8 @@ type oids struct {
 // oidBlock is the number of OIDs that are requested at a time.
 const oidBlock = 32
 
-// AllocateOID returns an OID that no object has ever had. After a failover, two sessions may get the same OID. The
-// session that commits second then fails with 40001 (serialization_failure).
+// AllocateOID returns an OID that no committed object has ever had. After a failover, two sessions may get the same
+// OID. The session that commits second then fails with 40001 (serialization_failure).
 func (b *Backend) AllocateOID(ctx context.Context) (oid engine.OID, err error) {
 	if r := b.route.Load(); !r.self {
 		if oid, ok := b.oids.take(r); ok {

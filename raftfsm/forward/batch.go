@@ -47,9 +47,9 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	return f
 }
 
-// leave cancels a session's wait for values. It returns true if the result has already arrived, in which case the
-// caller uses that result. If it returns false, w must not be reused, because a batch in flight may still refer to
-// w.
+// leave cancels a session's wait for values. It returns true if the values or an error have already arrived, and
+// the caller then uses that result. If leave returns false, a batch in flight may still refer to w, so w must not
+// be reused.
 func (s *Sequence) leave(w *waiter) (served bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,8 @@ func (s *Sequence) sendBatches() {
 	}
 }
 
-// fillBatch moves waiting sessions from s.pending to list, until the list covers at most maxBatch nextval calls.
-// s.mu must be held.
+// fillBatch moves waiting sessions from s.pending to the given list. It stops before the list would exceed maxBatch
+// nextval calls. s.mu must be held.
 func (s *Sequence) fillBatch(list []*waiter) []*waiter {
 	room := maxBatch
 	for _, w := range list {
@@ -116,8 +116,8 @@ type batch struct {
 }
 
 // request gets sequence values or an error for every session in the batch, retrying as necessary. While no leader
-// is available, newly arriving sessions are added to this batch. Otherwise they would have to wait for this batch
-// to time out before their own attempts began.
+// is available, newly arriving sessions are added to this batch. Otherwise they could not start until this batch
+// had timed out.
 func (s *Sequence) request(f *batch) {
 	var t retryState
 	f.served = 0
@@ -179,10 +179,12 @@ func (s *Sequence) ask(r *route, f *batch) error {
 	return nil
 }
 
-// awaitApplied waits until this node has applied the log entries that the leader's reply depends on. The wait
-// prevents two problems. If this node had not yet applied a recent setval, a session would discard the new values
-// as belonging to the wrong epoch. If it had not yet applied a DROP, a session would get "does not exist" for a
-// sequence that is still in the local catalog.
+// awaitApplied waits until this node has applied the log entries that the leader's reply depends on. Two kinds of
+// entry matter:
+//   - A recent setval. Until this node applies it, sessions would mistake the new values for invalid ones and
+//     discard them.
+//   - A DROP. Until this node applies it, the local catalog would still list a sequence that the leader reports as
+//     nonexistent.
 func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 	var index uint64
 	for i := range fetches {
@@ -196,8 +198,8 @@ func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 	s.b.await(s.b.ctx, index, lagMax)
 }
 
-// deliver passes the results of one attempt to the waiting sessions. If a session's request failed and can be
-// retried, the session stays in the batch, and deliver returns the error of that request.
+// deliver passes the results of one attempt to the waiting sessions. A session whose request failed with a
+// retryable error stays in the batch. If there is such a session, deliver returns its error.
 func (s *Sequence) deliver(f *batch) (failed error) {
 	left, fetches := f.waiters[:0], f.fetches
 	for _, w := range f.waiters {
@@ -218,8 +220,8 @@ func (s *Sequence) deliver(f *batch) (failed error) {
 }
 
 // mergeFetches merges consecutive blocks of values into one block, starting with the first. It stops at an error, a
-// wraparound, or a block from another epoch. The values in the remaining blocks are never used. Such an error is
-// not reported, because the session's next request will get it again.
+// wraparound, or a block from another epoch, and discards the remaining blocks. An error after the first block is
+// ignored, because the session's next request will get the same error.
 func mergeFetches(fetches []allocator.Fetch) allocator.Fetch {
 	all := fetches[0]
 	for i := 1; i < len(fetches) && all.Err == nil; i++ {
@@ -242,8 +244,8 @@ func (s *Sequence) finish(w *waiter, x allocator.Fetch) {
 	}
 }
 
-// expire fails the waiters that have waited longer than maxWait for a leader, or all of them if the Backend is
-// closed.
+// expire fails the requests of sessions that have waited longer than maxWait for a leader. If the Backend is
+// closed, it fails all requests in the batch.
 func (s *Sequence) expire(f *batch, failed error) {
 	now, closed := time.Now(), s.b.ctx.Err() != nil
 	left := f.waiters[:0]

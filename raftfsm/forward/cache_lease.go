@@ -11,10 +11,12 @@ import (
 	"seqd/raftfsm/lease"
 )
 
-// A node is current (up to date) if it has applied every acknowledged change that modifies the catalog or
-// invalidates cached values. The leader is current while it holds the leader lease. A follower is current while it
-// holds a cache lease, which the leader issues for a limited time. This works because the leader does not
-// acknowledge such a change until every holder of a cache lease has applied it (see lease.CacheLeases).
+// A node may use its catalog and cached values only while it is current, which means up to date. A current node has
+// applied every acknowledged change that modifies the catalog or invalidates cached values.
+//
+// The leader is current while it holds the leader lease. A follower is current while it holds a cache lease, which
+// the leader issues for a limited time. The leader does not acknowledge a change until every holder of a cache
+// lease has applied it (see lease.CacheLeases).
 
 // cacheLease is the state of this node's cache lease: the leader's time-limited permission to use the local catalog
 // and cached values. Only maintainCacheLease renews it.
@@ -30,9 +32,11 @@ type cacheLease struct {
 	next *renewal // The renewal that sessions are waiting for; nil if there is none.
 }
 
-// renewal is one request to the leader for a cache lease, shared by all sessions that are waiting for the lease.
-// Sessions can join a renewal only before it is sent. After a successful renewal, each of them therefore sees every
-// change that was acknowledged before it began to wait.
+// renewal is one request to the leader for a cache lease. All sessions that are waiting for the lease share the
+// request.
+//
+// A session can join a renewal only before the request is sent. A successful renewal therefore shows the session
+// every change that was acknowledged before the session began to wait.
 type renewal struct {
 	done chan struct{}
 	err  error
@@ -97,8 +101,8 @@ func (b *Backend) AwaitCurrent(ctx context.Context) error {
 	return b.awaitCacheLease(ctx, b.maxWait)
 }
 
-// cutOffAfter is how long a node must fail to reach the leader before it considers itself partitioned. It is longer
-// than an election takes.
+// cutOffAfter is how long the leader must be unreachable before this node considers itself partitioned. The
+// duration is longer than an election, so that a failover is not mistaken for a partition.
 const cutOffAfter = 4 * time.Second
 
 // TryCurrent is like AwaitCurrent, but is meant for callers that can tolerate a stale catalog. It stops waiting and
@@ -108,8 +112,8 @@ func (b *Backend) TryCurrent(ctx context.Context) bool {
 	if b.Current() {
 		return true
 	}
-	// Try to renew the lease for at least a second before giving up. A long time without contact (node.Silence)
-	// does not prove a partition, because this process may merely have been paused.
+	// Try to renew the lease for at least a second, even if this node has not heard from the leader for a long
+	// time. The silence may be due to a pause of this process, not to a partition.
 	const step = time.Second
 	for waited := step; !b.cacheLease.cutOff.Load(); waited += step {
 		if b.awaitCacheLease(ctx, step) == nil {
@@ -149,9 +153,11 @@ func (b *Backend) awaitCacheLease(ctx context.Context, limit time.Duration) erro
 // cacheLeaseInterval is the interval at which a cache lease in use is renewed. It is much shorter than the lease.
 const cacheLeaseInterval = lease.RenewEvery / 2
 
-// maintainCacheLease renews the cache lease when a session is waiting for it, and periodically while it is in use.
-// It also renews a valid lease right after this node applies a change such as DDL or setval. The leader delays its
-// acknowledgment of such a change, and the renewal tells the leader that this node has applied it.
+// maintainCacheLease renews the cache lease in three cases:
+//   - A session is waiting for the lease.
+//   - The lease is in use and its periodic renewal is due.
+//   - This node holds the lease and has just applied a change such as DDL or setval. The renewal tells the leader
+//     so, and the leader can then acknowledge the change to its client.
 func (b *Backend) maintainCacheLease() {
 	tick := time.NewTicker(cacheLeaseInterval)
 	defer tick.Stop()
@@ -187,8 +193,8 @@ func (b *Backend) maintainCacheLease() {
 	}
 }
 
-// releaseWaiters wakes the sessions that began to wait for the cache lease while a renewal was already in flight.
-// It does nothing unless the lease is now valid.
+// releaseWaiters wakes the sessions that are waiting for the next renewal of the cache lease. It does so only if
+// the previous renewal has already made the lease valid.
 func (b *Backend) releaseWaiters() {
 	g := &b.cacheLease
 	g.mu.Lock()
@@ -202,7 +208,7 @@ func (b *Backend) releaseWaiters() {
 // renewCacheLease waits until this node has applied the given index, and then requests a cache lease from the
 // leader. The leader itself needs no cache lease, and confirms its leadership instead.
 func (b *Backend) renewCacheLease(applied uint64) error {
-	b.await(b.ctx, applied, lagMax) // The node signals a change just before it advances its applied index, so this wait is brief.
+	b.await(b.ctx, applied, lagMax) // This wait is brief, because the node is already finishing the entry at this index.
 	var asked, until time.Duration
 	var index uint64
 	var from *route

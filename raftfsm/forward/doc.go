@@ -1,8 +1,8 @@
 // Package forward lets a session on any node work as if that node were the leader.
 //
 // A Backend executes each request locally if this node is the serving leader, and forwards it to the leader
-// otherwise. A request that finds no leader or gets lost is retried until it is answered, the session cancels it,
-// or Config.MaxWait expires. A Server answers forwarded requests on the leader.
+// otherwise. A request that finds no leader or gets lost is retried. The retries stop when the request is answered,
+// the session cancels it, or Config.MaxWait expires. A Server answers forwarded requests on the leader.
 //
 // # Terms
 //
@@ -13,18 +13,19 @@
 //
 // # Invariants
 //
-//   - A node requests values only for nextval calls that are already waiting, and discards values that arrive for a
-//     canceled call. Prefetching would break the order of values, because a prefetched value could be returned
-//     after another node has returned a later one. A request may be delayed so that more sessions can join it, and
-//     it may cover all nextval calls in a client's pipeline. Both are safe, because those calls all began before
-//     the request was sent. Sequences with order=node give up the ordering guarantee (see nodeCache).
-//   - nextval can be retried freely, because a lost value is only a gap. A command such as setval or a commit
-//     carries a request ID that stays the same across retries, so that it is executed at most once. If its outcome
-//     cannot be determined in time, the client gets 40003 (statement_completion_unknown).
+//   - A node requests values only for nextval calls that are already waiting. It discards values that arrive for a
+//     canceled call. Prefetching would break the order of values: a prefetched value could be returned after
+//     another node has returned a later one. Sequences with order=node give up this ordering guarantee (see
+//     nodeCache).
+//   - A request for values may be delayed so that more sessions can join it. It may also cover all nextval calls in
+//     a client's pipeline. Both are safe, because every call began before the request was sent.
+//   - nextval can be retried freely, because a lost value is only a gap. A command such as setval or a commit must
+//     be executed at most once, so all of its retries carry the same request ID. If the outcome of a command cannot
+//     be determined in time, the client gets 40003 (statement_completion_unknown).
 //   - A batch of requests from several sessions never waits for a lock. Otherwise it could block the lock holder,
 //     whose own request may be in the next batch.
-//   - Sessions use the catalog and their cached values only while the node is known to be up to date. Keeping that
-//     knowledge fresh costs only a few requests to the leader per second (see cache_lease.go).
+//   - Sessions use the catalog and their cached values only while the node is known to be up to date. This check
+//     costs only a few requests to the leader per second (see cache_lease.go).
 //   - Locks exist only in the leader's memory and can be lost. Every request for a change therefore lists the
 //     session's locks. The request fails with 40001 (serialization_failure) unless the session has held all of them
 //     without interruption.
@@ -50,9 +51,8 @@ type Node interface {
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 
-	// Replicated returns the position of a sequence that is stored in the Raft log. It is where the sequence
-	// resumes after a crash. If the sequence has not been used under the current leader, it is also the sequence's
-	// exact current position.
+	// Replicated returns a sequence's position as stored in the Raft log. The sequence resumes there after a crash.
+	// For a sequence that the current leader has not used yet, this is also the exact current position.
 	Replicated(engine.SequenceID) (engine.Position, bool)
 
 	// Leader returns the node ID and cluster address of the leader, or empty strings if the leader is unknown.
@@ -66,8 +66,8 @@ type Node interface {
 	// Serving reports whether this node is the leader and the previous leader's lease has expired. The channel from
 	// LeaderChanged is also closed when this result changes.
 	Serving() bool
-	// Confirm returns nil if this node was the leader at some moment during the call. A true result from the
-	// Serving method does not prove this, because the node may not know yet that it has been deposed.
+	// Confirm returns nil if this node was the leader at some moment during the call. This is a stronger check than
+	// the Serving method, which can still return true on a deposed leader.
 	Confirm(ctx context.Context) error
 
 	// Now reads a monotonic clock that keeps running while the machine is suspended.
@@ -107,10 +107,10 @@ type Node interface {
 	// Announce prompts the followers to apply the Raft log up to index without delay.
 	Announce(index uint64)
 	Locks() []engine.LockState
-	// IssueCacheLease allows another node to use its catalog and cached values for a limited time (see
-	// lease.CacheLeases). The argument gateway identifies that node's process, and the argument applied is the log
-	// index that it has applied so far. The lease becomes valid once that node has applied the returned index, and
-	// it lasts less than d.
+	// IssueCacheLease allows a follower to use its catalog and cached values for a limited time (see
+	// lease.CacheLeases). The arguments are the ID of the follower's process and the log index that the follower
+	// has applied so far. The lease becomes valid once the follower has applied the returned index. The follower
+	// must stop using the lease before the duration d has passed.
 	IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error)
 	// Checkpoint compacts the local Raft log. It works on any node, not only on the leader.
 	Checkpoint(context.Context) error
@@ -130,8 +130,8 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	if why := b.node.UnavailableReason(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
-	// Do not let this error imply an unknown outcome. The method operation.outcome reports that case, and only for
-	// requests that change state.
+	// Omit a cause that says "outcome unknown". That message applies only to requests that change state, and the
+	// method operation.outcome adds it for them.
 	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
 		e.Cause = cause
 	}

@@ -68,8 +68,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 				return err
 			}
 		}
-		// Retry if the leader reported lost locks. Also retry if the locks have been reacquired since the attempt
-		// began, because a leader running an older release does not report why it rejected a commit.
+		// Retry in two cases: the leader reported lost locks, or the locks were reacquired during the attempt. The
+		// second check is for leaders that run an older release, which do not report why they rejected a commit.
 		if !errors.Is(err, allocator.ErrLocksLost) && s.reclaimCount() == before {
 			break
 		}
@@ -84,7 +84,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 }
 
 // held returns the locks that a session holds. It fails if this node knows that one of them was lost. The result
-// overdue is true if the lease on an advisory lock has run out, so that only the leader can confirm that lock.
+// overdue is true if the lease on an advisory lock has run out. Only the leader can then confirm that the session
+// still holds that lock.
 func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error) {
 	h = allocator.Held{Owner: owner, Sequences: b.locks.sequences(owner)}
 	if s := b.rows.of(owner); s != nil {
@@ -100,9 +101,9 @@ func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error)
 	return h, overdue, err
 }
 
-// checkLocks verifies that a transaction with nothing to commit still holds its locks. If the session holds only
-// advisory locks whose leases have not expired, the leader is not contacted, because no leader can have granted
-// those locks to another session.
+// checkLocks verifies that a transaction with nothing to commit still holds its locks. Normally it asks the leader.
+// It skips that request if all of the locks are advisory locks with unexpired leases. No other session can have
+// been granted such a lock.
 func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 	h, overdue, err := b.held(owner)
 	if err != nil || h.Top == 0 && len(h.Sequences) == 0 && !overdue {
@@ -141,8 +142,8 @@ type proposal struct {
 	result  engine.Result
 }
 
-// once proposes a command, using the same request ID for all retries so that it is executed at most once. It
-// returns the state machine's result. An error means that the command was not executed, unless the error reports an
+// once proposes a command and returns the state machine's result. All retries use the same request ID, so the
+// command is executed at most once. An error means that the command was not executed, unless the error reports an
 // unknown outcome.
 func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ engine.Result, err error) {
 	p := &proposal{b: b, owner: owner, command: c}
@@ -167,8 +168,8 @@ func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ e
 	return p.result, err
 }
 
-// prepare collects the session's locks for the next attempt, and chooses a kind of request that the leader's
-// release supports.
+// prepare collects the session's locks for the next attempt. It also chooses a kind of request that the leader
+// supports, since the leader may run an older release.
 func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 	p.held, _, err = p.b.held(p.owner)
 	commit, isCommit := p.command.(*engine.Commit)
@@ -185,8 +186,9 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 			err = p.b.renewTxLocks(ctx, p.owner)
 		}
 	}
-	// An earlier attempt may have succeeded before the locks were lost. To find out, send a command that always
-	// fails, with the same request ID. The state machine returns the earlier result if there is one.
+	// The locks are lost, but an earlier attempt may have succeeded before that. To find out, reuse the request ID
+	// for a command that always fails. If the earlier attempt succeeded, the state machine returns that result
+	// instead of failing.
 	if err == allocator.ErrLocksLost && p.sent {
 		p.command, p.held = allocator.Rejected(p.command), allocator.Held{Owner: p.owner}
 		p.kind, p.unlocks, err = kindCommit, false, nil
@@ -202,15 +204,15 @@ func (p *proposal) encode() *request {
 }
 
 // awaitUnlock waits for the release of the sequence lock that blocked a setval. The argument lost is true if an
-// earlier attempt may have been committed, in which case the retry must use the same request ID.
+// earlier attempt may have been committed. The retry must then use the same request ID.
 func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	id := p.command.(*engine.SetVal).ID
 	if lost {
 		return p.b.AwaitUnlock(ctx, p.owner, id)
 	}
-	// Nothing was proposed under this request ID, so give it up and take a new one after the wait. An old ID that
-	// stays in use would eventually block other requests, because the IDs in flight may differ by at most
-	// windowMax.
+	// Nothing was proposed under this request ID, so free the ID and take a new one after the wait. Keeping it
+	// during a long wait would block other requests, because new IDs may be at most windowMax ahead of the oldest
+	// ID in use.
 	p.b.requests.end(p.counter)
 	err := p.b.AwaitUnlock(ctx, p.owner, id)
 	if err == nil {
@@ -219,7 +221,7 @@ func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	return err
 }
 
-// kindFor returns the request type that carries a command without the list of the session's locks. It returns 0 for
+// kindFor returns the kind of request to use when a command is sent without a list of locks. It returns 0 for
 // commands that sessions never propose.
 func kindFor(c engine.Command) byte {
 	switch c.(type) {
@@ -244,8 +246,8 @@ func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.
 	}
 	s := n.Sequence(set.ID)
 	if s == nil {
-		// The sequence was dropped. Propose the command anyway, because an earlier attempt may have been committed
-		// before the drop, and the state machine then returns that result.
+		// The sequence was dropped, but an earlier attempt may have been committed before the drop. Propose the
+		// command anyway, so that the state machine can return the result of that attempt.
 		return n.Execute(ctx, id, h, c)
 	}
 	executed := false
@@ -260,8 +262,8 @@ func executeOnLeader(ctx context.Context, n Node, id codec.Request, h allocator.
 	return r, err
 }
 
-// execute runs a command that another node has forwarded. It handles kindExecute, which also lists the session's
-// locks, and the request types that carry only a command.
+// execute runs a command that another node has forwarded. A kindExecute request contains the command and the
+// session's locks. The other kinds of request contain only the command.
 func (s *Server) execute(ctx context.Context, q *request) ([]byte, error) {
 	h := q.held
 	h.Owner = s.gateways.owner(q.gateway, q.owner)

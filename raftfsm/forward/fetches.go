@@ -51,8 +51,9 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 	return b
 }
 
-// continues reports whether the result b can be encoded in the same run as the result a. That requires b to have
-// exactly size values, which directly follow the values of a in the same epoch.
+// continues reports whether result b can be run-length encoded together with result a. Both must belong to the same
+// epoch, and the values of b must directly follow those of a. The number of values in b must equal the argument
+// size.
 func continues(a, b *allocator.Fetch, size uint64) bool {
 	return b.Err == nil && b.Epoch == a.Epoch && sequence.Follows(a.Block, b.Block) && b.Block.Count() == size
 }

@@ -7,8 +7,8 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// checkFormat rejects a command that needs a newer log format version than the cluster uses. A follower cannot
-// leave this check to the leader, because the leader may run an older release that cannot even decode the command.
+// checkFormat rejects a command that needs a newer log format version than the cluster uses. A follower must make
+// this check itself. The leader may run an older release that cannot even decode the command.
 func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	required := codec.RequiredFormat(codec.Entry{Command: c})
 	if b.route.Load().self || required <= max(1, b.node.Format()) {

@@ -8,9 +8,10 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// attachTimeout is how long another node's sessions may hold sequence locks while that node has no kindAttach call
-// open. The leader uses this long-running call to detect that the node has failed. The call may still be in transit
-// when a lock is granted, so the leader waits this long before it releases the node's locks.
+// attachTimeout is how long the leader waits for a follower to open a kindAttach call. The follower keeps that call
+// open while its sessions hold sequence locks, so that the leader can detect a failure of the follower. If the call
+// does not arrive in time, the leader releases the locks. The wait is needed because a lock request can overtake
+// the call.
 const attachTimeout = 5 * time.Second
 
 // gateways is the leader's record of the nodes that forward requests to it, and of the locks that their sessions
@@ -21,7 +22,8 @@ type gateways struct {
 	mu   sync.Mutex
 	own  uint64 // ID of this node's own process, as sent in requests; 0 if not set.
 	byID map[uint64]*gateway
-	// For each session with a lock request in progress, a channel that is closed when the request finishes.
+	// One channel for each session that has a lock request in progress. The channel is closed when the request
+	// finishes.
 	asking map[uint64]chan struct{}
 	// One timer for each lock of a remote session. The timer releases the lock unless the lease is renewed.
 	keys map[leasedKey]*time.Timer
@@ -29,13 +31,13 @@ type gateways struct {
 
 // gateway is the leader's record of one remote server process that forwards requests to it.
 type gateway struct {
-	// Serial number of this process, starting at 1. It forms the high 32 bits of its sessions' IDs on the leader.
-	// The leader's own sessions use 0.
+	// Serial number that the leader assigned to this remote process, starting at 1. The leader uses it as the high
+	// 32 bits of the IDs of that process's sessions. For the leader's own sessions, those bits are 0.
 	number   uint64
 	attached int    // Number of kindAttach calls from this process that are currently open.
 	attaches uint64 // Total number of kindAttach calls from this process so far.
-	// owners contains the sessions of this process that hold sequence locks. The map value identifies a kindAttach
-	// call: it is a copy of the attaches counter from when the session acquired its newest lock.
+	// owners contains the sessions of this process that hold sequence locks. Each session maps to the serial number
+	// of the kindAttach call that was the latest when the session last acquired a lock.
 	owners map[uint64]uint64
 	grace  *time.Timer
 }
@@ -46,8 +48,9 @@ func (g *gateways) init(n Node) {
 }
 
 // get returns the record of the forwarding process with the given ID, creating it if necessary. g.mu must be held.
-// Records are never removed (each takes about 100 bytes), because a record's serial number must not be reused while
-// sessions of that process may still exist.
+//
+// Records are never removed, and each takes about 100 bytes. Keeping them prevents the reuse of a process's serial
+// number while its sessions may still exist.
 func (g *gateways) get(id uint64) *gateway {
 	w := g.byID[id]
 	if w == nil {
@@ -71,9 +74,9 @@ func (g *gateways) owner(id uint64, session uint32) uint64 {
 // serialize waits until no other lock request of the same session is in progress on this node. The caller must call
 // the returned function when its own request has finished.
 //
-// A lock request that the session has canceled may still be running, and releases its lock when it notices the
-// cancellation. If the session's next request ran concurrently, the canceled request could release the lock that
-// the next request has just acquired. Server.lock and Server.lockKey rely on this ordering.
+// This ordering prevents a race in Server.lock and Server.lockKey. A canceled lock request may still be running,
+// and releases its lock when it notices the cancellation. Without the ordering, it could release a lock that the
+// session's next request has just acquired.
 func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), err error) {
 	for {
 		g.mu.Lock()
@@ -102,8 +105,8 @@ func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), er
 }
 
 // releaseUnreported cleans up after a failed request for a sequence lock. The request may have acquired the lock
-// without the session knowing. If the session holds other sequence locks, this lock is later released together with
-// them. Otherwise it is released now, because the session's unlock request may already have come and gone.
+// without the session knowing. If the session holds other sequence locks, its eventual unlock request releases this
+// lock too. Otherwise no further unlock request may come, so the lock is released immediately.
 func (g *gateways) releaseUnreported(id, owner uint64) {
 	g.mu.Lock()
 	others := id == g.own // Local sessions release their own locks.
@@ -130,8 +133,8 @@ func (g *gateways) holds(id, owner uint64) {
 	}
 }
 
-// attachTimedOut releases the sequence locks of another node's sessions if that node has not opened a kindAttach
-// call within attachTimeout. Without that call, the leader could not detect a failure of the node.
+// attachTimedOut releases a follower's sequence locks if the follower has not opened a kindAttach call within
+// attachTimeout. The leader needs that long-running call to detect a failure of the follower.
 func (g *gateways) attachTimedOut(w *gateway) {
 	g.mu.Lock()
 	w.grace = nil
@@ -143,9 +146,9 @@ func (g *gateways) attachTimedOut(w *gateway) {
 	g.free(owners)
 }
 
-// takeOwners removes and returns the sessions whose sequence locks depend on a kindAttach call. The argument
-// attachment is the serial number of that call. A session depends on the call if it acquired its newest lock before
-// any later call began.
+// takeOwners removes and returns the sessions that lose their sequence locks when a kindAttach call ends. The
+// argument is the serial number of that call. A session is not affected if it has acquired a lock since a newer
+// kindAttach call began.
 func (w *gateway) takeOwners(attachment uint64) (owners []uint64) {
 	for owner, since := range w.owners {
 		if since <= attachment {
@@ -179,9 +182,9 @@ func (g *gateways) attach(id uint64) uint64 {
 	return w.attaches
 }
 
-// detach is called when another node's kindAttach call ends, which may mean that the node has failed. It releases
-// the sequence locks that the node's sessions acquired during or before that call. It does so even if the node has
-// already opened a new call, because the leader cannot know whether the node will ever release the old locks.
+// detach is called when a follower's kindAttach call ends, which may mean that the follower has failed. It releases
+// the sequence locks that the follower's sessions acquired during or before that call. This happens even if the
+// follower has already opened a new call. Otherwise the old locks might never be released.
 func (g *gateways) detach(id, attachment uint64) {
 	g.mu.Lock()
 	w := g.get(id)

@@ -3,9 +3,9 @@ package forward
 import "time"
 
 // gather decides how long to delay a batched request for values so that more sessions can join it. Large batches
-// help, because the leader's load depends much more on the number of requests than on the number of values. Without
-// a delay, clients that call nextval in a loop would split into two half-size batches, each waiting while the other
-// is served.
+// help, because the leader's load depends mostly on the number of requests, not on their size. Without a delay,
+// clients that call nextval in a loop would settle into two groups that take turns. Each batch would then serve
+// only half of the clients.
 //
 // The delay does not affect the order of values, because every call in a batch still begins before the batch is
 // sent.
@@ -28,8 +28,8 @@ const (
 	gatherMax   = 2 * time.Millisecond
 	gatherMin   = 20 * time.Microsecond
 	gatherTrips = 3
-	// missedMax caps the exponential backoff that follows a delay in which too few sessions joined the batch. At
-	// most 1 << missedMax batches are then sent without a delay.
+	// missedMax caps an exponential backoff. When delaying a batch attracts too few sessions, the following batches
+	// are sent without a delay. There are at most 1 << missedMax such batches in a row.
 	missedMax = 7
 )
 

@@ -11,14 +11,16 @@ import (
 )
 
 // Applications use advisory locks to protect resources outside seqd, so a session must be notified if it loses such
-// a lock. In this file, a key is an advisory lock, and a grant is the leader's time-limited confirmation that a
-// session holds the lock. Three rules ensure that the session is notified:
+// a lock.
 //
-//   - A grant is valid for lockLifetime from the moment it was requested, and the node renews it every
-//     lockRenewInterval. The leader waits longer than that (allocator.LockLease) before it releases a lock that was
-//     not renewed.
-//   - For a grace period after its election, a new leader grants advisory locks only to the sessions that already
-//     held them (see allocator.StartGracePeriod).
+// In this file, a key is an advisory lock. A grant is the leader's time-limited confirmation that a session holds
+// the lock. Three rules ensure that a session learns of a lost lock:
+//
+//   - A grant is valid for lockLifetime from the moment it was requested. The node renews it every
+//     lockRenewInterval. The leader releases an unrenewed lock only after allocator.LockLease, which is longer than
+//     lockLifetime.
+//   - A new leader begins with a grace period. During that period, it grants advisory locks only to the sessions
+//     that already held them (see allocator.StartGracePeriod).
 //   - An expired grant is never trusted or renewed, and its session is notified.
 //
 // Like the leader lease, these rules assume that clocks run at about the same rate.
@@ -46,10 +48,9 @@ type keyGrant struct {
 	onLost func() // Notifies the session that the lock was lost.
 }
 
-// live reports whether the session can still rely on the advisory lock. Normally it cannot once g.until has passed.
-// The exception is a lock that this node granted as leader, as long as it remains the leader, because a leader
-// never expires the locks of its own sessions. Without this exception, pausing a single-node server would terminate
-// its sessions.
+// live reports whether the session can still rely on the advisory lock. A lock normally expires at g.until.
+// However, a leader never expires the locks that it granted to its own sessions, as long as it remains the leader.
+// Otherwise pausing a single-node server would terminate its sessions.
 func (g *keyGrant) live(now time.Duration, r *route) bool {
 	return !g.lost && (now < g.until || r.self && r == g.from)
 }
@@ -105,10 +106,12 @@ func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey,
 	}
 }
 
-// addKey records that the leader has granted an advisory lock. It returns false if the reply came from a previous
-// leader, or is so old that the lock could expire before it is renewed. That can happen after a long lock wait or a
-// pause of the process. The first renewal is scheduled only after lockRenewInterval, because most locks are
-// released sooner.
+// addKey records that the leader has granted an advisory lock. It returns false, and records nothing, in two cases:
+//   - The reply came from a previous leader.
+//   - The request was sent so long ago that the lock could expire before its first renewal. A long lock wait or a
+//     pause of the process can cause this.
+//
+// The first renewal is scheduled for lockRenewInterval later. Most locks are released before then.
 func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	k := &b.keys
 	k.mu.Lock()
@@ -133,7 +136,7 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 }
 
 // heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. The result overdue is
-// true if a lock has not been renewed in time but may still be valid, so that only the leader can confirm it.
+// true if a lock was not renewed in time but may still be valid. The caller must then ask the leader.
 func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool, err error) {
 	var expired []ownedKey
 	b.keys.mu.Lock()
@@ -229,7 +232,7 @@ func (k *keys) lose(list []ownedKey) {
 }
 
 // maintainKeys renews this node's advisory locks until the Backend is closed. After a leader change, it reacquires
-// all of the locks from the new leader, and then tells that leader that it has finished.
+// all of the locks from the new leader. It then notifies the new leader that no more locks remain to be reacquired.
 func (b *Backend) maintainKeys() {
 	var reported *route
 	for {
@@ -269,8 +272,8 @@ func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	k.round = round
 	list := k.where(func(g *keyGrant) bool {
 		if g.until > now {
-			// Make the request time out no later than this lock expires, so that the session is promptly notified
-			// of a loss.
+			// Shorten the request's timeout to the time that this lock has left. If the lock expires, its session
+			// is then notified promptly.
 			limit = min(limit, g.until-now)
 		}
 		return true
@@ -291,8 +294,8 @@ func (b *Backend) renewAllKeys(r *route) (held bool, err error) {
 	return len(list) > 0, err
 }
 
-// renewKeys renews a list of advisory locks with one request. A lock counts as renewed only if the reply arrives
-// before its previous lease expires. Otherwise another session may have held the lock in between.
+// renewKeys renews a list of advisory locks with one request. The reply must arrive before a lock's current lease
+// expires, or the lock does not count as renewed. After the expiry, another session may have held the lock.
 func (b *Backend) renewKeys(r *route, list []ownedKey, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
@@ -378,11 +381,10 @@ func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 	return nil
 }
 
-// Depart notifies the leader at addr that this node holds no advisory locks. A leader that is shutting down calls
-// Depart after Close and after it has transferred leadership. The new leader then does not have to wait for this
-// node to reacquire its locks.
+// Depart notifies the leader at addr that this node holds no advisory locks. The leader then does not have to wait
+// for this node to reacquire any. A former leader calls Depart during its shutdown, after Close and after the
+// leadership transfer.
 func (b *Backend) Depart(ctx context.Context, addr string) {
-	// If this fails, the new leader merely waits for its full grace period before it grants advisory locks to new
-	// holders.
+	// A failure is harmless. The new leader merely waits longer before it grants advisory locks to new holders.
 	_ = b.reportReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})
 }

@@ -50,8 +50,8 @@ func (s *Server) renewKeys(ctx context.Context, q *request) ([]byte, error) {
 // renews it within allocator.LockLease.
 func (s *Server) grantKey(ctx context.Context, gateway uint64, k ownedKey, r allocator.KeyRequest) (bool, error) {
 	key := leasedKey{s.gateways.owner(gateway, k.owner), k.key, k.exclusive}
-	// If the session already has a lease on this lock, extend it first. Otherwise its timer could release the lock
-	// just after LockKey has granted it again.
+	// If the session already has a lease on this lock, extend the lease first. Otherwise the old lease could expire
+	// just after the LockKey call, and release the renewed lock.
 	s.gateways.extendKey(gateway, key, false)
 	got, err := s.node.LockKey(ctx, key.owner, k.key, r)
 	if got {
@@ -73,8 +73,8 @@ func (s *Server) reclaimed(_ context.Context, q *request) ([]byte, error) {
 	return nil, s.node.KeysReclaimed(q.node)
 }
 
-// leasedKey is a lock, such as an advisory lock, that a session on another node holds for a limited, renewable
-// time.
+// leasedKey is a lock held by a session on another node, for example an advisory lock. The lock expires unless that
+// node renews it.
 type leasedKey struct {
 	owner     uint64
 	key       engine.LockKey

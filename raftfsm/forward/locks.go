@@ -25,7 +25,7 @@ type locks struct {
 type takenLock struct {
 	at        engine.Position
 	from      *route
-	reclaimed bool // The lock was granted a second time, so it may have been lost in between.
+	reclaimed bool // The transaction had to acquire the lock again, so it may not have held the lock continuously.
 }
 
 // holder is a session that may hold sequence locks on a remote leader.
@@ -165,7 +165,8 @@ func (l *locks) begin(ctx context.Context, owner uint64) error {
 }
 
 // hold records that a session is about to request a sequence lock from the remote leader r. It also starts the
-// Backend.attach goroutine, which keeps a call open so that the leader can detect a failure of this node.
+// Backend.attach goroutine. That goroutine keeps a call to the leader open, so that the leader notices if this node
+// fails.
 func (b *Backend) hold(owner uint64, r *route) {
 	r.attach.Do(func() { go b.attach(r) })
 	b.locks.mu.Lock()
@@ -195,9 +196,9 @@ func (b *Backend) attach(r *route) {
 	}
 }
 
-// release sends an unlock request to every leader that the session has asked for a lock. It skips a leader that
-// this node no longer forwards to. That leader releases the locks by itself when this node's kindAttach call ends
-// (see Backend.attach).
+// release sends an unlock request to every leader that the session has asked for a lock. Former leaders are
+// skipped. They release the locks by themselves when this node closes its kindAttach call to them (see
+// Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	for _, r := range h.routes {
 		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {

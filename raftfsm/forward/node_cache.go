@@ -14,14 +14,14 @@ import (
 )
 
 // nodeCache holds values that this node has fetched in advance, for a sequence with order=node (engine.OrderNode).
-// As with a session cache, the values may be used only after AwaitCurrent has confirmed that this node is up to
-// date. They must also belong to the current epoch, which means that no command such as setval has invalidated
-// them.
+// The values may be used only under the same two conditions as a session cache:
+//   - AwaitCurrent has confirmed that this node is up to date.
+//   - No command such as setval has invalidated the values by starting a new epoch.
 //
 // Invariant: a node returns values in the order in which the leader allocated them. A session that finds the cache
 // empty therefore waits for the next refill. If the leader provides no refill, the session fetches a value directly
-// from the leader. That invalidates the cache and any refill in flight, because their values may precede the value
-// just returned.
+// from the leader. The cache and any refill in flight are then discarded, because their values may be older than
+// the fetched value.
 //
 // The leader needs no node cache, but first uses up any values that it cached as a follower.
 type nodeCache struct {
@@ -42,15 +42,14 @@ type nodeCache struct {
 }
 
 const (
-	// refillSpan is how long the values of one refill should last under load. If the leader is far away, a refill
-	// is instead sized to last for tripsAhead round trips. The next refill is requested when half of the values are
+	// refillSpan is how long one refill of the node cache should last under load. With a distant leader, a refill
+	// should instead last for tripsAhead round trips. The next refill is requested when half of the values are
 	// used. The other half must last until the reply arrives, even during a latency spike.
 	refillSpan = 250 * time.Millisecond
 	tripsAhead = 8
 	// maxRefill is the maximum number of values in one refill. The leader applies its own limit as well.
 	maxRefill = 1 << 20
-	// refillPause is how long to wait before requesting values again after the leader provided none for the node
-	// cache.
+	// refillPause is how long to wait before retrying after the leader has declined to refill the node cache.
 	refillPause = 100 * time.Millisecond
 	// refillTries is how many refills of the node cache a session waits for before it asks the leader for a value
 	// directly. One refill may not be enough, because other sessions can take all of its values first.
@@ -89,7 +88,7 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 		if err := s.b.AwaitCurrent(ctx); err != nil {
 			return 0, err
 		}
-		if s.Free(owner) { // Check after AwaitCurrent, or this node might not know of a lock yet.
+		if s.Free(owner) { // This check must follow AwaitCurrent. Before that call, this node might not know of a new lock.
 			return s.Epoch(), nil
 		}
 		if err := s.AwaitFree(ctx, owner); err != nil {
@@ -170,8 +169,9 @@ func (s *Sequence) startRefill() {
 	}()
 }
 
-// add appends a block of values to the cache. If the block and the cached values belong to different epochs, only
-// the values of the newer epoch are kept, and add returns the number of discarded values. k.mu must be held.
+// add appends a block of values to the cache, and returns the number of values that it discarded. Values are
+// discarded if the block and the cache belong to different epochs: only the newer epoch's values are kept. k.mu
+// must be held.
 func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	switch {
 	case epoch < k.epoch:
@@ -187,7 +187,8 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 }
 
 // invalidateCache discards the node cache and any refill in flight. It is called when a session gets a value
-// directly from the leader, because the cached values would be out of order after that value.
+// directly from the leader. The cached values are older than that value, so returning them later would break the
+// order.
 func (s *Sequence) invalidateCache() {
 	k := &s.cache
 	k.mu.Lock()
@@ -213,7 +214,8 @@ func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok 
 	if p.body.fetches(list) != nil || len(list) == 0 || list[0].Err != nil {
 		return f, false
 	}
-	// The values cannot be used until this node has applied the command, such as setval, that started their epoch.
+	// The values may follow a recent command such as setval. They cannot be used until this node has applied that
+	// command.
 	s.b.await(s.b.ctx, list[0].Epoch, lagMax)
 	return list[0], true
 }

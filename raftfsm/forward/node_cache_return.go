@@ -10,9 +10,9 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// A node that shuts down gives its unused cached values back to the leader, so that a sequence with order=node has
-// no gap after a clean shutdown. The leader can reuse these values only if the nodes that fetched later values give
-// those back too (see allocator.Return).
+// A node that shuts down gives its unused cached values back to the leader. This avoids a gap in sequences with
+// order=node. The leader can reuse a returned block only after all later blocks have been returned too (see
+// allocator.Return).
 
 const (
 	// returnTimeout limits the time that a shutdown spends giving unused cached values back to the leader.

@@ -8,9 +8,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// windowMax limits how far the serial numbers of this node's requests in flight may be apart. The limit ensures
-// that a retried request still finds its result: the state machine remembers the last 2*windowMax results for each
-// server process.
+// windowMax is the maximum difference between the serial numbers of this node's oldest and newest requests in
+// flight. The state machine remembers only the last 2*windowMax results for each server process. The limit ensures
+// that a retried request still finds its result there.
 const windowMax = 2048
 
 // requests assigns request IDs, and tracks which of them may still be retried.
@@ -29,8 +29,8 @@ func (q *requests) init(gateway uint64) {
 	q.active, q.moved = map[uint64]bool{}, make(chan struct{})
 }
 
-// begin returns the serial number for a new request ID. It blocks while that number would be windowMax or more
-// ahead of the oldest request in flight.
+// begin returns the serial number for a new request ID. If the oldest request in flight is windowMax or more
+// numbers behind, begin waits for it to finish.
 func (q *requests) begin(ctx context.Context) (uint64, error) {
 	for {
 		q.mu.Lock()

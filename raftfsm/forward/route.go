@@ -18,8 +18,8 @@ import (
 //
 // Calls in flight on the old route continue for drainTimeout. During a leadership transfer, the old leader still
 // answers each call, either with sequence values or with "not serving". Abandoning the calls would lose those
-// values. A crashed leader does not answer, but waiting for it costs nothing, because electing a new leader takes
-// longer than drainTimeout.
+// values. If the old leader has crashed, the wait costs nothing, because an election takes longer than
+// drainTimeout.
 type route struct {
 	self       bool
 	addr       string        // Cluster address of the leader; "" if it is unknown or is this node.
@@ -65,8 +65,8 @@ func (b *Backend) follow() {
 	}
 }
 
-// updateRoute points the route at the leader that the Raft node knows. If this node is the leader but is not
-// serving yet, the route has no leader.
+// updateRoute points the route at the current Raft leader. If this node has been elected but is not serving yet,
+// the route has no leader.
 func (b *Backend) updateRoute() {
 	_, addr, self := b.node.Leader()
 	if self {
@@ -167,15 +167,16 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 	return p, nil
 }
 
-// These constants control the backoff between attempts of a request. A change of leader cuts the delay short, but
-// only for the first maxEarlyRetries attempts. Without that limit, nodes that disagree about the leader could
-// redirect a request to each other in a tight loop.
+// These constants control the backoff between attempts of a request. During the first maxEarlyRetries attempts, a
+// change of leader triggers an immediate retry. Later attempts always wait. Otherwise two nodes that disagree about
+// the leader could redirect a request to each other in a tight loop.
 const (
 	backoffMin      = 2 * time.Millisecond
 	backoffMax      = 25 * time.Millisecond
 	maxEarlyRetries = 4
-	// lagMax is how long this node waits to catch up with the leader before it uses a reply anyway. It applies only
-	// where catching up is not required for correctness.
+	// lagMax is how long this node waits to catch up with the leader's log after receiving a reply. After that
+	// time, the node uses the reply anyway. The limit applies only where correctness does not depend on catching
+	// up.
 	lagMax = time.Second
 )
 
@@ -220,9 +221,9 @@ type operation struct {
 	changes bool                            // The operation changes replicated state, so its outcome can be unknown.
 	before  func(*route) error              // If set, called before each attempt; an error aborts that attempt.
 	inDoubt bool                            // Set by Backend.run if a failed attempt may have had an effect.
-	// unblock waits for the release of the lock that blocked the operation. Its argument lost is true if an earlier
-	// attempt may have had an effect. If unblock is nil, Backend.run returns allocator.ErrBlocked instead of
-	// waiting.
+	// unblock waits for the release of the lock that blocked the operation. The argument lost is true if an earlier
+	// attempt may have had an effect. If unblock is nil, Backend.run does not wait, and returns
+	// allocator.ErrBlocked.
 	unblock func(ctx context.Context, lost bool) error
 }
 
@@ -329,9 +330,9 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 	return nil
 }
 
-// callContext returns the context for one call to the leader, derived from the route's context. Unless the call may
-// wait for other sessions, the context also has a timeout. The argument size is the uncompressed length of the
-// request's log entry. A larger entry gets a longer timeout, because it takes longer to send, replicate and apply.
+// callContext returns the context for one call to the leader, derived from the route's context. The context has a
+// timeout, except for calls that may wait for other sessions. The timeout grows with the argument size, which is
+// the uncompressed length of the request's log entry. A larger entry takes longer to send, replicate and apply.
 func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, context.CancelFunc) {
 	if waits {
 		return context.WithCancel(r.ctx)

@@ -34,7 +34,7 @@ type txLocks struct {
 	locks        []allocator.RowLock
 	next         map[engine.LockKey]uint32 // For each table, one more than the last row number assigned to this transaction.
 	validThrough uint64                    // Log index up to which the transaction is known to have held its locks.
-	// Log index that this node must apply before the transaction may use any further lock that it acquires.
+	// Log index that this node must have applied before LockRows returns another lock to the transaction.
 	mustApply uint64
 	until     time.Duration // Clock reading at which the lease on the locks expires.
 	inDoubt   bool          // The leader may have granted a lock whose reply was lost.
@@ -43,15 +43,14 @@ type txLocks struct {
 }
 
 // lockRenewal acquires the semaphore s.renewing, and returns a function that releases it. The semaphore is a
-// channel instead of a mutex for the sake of tests: their simulated time does not advance while a goroutine waits
-// for a mutex.
+// channel because tests use simulated time, which does not advance while a goroutine waits for a mutex.
 func (s *txLocks) lockRenewal() (done func()) {
 	s.renewing <- struct{}{}
 	return func() { <-s.renewing }
 }
 
-// top returns the serial number (ticket) of the request that acquired the transaction's newest lock, or 0 if there
-// is no lock. s.mu must be held.
+// top returns the serial number of the request that acquired the transaction's newest lock. It returns 0 if the
+// transaction has no lock. s.mu must be held.
 func (s *txLocks) top() uint64 {
 	if len(s.locks) == 0 {
 		return 0
@@ -131,8 +130,8 @@ func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey
 		s.locks = append(s.locks, allocator.RowLock{Key: key, Modes: modes, Ticket: q.Ticket})
 	}
 	s.mu.Unlock()
-	// The request took so long, because of a lock wait or a process pause, that the lock may have expired on the
-	// leader. Renew it to be sure.
+	// The request took a long time, because of a lock wait or a process pause. The lock may already have expired on
+	// the leader, so renew it to be sure.
 	if added && b.node.Now() >= until-lockRenewInterval {
 		if err = b.renewRows(ctx, s); err != nil {
 			s.mu.Lock()
@@ -160,7 +159,7 @@ func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.Loc
 	return r.First, nil
 }
 
-// UnlockRows releases the locks of a session's transaction. The argument kept is the number of its oldest locks to
+// UnlockRows releases the locks of a session's transaction. The argument kept says how many of the oldest locks to
 // retain. If the leader is unreachable, the locks are released when their lease expires.
 func (b *Backend) UnlockRows(owner uint64, kept int) {
 	s := b.rows.of(owner)
@@ -200,13 +199,13 @@ func (b *Backend) askWithLocks(ctx context.Context, s *txLocks, q *allocator.Row
 	return r, allocator.ErrLocksLost
 }
 
-// maxReclaims limits how many times one request or commit is attempted when the leader reports its locks as lost.
-// The locks are reacquired between attempts.
+// maxReclaims is the maximum number of attempts for a request or commit that fails because of lost locks. The locks
+// are reacquired between attempts.
 const maxReclaims = 3
 
-// renewRows renews the lease on a transaction's locks. If the leader does not know the locks, for example after a
-// failover, renewRows reacquires them. That must succeed before the old lease expires. After the expiry, the
-// previous leader may have given the locks to another session.
+// renewRows renews the lease on a transaction's locks. After a failover, the new leader does not know the locks, so
+// renewRows reacquires them. They must be reacquired before the old lease expires. After the expiry, the previous
+// leader may have given them to another session.
 func (b *Backend) renewRows(ctx context.Context, s *txLocks) error {
 	defer s.lockRenewal()()
 	s.mu.Lock()
@@ -286,9 +285,9 @@ func (s *txLocks) reclaimCount() int {
 	return s.reclaims
 }
 
-// committed records that the leader released the transaction's locks as part of a commit. The argument reclaims is
-// the result of reclaimCount from before the commit. If that count has changed, a concurrent renewal has reacquired
-// the locks, so they stay in the list for UnlockRows to release.
+// committed records that the leader released the transaction's locks as part of a commit. The argument is the value
+// that reclaimCount returned before the commit. A different value now means that a concurrent renewal has
+// reacquired the locks. In that case the locks stay in the list, so that UnlockRows releases them.
 func (s *txLocks) committed(reclaims int) {
 	defer s.lockRenewal()()
 	s.mu.Lock()

@@ -19,9 +19,9 @@ type Sequence struct {
 	id    engine.SequenceID
 	local *allocator.Sequence
 	cache nodeCache
-	// unlockedAt records when the leader last confirmed that the sequence is unlocked, as the log index that
-	// node.Rechecked returned just before the request. The confirmation is valid until node.Rechecked returns a
-	// different index.
+	// unlockedAt caches the leader's last confirmation that the sequence is unlocked. It holds the value that
+	// node.Rechecked returned just before this node asked. The confirmation is valid for as long as node.Rechecked
+	// returns the same value.
 	unlockedAt atomic.Uint64
 
 	mu      sync.Mutex
@@ -56,7 +56,7 @@ func (b *Backend) Sequence(id engine.SequenceID) *Sequence {
 	return s
 }
 
-// sweepMin is the number of sequence handles below which the handles of dropped sequences are not cleaned up.
+// sweepMin is the minimum number of sequence handles that triggers a cleanup of the handles of dropped sequences.
 const sweepMin = 1024
 
 // sweep removes the handles of dropped sequences. b.mu must be held.
@@ -82,8 +82,8 @@ func (s *Sequence) Free(owner uint64) bool {
 	return s.unlockedAt.Load() == s.b.node.Rechecked() || s.b.locks.had(owner, s.id)
 }
 
-// AwaitFree waits until no other session holds the sequence's lock. The sequence may be locked again by the time it
-// returns, so the caller must then call the methods AwaitCurrent and Free again.
+// AwaitFree waits until no other session holds the sequence's lock. Another session may lock the sequence again
+// before AwaitFree returns. The caller must therefore repeat its checks with the methods AwaitCurrent and Free.
 func (s *Sequence) AwaitFree(ctx context.Context, owner uint64) error {
 	rechecked := s.b.node.Rechecked()
 	if err := s.b.AwaitUnlock(ctx, owner, s.id); err != nil {
@@ -102,10 +102,9 @@ func (s *Sequence) Next(ctx context.Context, owner uint64) (sequence.Block, uint
 // maxForwardedValues is the maximum number of values that one NextBlock call requests from a remote leader.
 const maxForwardedValues = 1024
 
-// NextBlock allocates a contiguous block of values for a session that already has n nextval calls pending. The
-// block has at least as many values as the Next method would return. It is extended to n values as far as the
-// following values are contiguous and immediately available. On a follower, NextBlock needs only one request to the
-// leader.
+// NextBlock allocates a contiguous block of values for a session that has n nextval calls pending. The block starts
+// with the values that the Next method would return. If more values are immediately available, NextBlock adds them
+// until the block has n values. On a follower, NextBlock needs only one request to the leader.
 func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
 	perNode := s.local.PerNode()
 	if perNode > 0 && (s.cache.any.Load() || !s.b.route.Load().self) {
@@ -124,8 +123,8 @@ func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Blo
 	if s.local.Uncached() {
 		want = int(min(n, maxForwardedValues))
 	}
-	// Request a range, which stops at the sequence's limit. A batch of single values could wrap around, and the
-	// values after the wraparound would be lost because they do not fit into one block.
+	// For a CYCLE sequence, request a range, because a range stops at the sequence's limit. A batch of single
+	// values could wrap around. The values after the wraparound would not fit into the block, and would be lost.
 	if want > 1 && s.local.Cycles() {
 		block, epoch, err := s.NextRange(ctx, owner, uint64(want))
 		if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported { // A leader running version 0.1.0 does not support ranges.
@@ -140,8 +139,8 @@ func (s *Sequence) NextBlock(ctx context.Context, owner, n uint64) (sequence.Blo
 	if f.Err != nil {
 		return sequence.Block{}, 0, s.clientError(f.Err)
 	}
-	// Check again whether the sequence uses a node cache, because its order setting may have changed, or a refill
-	// may have started, while this request was in flight. Those cached values could now be out of order.
+	// Discard any values in the node cache, because they may be older than the value just received. While this
+	// request was in flight, a refill may have started, or the sequence may have been changed to order=node.
 	if s.local.PerNode() > 0 {
 		s.invalidateCache()
 	}
@@ -226,13 +225,13 @@ func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) 
 	return p, s.clientError(err)
 }
 
-// replacedTimeout is the timeout for asking the leader which position a sequence had before a setval. It is short
-// because the request delays the client, although the client's result does not depend on the reply.
+// replacedTimeout is the timeout for asking the leader which position a sequence had before a setval. The timeout
+// is short, because the client has to wait for this request but does not need its result.
 const replacedTimeout = time.Second
 
 // Replaced returns the position that the sequence had just before a command such as setval overwrote it. The
-// command is identified by the epoch that it started. Replaced returns false if that position is unknown or has
-// been forgotten.
+// argument is the epoch that the command started, which is the command's log index. Replaced returns false if the
+// position is unknown or has been forgotten.
 func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if state, ok := replacedBy(s.local.Replaced(), epoch); ok || s.b.route.Load().self {
 		return state, ok

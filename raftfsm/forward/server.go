@@ -32,8 +32,8 @@ func NewServer(n Node) *Server {
 }
 
 // SetBackend lets the server recognize requests from its own node. A node that has just become the leader may
-// briefly forward requests to itself. Its sessions must then be identified by the same IDs as when they call the
-// allocator directly, or they would not be recognized as the holders of their own locks.
+// briefly forward requests to itself. A session must have the same ID in those requests as in direct calls to the
+// allocator. Otherwise the allocator would not recognize the session as the holder of its own locks.
 func (s *Server) SetBackend(b *Backend) {
 	s.gateways.mu.Lock()
 	s.gateways.own = b.gateway
@@ -57,9 +57,9 @@ type fastPathBuffers struct {
 	fetches []allocator.Fetch
 }
 
-// HandleFast is the non-blocking fast path for batched nextval requests (kindNext) whose values are already
-// reserved in the Raft log. It appends the reply to b. If ok is false, the request must be passed to the Handle
-// method.
+// HandleFast is the non-blocking fast path for batched nextval requests (kindNext). It succeeds only if the values
+// are already reserved in the Raft log, and then appends the reply to b. If ok is false, the caller must pass the
+// request to the Handle method.
 func (s *Server) HandleFast(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if kind != kindNext || !s.node.Serving() {
 		return nil, false
@@ -82,8 +82,9 @@ func (s *Server) HandleFast(kind byte, body, b []byte) (_ []byte, ok bool) {
 	return appendFetches(p.appendTo(b), m.fetches), true
 }
 
-// readyTimeout is how long a forwarded request waits for a newly elected leader to start serving. It also limits
-// how long the request waits for the leader to apply the log entries that the sender has already applied.
+// readyTimeout limits two waits of a forwarded request on the leader:
+//   - the wait for a newly elected leader to start serving
+//   - the wait for the leader to apply the log as far as the sender has
 const readyTimeout = 2 * time.Second
 
 // Handle handles one request. ctx must be canceled when the caller cancels the request or its connection closes.
@@ -111,8 +112,8 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	return append(p.encode(), answer...), nil
 }
 
-// serving returns nil if this node is the serving leader. If the node has been elected but is not serving yet, it
-// waits for up to readyTimeout. Otherwise it returns allocator.ErrNotServing.
+// serving returns nil if this node is the serving leader, and allocator.ErrNotServing otherwise. If the node has
+// been elected but is not serving yet, the method first waits for up to readyTimeout.
 func (s *Server) serving(ctx context.Context) error {
 	if s.node.Serving() {
 		return nil
@@ -326,8 +327,9 @@ func (s *Server) checkpoint(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Checkpoint(ctx)
 }
 
-// applied handles a request for the leader's applied log index (kindApplied). Every reply header contains that
-// index, so the handler only confirms that this node is still the leader. A deposed leader's index could be stale.
+// applied handles a request for the leader's applied log index (kindApplied). The reply needs no body, because
+// every reply header contains that index. The handler only confirms that this node is still the leader, since a
+// deposed leader's index could be stale.
 func (s *Server) applied(ctx context.Context, _ *request) ([]byte, error) {
 	return nil, s.node.Confirm(ctx)
 }

@@ -33,10 +33,11 @@ type reporter struct {
 	skips  usage.Report       // Counts of skipped values that have not been put into a report yet.
 	cached map[*Sequence]bool // Sequences whose node cache may be non-empty.
 
-	// The remaining fields are used only by shareUses, and by reportLast after shareUses has returned.
+	// The remaining fields need no lock. Only the shareUses goroutine uses them, and reportLast after that
+	// goroutine has exited.
 	last         usage.Report // The current report, which is resent until it is acknowledged.
 	sent         bool         // The current report has been sent but not acknowledged.
-	queuedEnd    uint64       // Position in the queue of allocation records up to which the current report covers the queue.
+	queuedEnd    uint64       // Queue position just after the last allocation record in the current report.
 	life, serial uint64       // Together they identify the version of the statistics that this node last received from the leader.
 }
 
@@ -171,7 +172,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 }
 
 // share passes this node's counts of skipped values and its allocation records to the leader, which may be this
-// node. Normally the leader delays its reply by up to a second. If the argument last is true, it replies
+// node. Normally the leader delays its reply by up to a second. If the argument last is true, the leader replies
 // immediately.
 func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	switch {
@@ -185,9 +186,9 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	return b.report(ctx, r, last)
 }
 
-// withdrawReport abandons a usage report that the leader has not acknowledged, and queues its counts of skipped
-// values again. The report's allocation records need no such handling, because they stay queued until they are
-// acknowledged.
+// withdrawReport abandons a usage report that the leader has not acknowledged. It puts the report's counts of
+// skipped values back, to be reported again. The allocation records do not have to be put back, because they stay
+// queued until they are acknowledged.
 func (b *Backend) withdrawReport() {
 	if m := &b.reporter; m.sent {
 		m.sent = false
@@ -210,8 +211,8 @@ func (b *Backend) countUses() {
 }
 
 // reportLast sends this node's final usage report to the leader during shutdown. The report contains the remaining
-// allocation records and counts of skipped values, and states that the node caches are empty. Anything that cannot
-// be delivered is saved with the statistics and sent after the next start.
+// allocation records and the counts of skipped values. It also states that the node caches are empty. Undelivered
+// data is saved to disk and sent after the next start.
 func (b *Backend) reportLast() {
 	if b.usage == nil {
 		return
@@ -363,8 +364,8 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 	b.countUses()
 	complete := b.usage.Gather(ctx)
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
-		// The replies to the first round of reports asked the followers for the details of unidentified sessions.
-		// Collect a second round to receive those details.
+		// Collect a second round of reports. In the first round, the leader asked the followers to identify the
+		// sessions that it does not know. Their answers come with the next reports.
 		b.usage.Gather(ctx)
 	}
 	if err := b.writeAudit(); err != nil {
@@ -395,8 +396,8 @@ func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// Replicated returns the position of a sequence that is stored in the Raft log. Use it for a sequence that has no
-// usage statistics: such a sequence will continue from this position.
+// Replicated returns a sequence's position as stored in the Raft log. It is meant for sequences that have no usage
+// statistics, whose next value will follow this position.
 func (b *Backend) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	return b.node.Replicated(id)
 }

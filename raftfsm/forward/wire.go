@@ -93,8 +93,8 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) string() string { return string(r.bytes()) }
 
-// count reads the length of a list. It fails if the length exceeds limit or the number of remaining bytes, since
-// each element takes at least one byte.
+// count reads the length of a list. It fails if the length exceeds the given limit. It also fails if the length
+// exceeds the number of remaining bytes, since each element takes at least one byte.
 func (r *reader) count(limit uint64) int {
 	n := r.uint()
 	if n > limit || n > uint64(len(r.b)) {
