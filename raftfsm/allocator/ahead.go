@@ -7,15 +7,19 @@ import (
 	"seqd/engine/sequence"
 )
 
-// aheadDivisor limits how many values a node may take for its cache at once: at most 1/8 of the values that remain
-// before the sequence's limit. Otherwise an idle node could hold the last values while other nodes report the
-// sequence as exhausted.
+// aheadDivisor limits how many values a node may take for its cache at once. The limit is 1/8 of the values that
+// the sequence has left. Otherwise an idle node could hold the last values while other nodes report the sequence as
+// exhausted.
 const aheadDivisor = 8
 
-// NextAhead allocates a block of values for a node to cache. The argument want is the maximum number of values.
-// NextAhead waits for a reservation if necessary, but returns ErrBlocked instead of waiting for a lock. It returns
-// an empty block (Increment is 0) if the sequence does not have order=node, if it is close to its limit, or if
-// pre-logging is disabled.
+// NextAhead allocates a block of values for a node to cache. The argument want is the maximum number of values. If
+// necessary, NextAhead waits for values to be reserved in the Raft log. It never waits for a lock, and returns
+// ErrBlocked instead.
+//
+// The block is empty (Increment is 0) in these cases:
+//   - The sequence does not have order=node.
+//   - The sequence is close to its limit.
+//   - Pre-logging is disabled.
 //
 // The columns last_value and log_cnt change as they would for one nextval call with CACHE set to the size of the
 // block.

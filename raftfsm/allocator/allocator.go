@@ -1,6 +1,6 @@
 // Package allocator allocates sequence values from memory on the leader. It returns values that have been reserved
-// in the Raft log, proposes the next reservation before they run out, and manages the locks of all sessions. It
-// does not depend on Raft and does no I/O. Leases are measured with the clock in Config.
+// in the Raft log, and proposes the next reservation before they run out. It also manages the locks of all
+// sessions. The package does not depend on Raft and does no I/O. Leases are measured with the clock in Config.
 //
 // # Terms
 //
@@ -16,17 +16,20 @@
 //
 // # Invariants
 //
-//   - A value is returned only if a reservation that covers it was applied during the current leadership. This is
-//     what keeps values unique across crashes and failovers.
-//   - Only Applied adds new reservations or invalidates them, so this happens in log order. The flusher uses the
-//     result of its proposal only to report a failure to the waiting requests.
-//   - A request is served from memory only while the leader lease is valid, or after a log entry that was proposed
-//     later than the request has been applied (see lease.go). This is what keeps values in order.
-//   - The last_value and log_cnt that users see are computed by sequence.Next, however far the reservations extend.
+//   - A value is returned only if its reservation was applied during the current leadership. This keeps values
+//     unique across crashes and failovers.
+//   - Only the Applied method adds or invalidates reservations, so these changes happen in log order. The flusher
+//     uses the result of its proposal only to report a failure to the waiting requests.
+//   - A request is served from memory only with proof that this node is still the leader. The proof is a valid
+//     leader lease, or the commit of a log entry that is newer than the request (see lease.go). This keeps values
+//     in order.
+//   - The last_value and log_cnt that users see are computed by sequence.Next. They do not depend on the size of
+//     the reservations.
 //
-// A crash skips a bounded number of values. Beyond the values that requests are waiting for, a sequence reserves at
-// most PrelogMax, 32, or the number that PostgreSQL logs for one fetch, whichever is greatest. If PrelogMax is 0,
-// it reserves none. Values in node caches (see ahead.go) can be lost in addition.
+// A crash skips a bounded number of values. A sequence reserves the values that requests are waiting for, plus some
+// in advance. The advance is at most the greatest of three numbers: PrelogMax, 32, and the number that PostgreSQL
+// logs for one fetch. If PrelogMax is 0, there is no advance. A crash can also lose the values in node caches (see
+// ahead.go).
 //
 // The lock order is Allocator.mu, Sequence.mu, locks.mu, workQueue.mu.
 package allocator
@@ -43,13 +46,13 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// DefaultPrelogMax is the default limit on the number of values that a sequence reserves in advance. That many
-// values last for 250 ms at 16 million values per second, which is roughly the rate of batched requests on two
-// cores. The Raft log is therefore written only a few times per second at any load.
+// DefaultPrelogMax is the default limit on the number of values that a sequence reserves in advance. A two-core
+// server allocates roughly 16 million values per second for batched requests. At that rate, this many values last
+// for 250 ms. The Raft log is therefore written only a few times per second at any load.
 //
-// Under lighter load a sequence reserves fewer values, so a crash skips only about as many as the sequence uses in
-// half a second. That is at most one part in 10^12 of the range of a bigint sequence. Sequences with a small range
-// reserve fewer still (see reserveDivisor).
+// Under lighter load, a sequence reserves fewer values. A crash skips only about half a second's worth of values.
+// That is at most one part in 10^12 of the range of a bigint sequence. Sequences with a small range reserve even
+// fewer values (see reserveDivisor).
 const DefaultPrelogMax = 1 << 22
 
 // ErrNotServing is returned when this node is not the leader. The request had no effect, and can be retried here or
@@ -74,8 +77,7 @@ type Config struct {
 	// Now reads the monotonic clock that the leader lease uses.
 	Now func() time.Duration
 	// Lease reports whether the leader lease is valid at this moment. A nil function means that the lease is always
-	// valid. If the lease is not valid, the allocator proposes an engine.Reserve command, which renews the lease
-	// even if it reserves nothing.
+	// valid. To renew an expired lease, the allocator proposes an engine.Reserve command, which may be empty.
 	Lease func() bool
 	// PrelogMax is the maximum number of values that a sequence reserves in advance. Zero disables pre-logging.
 	PrelogMax uint64
@@ -92,7 +94,7 @@ type Allocator struct {
 	logVals uint64 // Number of values that PostgreSQL would log ahead (32), capped at Config.PrelogMax.
 
 	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
-	confirmed   atomic.Int64  // Time at which this leader proposed its most recently applied log entry; see Confirmed.
+	confirmed   atomic.Int64  // Clock reading at which this leader proposed the log entry that was applied last; see Confirmed.
 	checkpoints atomic.Uint64
 	stalled     atomic.Pointer[sqlstate.Error] // Why the Raft log cannot be written; see Stalled.
 
@@ -138,8 +140,9 @@ func (a *Allocator) Start(term uint64) {
 	a.confirmed.Store(math.MinInt64)
 	a.stalled.Store(nil)
 	a.recheck.Store(nil)
-	// After a failed leadership transfer, Start can be called again with the same term. The reserved values were
-	// given up before the transfer, so force every sequence to reload its position from the replicated state.
+	// Force every sequence to reload its position from the replicated state. A sequence normally does so when the
+	// term changes. But after a failed leadership transfer, the term is the same, although the reserved values have
+	// been given up.
 	for _, s := range a.handles() {
 		s.mu.Lock()
 		s.term = 0
@@ -172,8 +175,8 @@ func (a *Allocator) Stop() {
 }
 
 // Release returns a command that gives back all reserved but unused values, or nil if there are none. The command
-// moves each sequence's replicated position back to the last value allocated, so that the next leader skips no
-// values. Stop must be called first, so that no value is allocated after the positions are read.
+// moves each sequence's position in the Raft log back to the last value allocated. The next leader then skips no
+// values. Call Stop first, so that no value is allocated after the positions are read.
 func (a *Allocator) Release() *engine.Release {
 	c := &engine.Release{}
 	for _, s := range a.handles() {
@@ -218,8 +221,8 @@ func (a *Allocator) Sequence(id engine.SequenceID) *Sequence {
 	if s := a.sequences[id]; s != nil {
 		return s
 	}
-	// Hold a.mu from the lookup until the handle is stored. Otherwise a DROP could be applied in between, and would
-	// not find the handle to mark it as dropped.
+	// Hold a.mu from the lookup until the handle is stored. Otherwise a DROP applied in between would miss the new
+	// handle, and the handle would never be marked as dropped.
 	def, pos, ok := a.source.Sequence(id)
 	if !ok {
 		return nil

@@ -59,9 +59,9 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	}
 	if e.Kind == engine.EffectReserved && e.Epoch == s.epoch.Load() {
 		s.replicated, s.serial = sequence.State{LastValue: e.Block.Last, IsCalled: true}, index
-		// Invariant: reserved values are allocated only in the Raft term that reserved them. If the reservation is
-		// applied after Allocator.Stop, only the replicated position is updated, so that Allocator.Release can
-		// still give the values back.
+		// Invariant: reserved values are allocated only in the Raft term that reserved them. A reservation that is
+		// applied after Allocator.Stop therefore provides no values. Its end position is still recorded, so that
+		// Allocator.Release can give the values back.
 		if term == s.a.term.Load() {
 			if len(s.ranges) == 0 {
 				s.alignTo(e.Block)
@@ -82,8 +82,9 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 }
 
 // wasReset handles a command that sets the sequence's position, such as setval. It starts a new epoch, moves the
-// sequence to the new position, and discards all reserved values. The usage statistics count the values from the
-// old position up to the argument set as skipped. s.mu must be held.
+// sequence to the new position, and discards all reserved values. The last argument is the position that the
+// command asked for. The usage statistics count the values between the old position and that one as skipped. s.mu
+// must be held.
 func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.State) {
 	s.epoch.Store(e.Epoch)
 	s.redefine()

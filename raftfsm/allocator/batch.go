@@ -42,8 +42,8 @@ func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) 
 }
 
 // TryNextBatch is a non-blocking NextBatch. It returns false if any request might have to wait, and the caller must
-// then ignore the results. The argument owner identifies any one of the requesting sessions, and is used only for
-// statistics.
+// then ignore the results. The argument owner is used only for statistics, and can be the ID of any session in the
+// batch.
 func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,8 +81,8 @@ func (s *Sequence) runBatch(ctx context.Context, w *waiter) {
 	fail(w.batch, w.err)
 }
 
-// serveBatch allocates values for as many calls in the batch as the reserved values allow, and reports whether the
-// batch is finished. If it finished with an error, w.err applies to all calls that remain in w.batch.
+// serveBatch serves the nextval calls in a batch until the reserved values run out. It reports whether the batch is
+// finished. If w.err is set, the calls that remain in w.batch have failed with that error.
 func (s *Sequence) serveBatch(w *waiter) bool {
 	for len(w.batch) > 0 {
 		block, ok, err := s.take(w.size)
@@ -140,8 +140,9 @@ func fail(out []Fetch, err error) {
 	}
 }
 
-// TrySetVal is like SetVal, but returns ErrBlocked without proposing anything if it would have to wait for a lock.
-// It submits the command through the function that the caller passes, so that the caller can attach a request ID.
+// TrySetVal is like SetVal, but never waits for a lock. If another session holds or awaits the lock, it returns
+// ErrBlocked and proposes nothing. The caller supplies the function that proposes the command, and can thereby
+// attach a request ID.
 func (s *Sequence) TrySetVal(ctx context.Context, owner uint64, state sequence.State,
 	propose func(context.Context, engine.Command) (engine.Result, error)) (uint64, error) {
 	s.mu.Lock()

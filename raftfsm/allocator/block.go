@@ -27,8 +27,8 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 	return run, true, nil
 }
 
-// continuesAfter reports whether a block that ends at the given value can be extended. The reserved values must
-// start directly after that value, and at least CACHE values must remain before the sequence's limit.
+// continuesAfter reports whether a block that ends at the given value can be extended. Two conditions must hold.
+// The reserved values must start directly after that value, and the sequence must have at least CACHE values left.
 func (s *Sequence) continuesAfter(last int64) bool {
 	p := s.def.Params
 	return len(s.ranges) > 0 && p.StepsLeft(last) >= uint64(p.Cache) && s.ranges[0].First == last+p.Increment

@@ -7,9 +7,10 @@ import (
 )
 
 // Branch creates a database from a template. Each sequence in the new database continues from the last value
-// allocated in the template, and the template keeps its own reservations. The positions are read and the command is
-// proposed on the flush goroutine, so no reservation is in flight at the time. Canceling ctx interrupts the wait
-// for that goroutine, but not the wait for the commit.
+// allocated in the template. The template's sequences keep their reserved values.
+//
+// The work runs on the goroutine that proposes reservations, so that no reservation is in flight while the
+// positions are read. Canceling ctx interrupts the wait for that goroutine, but not the wait for the commit.
 func (a *Allocator) Branch(ctx context.Context, c *engine.CreateDatabase,
 	propose func(*engine.CreateDatabase) (engine.Result, error)) (r engine.Result, err error) {
 	command := *c
@@ -39,9 +40,9 @@ func (a *Allocator) exact(database engine.OID) (list []engine.ReleaseItem) {
 	return list
 }
 
-// diverged reports whether the sequence's position in memory may differ from its position in the Raft log. It also
-// returns true while a proposal has an unknown outcome, because that proposal could still move the logged position.
-// s.mu must be held. Only the flush goroutine calls it.
+// diverged reports whether the sequence's position in memory may differ from its position in the Raft log. This
+// includes the time during which the outcome of a proposal is unknown, because that proposal could still change the
+// log. s.mu must be held. Only the flush goroutine calls this method.
 func (s *Sequence) diverged() bool {
 	return s.term == s.a.lastTerm.Load() && s.dropped == nil && (s.state != s.replicated || s.a.inDoubt)
 }

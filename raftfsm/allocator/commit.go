@@ -11,10 +11,10 @@ import (
 
 // Commit proposes a transaction's changes.
 //
-// A sequence that is altered with engine.MoveNone or engine.MoveOn must continue from the last value allocated.
-// Only the leader knows that position, so Commit adds it to the command. The flush goroutine discards the
-// sequence's reserved values, reads the position and proposes the command in one step. No session can allocate from
-// the sequence in between, even if the transaction has lost its locks.
+// An altered sequence that gets no new position (engine.MoveNone or engine.MoveOn) must continue from the last
+// value allocated. Only the leader knows that value, so Commit adds it to the command. The flush goroutine does
+// this in one step: it discards the sequence's reserved values, reads the position and proposes the command. No
+// session can allocate from the sequence in between, even if the transaction has lost its locks.
 //
 // Canceling ctx interrupts the wait for the flush goroutine, but not the wait for the commit.
 func (a *Allocator) Commit(ctx context.Context, owner uint64, c *engine.Commit,
@@ -59,12 +59,13 @@ func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 	return list
 }
 
-// rejectStalePositions prevents a transaction from writing back an outdated sequence position. A transaction that
-// has read a position must hold the sequence's lock until it commits. If it has lost the lock, other sessions may
-// have allocated values since. In that case, the result is a copy of c that the state machine will reject. The
-// leader cannot reject c directly, because an earlier attempt of the same request may have been committed.
+// rejectStalePositions prevents a transaction from writing back an outdated sequence position. Only log formats
+// before version 3 write positions back (engine.MoveSeen).
 //
-// Only log formats before version 3 write positions back in this way (engine.MoveSeen).
+// A transaction that has read a position must hold the sequence's lock until it commits. If the lock was lost,
+// other sessions may have allocated values since. The method then returns a copy of c that the state machine will
+// reject. The rejection is left to the state machine, which alone knows whether an earlier attempt of the same
+// request was committed.
 func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine.Commit {
 	var writes []engine.Write
 	for i, w := range c.Writes {

@@ -19,9 +19,8 @@ type wait interface {
 // blocker is a session that blocks another one.
 type blocker struct {
 	owner uint64
-	// covered is true if the deadlock search can skip this blocker, because following it would find nothing new.
-	// Every session that this blocker waits for is already reached another way: directly from the same request, or
-	// through a blocker that is not skipped.
+	// covered is true if the deadlock search can skip this blocker. That is the case if the search reaches every
+	// session that the blocker waits for by another path.
 	covered bool
 }
 
@@ -36,9 +35,9 @@ func (l *locks) block(w *waiter) *sqlstate.Error {
 	return nil
 }
 
-// addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. No other deadlock check
-// is needed. Only a new wait can complete a cycle. Granting a lock cannot, because the session that gets the lock
-// stops waiting.
+// addWait adds w to the wait-for graph, or returns an error if that would cause a deadlock. This is the only
+// deadlock check, because only a new wait can complete a cycle. Granting a lock never completes one, because the
+// session that gets the lock stops waiting.
 func (l *locks) addWait(w wait) error {
 	for l.mayBlockOthers(w.ownerID()) {
 		cycle := l.findCycle(w)
@@ -56,9 +55,9 @@ func (l *locks) addWait(w wait) error {
 	return nil
 }
 
-// breakCycle tries to resolve a deadlock without failing a request. It looks in the cycle for a table lock request
-// that is blocked only by earlier requests in the queue, not by a lock holder. It grants that request out of order
-// and returns it. It returns nil if there is no such request.
+// breakCycle tries to resolve a deadlock without failing a request. It searches the cycle for a table lock request
+// that conflicts with no lock holder. Such a request is waiting only for its turn in the queue. breakCycle grants
+// the request out of order and returns it, or returns nil if there is none.
 func (l *locks) breakCycle(cycle []link) wait {
 	for _, step := range slices.Backward(cycle) { // Go backward, so that the newest request is tried last.
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
@@ -71,9 +70,9 @@ func (l *locks) breakCycle(cycle []link) wait {
 	return nil
 }
 
-// mayBlockOthers reports whether another session may be waiting for a lock that the given session holds. If not,
-// the session cannot be part of a deadlock, and the deadlock search is skipped. This makes joining a long lock
-// queue cheap, because most waiting sessions hold no contended lock.
+// mayBlockOthers reports whether another session may be waiting for a lock that the given session holds. A session
+// that blocks nobody cannot be part of a deadlock, so the deadlock search can be skipped. Most waiting sessions
+// block nobody, which makes joining a long lock queue cheap.
 func (l *locks) mayBlockOthers(owner uint64) bool {
 	if len(l.held[owner]) > 0 {
 		return true
@@ -92,8 +91,8 @@ type link struct {
 	blocker uint64
 }
 
-// findCycle returns the shortest path in the wait-for graph from the request w back to the session that made it, or
-// nil if there is none.
+// findCycle returns the shortest cycle in the wait-for graph that starts with the request w. It returns nil if
+// there is none.
 func (l *locks) findCycle(w wait) []link {
 	type step struct {
 		w      wait

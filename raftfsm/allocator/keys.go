@@ -23,8 +23,8 @@ type keyLock struct {
 	numbered bool   // This leader has assigned row numbers for the table.
 }
 
-// keyHold records the modes in which a session holds a lock. The field single has the modes that were acquired
-// individually with LockKey. The field tx has the modes that belong to the transaction's list of locks (txLocks).
+// keyHold records the modes in which a session holds a lock. The field single has the modes acquired with LockKey,
+// which are released individually. The field tx has the modes acquired for the current transaction (see txLocks).
 type keyHold struct{ single, tx engine.LockModes }
 
 func (h keyHold) modes() engine.LockModes { return h.single | h.tx }
@@ -49,8 +49,8 @@ type KeyRequest struct {
 	Exclusive bool
 	// Try makes LockKey return false instead of waiting.
 	Try bool
-	// Again marks a request that renews a lock that the session holds, or reacquires a lock that it held under the
-	// previous leader (see reclaim.go). Such a request never waits, as if the Try field were set.
+	// Again is true if the session is not a new holder of the lock. It is either renewing the lock, or reacquiring
+	// it after a leader change (see reclaim.go). Such a request never waits, as if the Try field were set.
 	Again bool
 }
 
@@ -146,9 +146,11 @@ func (l *locks) holds(owner uint64, key engine.LockKey, mode engine.LockModes) b
 	return k != nil && k.holders[owner].single&mode != 0
 }
 
-// acquireKey grants a lock or queues the request. The caller passes the result w to locks.await to wait for the
-// lock. If the lock is unavailable and the request must not wait, w is nil. During a new leader's grace period (see
-// StartGracePeriod), acquireKey does nothing, and returns a channel that is closed when the period ends.
+// acquireKey grants a lock or queues the request. There are three possible results besides an error:
+//   - Normally w is set, and the caller passes it to locks.await to wait for the lock.
+//   - All results are nil if the lock is unavailable and the request must not wait.
+//   - The channel grace is set if a new leader is not granting advisory locks yet (see StartGracePeriod). The
+//     caller must retry when the channel is closed.
 func (l *locks) acquireKey(a *Allocator, owner uint64, key engine.LockKey, r KeyRequest) (w *keyWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,8 +187,8 @@ func (l *locks) acquire(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWai
 		return nil, nil
 	}
 	at := len(k.queue)
-	// The session already holds the lock in another mode, so the queued requests may be waiting for it. Put it at
-	// the front of the queue to avoid a deadlock.
+	// The session already holds the lock in another mode, so the queued requests may be waiting for this session.
+	// Put its new request at the front of the queue to avoid a deadlock.
 	if holds {
 		at = 0
 	}
@@ -199,7 +201,7 @@ func (l *locks) acquire(w *keyWaiter, key engine.LockKey, r KeyRequest) (*keyWai
 	return w, nil
 }
 
-// compatible reports whether the lock modes that w requests conflict with no mode that another session holds.
+// compatible reports whether the lock modes that w requests are compatible with all modes that other sessions hold.
 func (k *keyLock) compatible(w *keyWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
@@ -351,9 +353,9 @@ func (w *keyWaiter) blockers() (list []blocker) {
 		return list
 	}
 	holders := len(list)
-	// The variable listed tracks the lock modes that the deadlock search already accounts for. It will reach every
-	// session that holds or requests one of these modes. A queued request that conflicts only with these modes adds
-	// nothing new, so it is marked as covered.
+	// Mark the queued requests that the deadlock search can skip. The variable listed is a set of lock modes: the
+	// search already visits every session that holds or requests one of them. A request can be skipped if all modes
+	// that it conflicts with are in that set.
 	listed := conflicts
 	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
 		if b.modes&conflicts != 0 {

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// A leader may have been deposed without knowing it, and a new leader may already be serving. Before the leader
-// answers a request from memory, it must be sure that the request takes effect before any new leader starts to
-// serve. Either of two conditions proves this:
+// A leader may have been deposed without knowing it, and a new leader may already be serving. A leader may
+// therefore answer a request from memory only with proof that no new leader was serving yet. Either of two
+// conditions is proof:
 //
-//   - The leader lease is valid while the sequence's mutex is held. The request takes effect at that clock reading.
-//     The values are allocated under the same mutex, so a pause of the process after the check does no harm.
+//   - The leader lease is valid. The lease is checked and the values are allocated while the sequence's mutex is
+//     held. The request counts as served at the time of the check, so a later pause of the process does no harm.
 //   - This leader proposed a log entry after the request began to wait, and the entry has been applied. The request
-//     takes effect when that entry was committed. This condition needs no clock, so requests make progress even if
-//     commits take longer than the lease lasts.
+//     counts as served when that entry was committed. This condition needs no clock, so requests make progress even
+//     if commits take longer than the lease lasts.
 //
 // An entry that was proposed before the request began proves nothing. This node may have committed that entry and
 // then lost its leadership, all before the request arrived.
 
-// Confirmed notifies the allocator that a log entry that this leader proposed has been applied. This proves that
-// the node was still the leader when it proposed the entry. The argument is the clock reading from just before the
+// Confirmed notifies the allocator that one of this leader's own log entries has been applied. This proves that the
+// node was still the leader when it proposed the entry. The argument is the clock reading from just before the
 // proposal. Confirmed must be called in log order, before the Applied method is called for the same entry.
 func (a *Allocator) Confirmed(asked time.Duration) {
 	if int64(asked) > a.confirmed.Load() {
@@ -58,8 +58,8 @@ func (s *Sequence) wasConfirmed() {
 	s.serveQueue()
 }
 
-// submit adds work to the queue of the flush goroutine, and wakes that goroutine. The given function does the
-// adding, and runs with the queue's mutex held.
+// submit adds work to the queue of the flush goroutine, and wakes that goroutine. The callback inserts the work
+// into the queue, and runs with the queue's mutex held.
 func (a *Allocator) submit(put func(*workQueue)) {
 	a.work.mu.Lock()
 	put(&a.work)
@@ -70,9 +70,9 @@ func (a *Allocator) submit(put func(*workQueue)) {
 	}
 }
 
-// Confirm checks that this node is still the leader. A nil result means that no newer leader can have served a
-// request before the call. Confirm returns immediately if the leader lease is valid. Otherwise it waits until a
-// newly proposed log entry has been applied.
+// Confirm checks that this node is still the leader. A nil result guarantees that no newer leader had started
+// serving when Confirm was called. If the leader lease is valid, Confirm returns immediately. Otherwise it waits
+// until a newly proposed log entry has been applied.
 func (a *Allocator) Confirm(ctx context.Context) error {
 	if a.term.Load() != 0 && a.lease() {
 		return nil

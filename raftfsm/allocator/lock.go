@@ -10,17 +10,18 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// locks is the leader's lock table. It records who holds each lock, both on sequences and on keys (engine.LockKey),
-// and the wait-for graph for deadlock detection. A session executes one statement at a time, so it waits for at
-// most one lock.
+// locks is the leader's lock table. It records the holders of sequence locks and of all other locks
+// (engine.LockKey). It also contains the wait-for graph for deadlock detection. A session executes one statement at
+// a time, so it waits for at most one lock.
 type locks struct {
 	mu    sync.Mutex
 	held  map[uint64][]*Sequence
 	waits map[uint64]wait // The lock request that each session is blocked on.
 	keys  map[engine.LockKey]*keyLock
-	owned map[uint64]map[*keyLock]struct{} // For each session, the entries of the keys map that it holds a lock on.
+	owned map[uint64]map[*keyLock]struct{} // For each session, the locks that it holds, other than sequence locks.
 	txs   map[uint64]*txLocks              // For each session, the table and row locks of its current transaction.
-	// Hash table from a lock key to the log index of the last commit by a holder of that lock; see changedAt.
+	// Hash table indexed by lock key. Each slot has the log index of the last commit made under that lock; see
+	// changedAt.
 	changed  [1024]uint64
 	reclaims reclaims
 	// visited counts the blockers that deadlock searches have examined. Only tests read it.
@@ -107,8 +108,8 @@ func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	switch {
 	case s.lock == nil:
 		s.lock, s.wasLocked = &sequenceLock{seq: s, at: at, first: !s.wasLocked}, true
-	// The session has unlocked the sequence, but a command in flight has kept the lock held. The session's next
-	// transaction takes that lock over.
+	// This session's previous transaction has unlocked the sequence, but the release is waiting for a command in
+	// flight. Let the session's new transaction take over that lock.
 	case s.lock.released:
 		s.lock.at, s.lock.released, s.lock.first = at, false, false
 		s.a.locks.claim(owner, s)

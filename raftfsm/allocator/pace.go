@@ -8,9 +8,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// Pace decides how many values to reserve or cache at a time, based on the rate at which values are used. Under
-// load, such a refill is sized to last a given time. Without load, it has 32 values, the number that PostgreSQL
-// logs ahead.
+// Pace decides how many values to reserve or cache at a time. That amount is called the refill size. Under load,
+// the size follows the rate at which values are used, so that one refill lasts for a given time. Without load, the
+// size is 32, the number of values that PostgreSQL logs ahead.
 type Pace struct {
 	batch uint64 // Current refill size, in values.
 	used  uint64 // Number of values used since the Step method was last called.
@@ -24,10 +24,13 @@ func NewPace() Pace { return Pace{batch: sequence.LogVals} }
 // Use records that n values were allocated.
 func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
 
-// Step returns the number of values for the next refill. They should last for the duration span, at the rate of use
-// measured since the previous call. The result is at most the given limit, but never less than 32. It at most
-// doubles from one call to the next, so that a short burst does not cause a large refill. It shrinks by at most
-// half, unless a second or more has passed since the previous call.
+// Step returns how many values to reserve or cache next. It measures the rate of use since the previous call, and
+// aims for enough values to last for the given span.
+//
+// The result is bounded as follows:
+//   - It is at most the given limit, but never less than 32.
+//   - It is at most twice the previous result, so that a short burst does not cause a large refill.
+//   - It is at least half the previous result, unless a second or more has passed since the previous call.
 func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 	if p.begun {
 		last := max(now-p.at, 1)

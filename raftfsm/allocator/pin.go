@@ -12,9 +12,9 @@ import (
 // Held lists the locks that a session has been granted and has not released.
 type Held struct {
 	Owner uint64
-	// Top stands for all of the transaction's locks on tables, rows, unique keys and names. It is the serial number
-	// (ticket) of the request that acquired the newest of them, or 0 if there are none. The leader keeps these
-	// locks in order, so this one number identifies the whole list (see rows.go).
+	// Top identifies the transaction's list of locks on tables, rows, unique keys and names. It is the serial
+	// number of the request that acquired the newest lock, or 0 if the list is empty. One number is enough, because
+	// the leader keeps the locks in order of acquisition (see rows.go).
 	Top       uint64
 	Keys      []HeldKey
 	Sequences []HeldSequence
@@ -49,13 +49,13 @@ var ErrLocksLost = sqlstate.New(sqlstate.SerializationFailure, "could not serial
 	WithDetail("The cluster leader, which holds the locks, changed or could not be reached. Another session may have held the locks in the meantime.").
 	WithHint("The transaction might succeed if retried.")
 
-// Pin checks that a session holds all the locks in h, and keeps them held until the returned function is called,
-// even if the session closes. The argument c is the command that depends on the locks, or nil if there is none. If
-// a lock was lost, Pin returns ErrLocksLost, and c must not be executed.
+// Pin checks that a session still holds all the locks in h, and prevents their release. The locks stay held until
+// the returned function is called, even if the session closes. The argument c is the command that depends on the
+// locks, or nil if there is none. If a lock was lost, Pin returns ErrLocksLost, and c must not be executed.
 //
-// The caller must call the returned function once c has been applied, or can no longer be applied in this term.
-// Pass the log index of c if it succeeded, and 0 otherwise. If c is a successful engine.Commit, that call also
-// releases the transaction's locks on tables, rows, unique keys and names.
+// Call the returned function once c has been applied, or can no longer be applied in this term. Pass the log index
+// of c if it succeeded, and 0 otherwise. After a successful engine.Commit, that function also releases the
+// transaction's locks on tables, rows, unique keys and names.
 func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err error) {
 	commit, _ := c.(*engine.Commit)
 	if h.Empty() && (commit == nil || len(commit.Rows) == 0) {
@@ -83,13 +83,13 @@ func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err
 	return unpin, nil
 }
 
-// pinKeys checks that a session still holds the locks that h.Top and h.Keys describe, and prevents their release
-// until locks.unpin is called. It temporarily adds the locks in h.Keys to the transaction's own list, so that
-// UnlockKey cannot release them early.
+// pinKeys checks that a session still holds its transaction locks (h.Top) and its advisory locks (h.Keys). It
+// prevents their release until locks.unpin is called. To that end, it temporarily adds the advisory locks to the
+// transaction's list, where UnlockKey cannot release them.
 //
 // A commit may change rows without holding row locks (h.Top is 0). The state machine then detects conflicts by
-// comparing table versions. pinKeys locks the tables of such a commit, so that it cannot change rows that another
-// transaction has locked.
+// comparing table versions. pinKeys locks the tables of such a commit. This stops the commit from changing rows
+// that another transaction has locked.
 func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 	l := &a.locks
 	l.mu.Lock()
@@ -153,8 +153,9 @@ type sequenceLock struct {
 }
 
 // pinSequence prevents the release of a session's lock on a sequence until sequenceLock.unpin is called. It returns
-// nil if the session does not hold the lock. It also returns nil if the session lost and reacquired the lock, and
-// another session used or locked the sequence in between.
+// nil in two cases:
+//   - The session does not hold the lock.
+//   - The session lost and reacquired the lock, and another session used or locked the sequence in between.
 func (a *Allocator) pinSequence(owner uint64, h HeldSequence) *sequenceLock {
 	s := a.handle(h.ID)
 	if s == nil {
@@ -180,9 +181,10 @@ func (l *sequenceLock) unpin() {
 	}
 }
 
-// Rejected returns a command that the state machine rejects with 40001 (serialization_failure). It is proposed in
-// place of a command whose locks were lost. The leader cannot reject that request directly: an earlier attempt with
-// the same request ID may have been committed, and only the state machine knows that.
+// Rejected returns a command that the state machine rejects with 40001 (serialization_failure). The leader proposes
+// it in place of a command whose locks were lost. The leader cannot simply return an error, because an earlier
+// attempt with the same request ID may have been committed. In that case, the state machine returns the earlier
+// result.
 func Rejected(c engine.Command) *engine.Commit {
 	rejected := &engine.Commit{Writes: []engine.Write{&engine.DropSequence{OID: engine.FirstNormalObjectID, Expect: neverLogged}}}
 	switch c := c.(type) {

@@ -107,9 +107,9 @@ func canceled(ctx context.Context) *sqlstate.Error {
 	return e
 }
 
-// serveQueue serves queued requests in order until one has to wait. If that request needs more reserved values or
-// the leader lease, serveQueue requests a reservation. While the sequence is locked, only the lock holder is
-// served. s.mu must be held.
+// serveQueue serves queued requests in order until one has to wait. If that request is waiting for reserved values
+// or for the leader lease, serveQueue asks for a new reservation, which provides both. While the sequence is
+// locked, only the lock holder is served. s.mu must be held.
 func (s *Sequence) serveQueue() {
 	if s.dropped != nil {
 		s.failAll(s.dropped)
@@ -143,8 +143,9 @@ func (s *Sequence) serveQueue() {
 			}
 		}
 		kept = append(kept, w)
-		// Requests are served in order, so stop at the first one that has to wait. If w has just taken the lock,
-		// keep going instead, so that the remaining requests are marked as blocked by it.
+		// Requests are served in order, so stop at the first one that has to wait. The exception is a request that
+		// has just taken the lock. Continue past it, so that the remaining requests are marked as blocked by that
+		// lock.
 		if !w.claimed {
 			kept = append(kept, s.queue[i+1:]...)
 			break

@@ -3,15 +3,15 @@ package allocator
 import "seqd/engine"
 
 // Values in session caches and node caches are returned without asking the leader. But while a transaction holds a
-// sequence's lock, no other session may get values from that sequence.
+// sequence's lock, no other session may get values from that sequence. Before a lock takes effect, the leader must
+// therefore stop all nodes from using their cached values.
 //
-// Before a lock takes effect, the leader must therefore stop all nodes from using their cached values. It commits
-// an engine.Recheck log entry for this. After a node applies that entry, it asks the leader whether a sequence is
-// locked before it next uses cached values of that sequence. The leader waits until every node has applied the
-// entry or its cache lease has expired (see lease.CacheLeases). No new entry is needed if no node has asked about
-// the sequence since the previous entry.
+// The leader does this by committing an engine.Recheck log entry. A node that applies the entry stops trusting its
+// cached values. It uses them again only after the leader has confirmed that the sequence is unlocked. The lock
+// takes effect once every node has applied the entry or lost its cache lease (see lease.CacheLeases).
 //
-// Sessions on the leader check the lock directly, with Sequence.Free.
+// No new entry is needed if no node has asked about the sequence since the previous entry. Sessions on the leader
+// check the lock directly, with Sequence.Free.
 
 // recheck describes the engine.Recheck entries that have been applied since this node became the leader. Each such
 // entry makes all nodes ask whether a sequence is locked before they use its cached values again.
@@ -32,12 +32,12 @@ func (a *Allocator) rechecked(index, term uint64) {
 	a.recheck.Store(&now)
 }
 
-// NeedsRecheck is called after the sequence has been locked, to find out how to stop nodes from using their cached
-// values. The results are:
+// NeedsRecheck tells the caller how to stop nodes from using their cached values of a sequence that has just been
+// locked. The results are:
 //   - needed: true if the caller must commit a new engine.Recheck entry.
-//   - cached: false if the sequence's values are never cached, so that there is nothing to do.
-//   - index: if no new entry is needed, the log index of the previous entry. The caller must wait until the nodes
-//     have applied it.
+//   - cached: true if the sequence's values can be cached. If it is false, there is nothing to do.
+//   - index: the log index of the previous engine.Recheck entry, if that entry is sufficient. The caller must wait
+//     until the nodes have applied it.
 func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,8 +51,9 @@ func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	return false, true, last.index
 }
 
-// noteUnlocked records that a node has been told that the sequence is unlocked. That node may now use its cached
-// values, so the next lock on the sequence needs a new engine.Recheck entry to stop it. s.mu must be held.
+// noteUnlocked records that the leader has told a node that the sequence is unlocked. That node may now use its
+// cached values. The next lock on the sequence must therefore stop the node again, with a new engine.Recheck entry.
+// s.mu must be held.
 func (s *Sequence) noteUnlocked() {
 	if last := s.a.recheck.Load(); last != nil {
 		s.unlockedAt = last.count

@@ -9,13 +9,13 @@ import (
 // A new leader starts with an empty lock table. Each node then reclaims (reacquires) the locks that its sessions
 // held under the previous leader.
 //
-// Invariant: a lock is reclaimed only if no other session can have held it in between. Three checks ensure this:
+// Invariant: a lock is reclaimed only if no other session can have held it in between. These checks ensure this:
 //
-//   - A node reclaims a lock only before the lock's lease expires (see package forward), so the previous leader
-//     cannot have released it.
-//   - The new leader accepts claims only for the duration LockLease after it starts to serve (the reclaim window),
-//     and only for locks that it has not granted to another session. A lock that expires under the new leader is
-//     therefore lost permanently.
+//   - A node reclaims a lock only before the lock's lease expires (see package forward). The previous leader
+//     therefore cannot have released the lock.
+//   - The new leader rejects a claim for a lock that it has already granted to another session.
+//   - The new leader accepts claims only during its first LockLease of service (the reclaim window). A lock that
+//     expires under the new leader is therefore lost permanently.
 //   - No third leader may have served in between (see SetPredecessor).
 //
 // Applications use advisory locks to protect work outside seqd, which cannot be rolled back if the lock is lost. A
@@ -24,18 +24,17 @@ import (
 const (
 	// LockLease is how long a leader keeps the locks of a node that has stopped renewing them.
 	LockLease = 8 * time.Second
-	// maxGranted limits the memory that a new leader uses to remember the locks it has granted. It needs that
-	// record for as long as sessions may reacquire their locks from the previous leader. Once it has granted this
-	// many locks, it stops accepting such requests.
+	// maxGranted limits the size of the map reclaims.granted. After a failover, the new leader records every lock
+	// that it grants, so that a previous holder cannot reacquire the same lock. When the map is full, the leader
+	// stops letting sessions reacquire locks.
 	maxGranted = 1 << 16
-	// tryGrace is how long a non-blocking lock request waits for a new leader's grace period to end, before it
-	// reports the lock as unavailable. This is usually enough time for all nodes to reacquire their advisory locks,
-	// which ends the period.
+	// tryGrace is how long a non-blocking lock request may wait after a failover. A new leader grants no new
+	// advisory locks until all nodes have reacquired their old ones, which usually takes less than tryGrace. If it
+	// takes longer, the request reports the lock as unavailable.
 	tryGrace = time.Second
 )
 
-// reclaims is the state with which a new leader lets sessions reacquire the locks that they held under the previous
-// leader. It is guarded by locks.mu.
+// reclaims tracks which locks may still be reacquired after a leader change. It is guarded by locks.mu.
 type reclaims struct {
 	// granted records the locks that this leader has granted to new holders, so that previous holders cannot
 	// reacquire them. It is nil once this leader no longer lets sessions reacquire locks.
@@ -71,9 +70,10 @@ func (r *reclaims) allow(key engine.LockKey, modes engine.LockModes, now time.Du
 	return r.granted != nil && now < r.until && r.granted[key]&modes.Conflicts() == 0
 }
 
-// SetPredecessor sets the log index at which the previous leader began to serve. A transaction whose locks were
-// last confirmed before that index cannot reacquire them. The previous leader never knew of those locks, and may
-// have granted them to other sessions. Call SetPredecessor before Start.
+// SetPredecessor sets the log index at which the previous leader began to serve. Call it before Start.
+//
+// Locks that were last confirmed before that index cannot be reacquired. They come from an even earlier leader. The
+// previous leader never knew of them, and may have granted them to other sessions.
 func (a *Allocator) SetPredecessor(index uint64) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
@@ -81,9 +81,10 @@ func (a *Allocator) SetPredecessor(index uint64) {
 }
 
 // StartGracePeriod begins a new leader's grace period, in which advisory locks are granted only to their previous
-// holders. The period ends when KeysReclaimed has been called for each of the given nodes, or after LockLease at
-// the latest. That timeout is safe, because a node that cannot reach the leader for so long terminates its sessions
-// that held advisory locks. Call StartGracePeriod before Start.
+// holders. Call it before Start.
+//
+// The period ends when KeysReclaimed has been called for each of the given nodes, or after LockLease at the latest.
+// By that time, a node that cannot reach the leader has terminated all of its sessions that held advisory locks.
 func (a *Allocator) StartGracePeriod(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
 	l.mu.Lock()

@@ -14,17 +14,17 @@ const (
 	// horizon is how long the values of one reservation should last under load. Sizing reservations by time keeps
 	// Raft log writes to a few per second, however fast values are used.
 	horizon = 250 * time.Millisecond
-	// When commits are slow, a reservation is sized to last for commitsAhead times the commit latency, but no
-	// longer than horizonMax. The next reservation is requested when half of the values are used. The other half
-	// must last until that reservation is committed, even during a latency spike.
+	// commitsAhead enlarges reservations when commits are slow. A reservation then lasts for this multiple of the
+	// commit latency, up to horizonMax. The next reservation is requested when half of the values are used. The
+	// other half must last until that reservation is committed, even during a latency spike.
 	commitsAhead = 8
 	horizonMax   = 2 * time.Second
 	// reserveDivisor limits a reservation to 1/1024 of the values that remain before the sequence's limit. A crash
 	// skips all reserved values, so a larger reservation could exhaust a small sequence. A reservation of 32
 	// values, the number that PostgreSQL logs ahead, is always allowed.
 	reserveDivisor = 1024
-	// maxItems is the maximum number of blocks that one log entry reserves for a sequence. Only a CYCLE sequence
-	// needs more than one block: it needs another each time it wraps around.
+	// maxItems is the maximum number of blocks that one log entry reserves for a sequence. Normally one block is
+	// enough. A CYCLE sequence needs an additional block for each wraparound.
 	maxItems = 64
 )
 
@@ -159,10 +159,11 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 	}
 }
 
-// plan appends the reservation that the sequence currently needs to items. The reservation covers the waiting
-// requests and some values in advance. Under light load, that advance is the amount that PostgreSQL would log
-// ahead. Under heavy load, it is sized to last for the duration horizon. The result leaseOnly is true if the
-// sequence needs no values, but needs a log entry to renew the leader lease.
+// plan appends the sequence's next reservation to the list of items. The reservation covers the waiting requests,
+// plus some spare values. Under light load, there are as many spare values as PostgreSQL would log ahead. Under
+// heavy load, there are enough to last for the time given by the constant horizon.
+//
+// The result leaseOnly is true if the sequence needs no values, but needs a log entry to renew the leader lease.
 func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, leaseOnly bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,8 +204,8 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 }
 
 // demand returns the number of values that the queued requests will take, and the position that the sequence will
-// have afterward. It stops at the first request of another type, such as a lock request. It ignores requests that
-// are blocked by another session's lock.
+// have afterward. It counts only up to the first request that is not for values, such as a lock request. It ignores
+// requests that are blocked by another session's lock.
 func (s *Sequence) demand() (total uint64, after sequence.State) {
 	after = s.state
 	force := s.checkpoint != s.a.checkpoints.Load()

@@ -9,15 +9,15 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// The leader can give back (release) unused reserved values, with a log entry that moves the replicated position
-// back.
+// The leader can give back (release) reserved values that it has not used. It does so with a log entry that moves
+// the sequence's stored position backward. While the node is serving, only the flush goroutine releases values.
 //
-// Invariant: the values are removed from memory before that entry is proposed. Using them again requires a new
-// reservation, which follows the release in the log. The replicated position therefore never falls before a value
-// that has been allocated. While the node is serving, only the flush goroutine releases values.
+// Invariant: the position in the Raft log is never before a value that has been allocated. To ensure this, the
+// values are removed from memory before the release is proposed. Using them again requires a new reservation, which
+// follows the release in the log.
 
-// pendingRelease holds reserved values that were removed from memory while a log entry gives them back. If that
-// entry fails, the values are restored from here.
+// pendingRelease is the undo record for giving back unused reserved values. The values are removed from memory
+// before the log entry is proposed. If the proposal fails, they are restored from this record.
 type pendingRelease struct {
 	seq   *Sequence
 	term  uint64
@@ -25,9 +25,9 @@ type pendingRelease struct {
 	cut   []sequence.Block
 }
 
-// trimReserved removes reserved values from memory. The argument keep is the number of upcoming values to retain.
-// It returns the new replicated position to propose, and a record with which the removal can be undone. s.mu must
-// be held.
+// trimReserved removes reserved values from memory, so that they can be given back. The argument keep is the number
+// of upcoming values to retain. The method returns the new position to write to the Raft log, and an undo record.
+// s.mu must be held.
 func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease) {
 	g := pendingRelease{seq: s, term: s.term, epoch: s.epoch.Load()}
 	item := s.releaseItem()
@@ -50,8 +50,8 @@ func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease
 	return item, g
 }
 
-// undo restores the reserved values that trimReserved removed. Call it only if the log entry that was to give them
-// back has definitely not been committed.
+// undo restores the reserved values that trimReserved removed. Call it only if the proposal to give them back has
+// definitely failed.
 func (g *pendingRelease) undo() {
 	s := g.seq
 	s.mu.Lock()
@@ -86,9 +86,9 @@ func (s *Sequence) released(index uint64, e *engine.Effect) {
 	}
 }
 
-// alignTo makes sure that the sequence's next value is the first value of the newly reserved block b. Normally it
-// already is. The exception is when reserved values were discarded for a log entry whose outcome was unknown.
-// alignTo then moves the position past those values.
+// alignTo moves the sequence's position so that its next value is the first value of the newly reserved block b.
+// Normally no move is needed. But if an attempt to give back reserved values had an unknown outcome, those values
+// were discarded. The position must then skip them.
 func (s *Sequence) alignTo(b sequence.Block) {
 	if next, _, err := sequence.Reserve(s.def.Params, s.state, 1); err != nil || next.First != b.First {
 		s.state = sequence.State{LastValue: b.First}
@@ -97,8 +97,8 @@ func (s *Sequence) alignTo(b sequence.Block) {
 
 const (
 	// idleAfter is how long a sequence must be unused before it gives back the extra values that it reserved under
-	// load. Sequences are checked every idlePollInterval, so this is logged within a second of the last use. After
-	// that, a crash skips no more values than in PostgreSQL.
+	// load. The check runs every idlePollInterval, so the values are given back within a second of the last use.
+	// From then on, a crash skips no more values than in PostgreSQL.
 	idleAfter        = 600 * time.Millisecond
 	idlePollInterval = idleAfter / 6
 	// maxIdleReleases is the maximum number of idle sequences whose unused reserved values are given back in one
@@ -138,8 +138,8 @@ func (q *idleTracker) nextPoll() <-chan time.Time {
 	return q.tick
 }
 
-// releaseIdle gives back the extra reserved values of all idle sequences in a single log entry. Each of these
-// sequences is not checked for idleness again until its next large reservation.
+// releaseIdle gives back the extra reserved values of all idle sequences in a single log entry. It then stops
+// tracking these sequences, until they make another large reservation.
 func (a *Allocator) releaseIdle() {
 	a.idle.tick = nil
 	if a.stalled.Load() != nil {

@@ -8,9 +8,9 @@ type Replaced struct {
 	State sequence.State
 }
 
-// maxReplaced is the number of overwritten positions that each sequence remembers. More than one is needed because
-// several sessions may call setval concurrently, and each session then asks for the position that its own call
-// overwrote.
+// maxReplaced is how many of its positions from before recent setval calls a sequence remembers. After a setval,
+// the session asks which position it overwrote. Several sessions may call setval concurrently, so remembering one
+// position is not enough.
 const maxReplaced = 8
 
 // replace saves the sequence's current position before a command such as setval overwrites it. The argument is the
@@ -22,8 +22,8 @@ func (s *Sequence) replace(by uint64) {
 	s.replaced = append(s.replaced, Replaced{by, s.state})
 }
 
-// Replaced returns the positions that the sequence had before the most recent commands such as setval. It covers
-// only commands that were applied while this node was the leader.
+// Replaced returns the positions that recent commands such as setval have overwritten. It covers only commands that
+// were applied while this node was the leader.
 func (s *Sequence) Replaced() []Replaced {
 	s.mu.Lock()
 	defer s.mu.Unlock()

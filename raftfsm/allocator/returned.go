@@ -14,9 +14,9 @@ type Returned struct {
 	Block sequence.Block
 }
 
-// maxReturned is the maximum number of blocks of unused values that a sequence keeps after nodes have given them
-// back from their caches. Such a block is kept until all later blocks have been given back too, because only then
-// can it be reused.
+// maxReturned limits the number of returned blocks that a sequence keeps for reuse. Nodes return the unused values
+// in their caches when they shut down. A returned block must be kept until all later blocks have been returned too,
+// because only then can it be reused.
 const maxReturned = 64
 
 // Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.

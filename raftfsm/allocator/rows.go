@@ -8,11 +8,13 @@ import (
 	"seqd/engine"
 )
 
-// A transaction's locks on tables, rows, unique keys and names are kept in order of acquisition, because ROLLBACK
-// TO SAVEPOINT releases the newest ones. Both the session's node and the leader keep this list. Each lock carries
-// the ticket (a serial number) of the request that acquired it, so the ticket of the newest lock identifies the
-// whole list. Every request, including the commit, sends that ticket. If the leader's list does not contain the
-// ticket, the locks were lost.
+// A transaction's locks on tables, rows, unique keys and names are kept in a list, in order of acquisition. The
+// order matters because ROLLBACK TO SAVEPOINT releases the newest locks. Both the session's node and the leader
+// keep this list.
+//
+// Every lock request has a serial number, called its ticket. Each lock stores the ticket of the request that
+// acquired it. The ticket of the newest lock therefore identifies the whole list. The node sends that ticket with
+// every request, including the commit. If the leader's list does not contain the ticket, the locks were lost.
 //
 // Unique and foreign key constraints rely on these locks, because the state machine does not inspect rows.
 // Allocator.Pin therefore verifies the locks before a commit is proposed.
@@ -31,9 +33,11 @@ const (
 	RowsReclaim RowAction = 6
 )
 
-// RowRequest asks the leader to acquire, renew or release a transaction's locks, or to assign row numbers. Its Top
-// field identifies the newest lock that the sender knows of. Every action except RowsRenew first releases any newer
-// locks. This prevents a leak if the leader granted a lock but its reply was lost.
+// RowRequest asks the leader to acquire, renew or release a transaction's locks, or to assign row numbers.
+//
+// The Top field identifies the newest lock that the sender knows of. The leader may hold newer locks for the
+// transaction if a reply was lost. To prevent a leak, every action except RowsRenew first releases those newer
+// locks.
 type RowRequest struct {
 	Do RowAction
 	// Ticket is a serial number that increases with every request from a node. The leader rejects a request if it
@@ -84,16 +88,16 @@ type txLocks struct {
 	locks  []txLock
 	waiter *keyWaiter
 	lease  *time.Timer
-	// The field pins counts the commands in flight that rely on these locks. While it is not 0, no lock is
-	// released. When the last command finishes, the channel unpinned is closed and the deferred releases happen.
-	// The field keep is the number of oldest locks that remain held then.
+	// The field pins counts the commands in flight that rely on these locks. Releases are deferred until the count
+	// drops to 0. At that point, the channel unpinned is closed and the list of locks is truncated to the length in
+	// the field keep.
 	pins     int
 	unpinned chan struct{}
 	keep     int
 }
 
-// txLock is one entry in a transaction's list of locks. The field added contains the lock modes that this entry
-// contributed, excluding modes that the transaction already held.
+// txLock is one entry in a transaction's list of locks. The field added contains only the lock modes that the
+// transaction did not already hold.
 type txLock struct {
 	lock   *keyLock
 	added  engine.LockModes
@@ -230,9 +234,10 @@ func rowsOf(log Log, table engine.LockKey) *engine.Rows {
 }
 
 // reclaim restores the locks that a transaction held under the previous leader, and reports whether it succeeded.
-// In addition to the conditions in reclaim.go, each locked table must meet two more. No other transaction that
-// locked the table may have committed since q.ValidThrough. And if this transaction has row numbers in the table,
-// the new leader must not have assigned any yet, because they could overlap.
+// The general conditions are in reclaim.go. Two more apply to each locked table:
+//   - Since the log index q.ValidThrough, no other transaction has committed while holding a lock on the table.
+//   - The transaction's row numbers cannot collide with new ones. Either it has none in this table, or the new
+//     leader has not assigned any yet.
 func (l *locks) reclaim(log Log, s *txLocks, q RowRequest, now time.Duration) bool {
 	if q.ValidThrough < l.reclaims.predecessor {
 		return false
@@ -273,9 +278,9 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 	return nil
 }
 
-// truncate cancels the transaction's pending lock request and releases its newest locks. The argument height is the
-// number of oldest locks to retain. If a command in flight relies on the locks, the release is deferred until that
-// command finishes.
+// truncate cancels the transaction's pending lock request and releases its newest locks. The argument height says
+// how many of the oldest locks to retain. If a command in flight relies on the locks, the release is deferred until
+// that command finishes.
 func (l *locks) truncate(s *txLocks, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)
@@ -328,9 +333,10 @@ func (l *locks) renewOrForget(s *txLocks, lease time.Duration) {
 	}
 }
 
-// changedAt returns a pointer to the log index of the last commit by a transaction that held the lock on key. The
-// next holder's node must apply the log up to that index. The indexes are stored in a fixed-size hash table, so a
-// collision can make one higher than necessary, which only causes a longer wait.
+// changedAt returns the slot that records the last commit made under the lock on the given key. The slot holds that
+// commit's log index. Before another session uses the lock, its node must apply the log up to that index.
+//
+// The slots form a fixed-size hash table. A collision can make an index too high, which only causes a longer wait.
 func (l *locks) changedAt(key engine.LockKey) *uint64 {
 	return &l.changed[(key.Number+31*uint64(key.Schema))%uint64(len(l.changed))]
 }

@@ -19,8 +19,9 @@ type Use struct {
 	Set []engine.AllocationRecord
 }
 
-// use accumulates a sequence's usage statistics. Updating them costs almost nothing: they are guarded by
-// Sequence.mu, which every allocation already holds, and are stored next to fields that every allocation writes.
+// use accumulates a sequence's usage statistics. Updating them costs almost nothing. They are guarded by
+// Sequence.mu, which every allocation already holds. They are also stored next to fields that every allocation
+// writes.
 type use struct {
 	allocated int64
 	returned  int64 // Number of values that nodes gave back from their caches and that could not be reused.
@@ -51,9 +52,9 @@ func (s *Sequence) listUse() {
 	s.a.used.mu.Unlock()
 }
 
-// countSet records the values that a command such as setval skips when it moves the sequence to a new position. The
-// arguments are the command's Raft term and the new position. If the sequence has not returned a value yet
-// (is_called is false), the command only sets its starting point, and nothing counts as skipped. s.mu must be held.
+// countSet records the values that a command such as setval skips. The arguments are the command's Raft term and
+// the new position. Nothing counts as skipped if the sequence has not returned a value yet (is_called is false). In
+// that case, the command only chooses a starting point. s.mu must be held.
 func (s *Sequence) countSet(term uint64, to sequence.State) {
 	if term != s.term || term != s.a.term.Load() {
 		return // s.state is the exact position only while this node is the leader.
@@ -68,10 +69,11 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	}
 }
 
-// setTo returns the position to which a committing transaction set each sequence, for example with ALTER SEQUENCE
-// RESTART. The transaction may have allocated values after that, so its final position can be further ahead. The
-// statistics need the earlier position, in order not to count those allocated values as skipped. For a sequence
-// that is not in the map, the caller uses the final position.
+// setTo returns the positions that a committing transaction set explicitly, for example with ALTER SEQUENCE
+// RESTART. The statistics use them to count the values that the transaction skipped.
+//
+// A sequence's final position would give the wrong count, because the transaction may have called nextval after the
+// RESTART. The caller uses the final position only for sequences that are not in the map.
 func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	commit, ok := c.(*engine.Commit)
 	if !ok {
@@ -89,8 +91,8 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	return all
 }
 
-// SetLastOwner records in the usage statistics which session received the last value. It is needed after NextAhead,
-// which is not told the session.
+// SetLastOwner records in the usage statistics which session received the last value. Call it after NextAhead,
+// which has no session argument and so cannot record this itself.
 func (s *Sequence) SetLastOwner(owner uint64) {
 	s.mu.Lock()
 	s.use.lastOwner = owner

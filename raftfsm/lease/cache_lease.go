@@ -8,30 +8,34 @@ import (
 // CacheLeases is the leader's table of cache leases.
 //
 // A node uses its local catalog and its cached sequence values without asking the leader. DDL makes that catalog
-// stale, and setval, ALTER SEQUENCE and DROP SEQUENCE invalidate those values. A node learns of such a change only
-// when it applies the Raft log entry, which can be much later if the node is partitioned.
+// stale. The commands setval, ALTER SEQUENCE and DROP SEQUENCE invalidate the cached values. A node learns of such
+// a change only when it applies the Raft log entry. On a partitioned node, that can be much later.
 //
 // Invariant: the leader does not acknowledge such a change while any node may still use the old state. Otherwise a
 // duplicate value could be returned.
 //
-// A node therefore uses its catalog and cached values only while it holds a cache lease. To get one, the node reads
-// its clock (call that time T) and asks the leader. The leader registers the node, and replies with the lease
-// duration D and the log index of the last invalidating change. The cache lease is valid from the moment the node
-// has applied that index until T + 0.8 D. Before the leader acknowledges an invalidating change, it waits for every
-// node that holds a cache lease. The wait for a node ends when the node reports in a renewal that it has applied
-// the change, or when D has passed since the node's last request.
+// A node therefore uses its catalog and cached values only while it holds a cache lease. The protocol has these
+// steps:
+//
+//   - The node reads its clock (call that time T) and asks the leader for a cache lease.
+//   - The leader registers the node. It replies with the lease duration D and the log index of the last
+//     invalidating change.
+//   - The cache lease becomes valid when the node has applied that index. It expires at T + 0.8 D.
+//   - Before the leader acknowledges an invalidating change, it waits for every node that holds a cache lease.
+//     Normally the node renews its lease and reports that it has applied the change. Otherwise the leader waits
+//     until D has passed since the node's last request.
 //
 // The protocol handles the following cases:
 //
-//   - A node is paused between checking its clock and returning a value. The session checks the clock after the
-//     client's request has arrived, so the value counts as allocated at the time of the check. At that time the
-//     node knew of every acknowledged change.
+//   - A node is paused between checking its clock and returning a value. The check comes after the client's request
+//     has arrived, so the value counts as allocated at the time of the check. At that time the node knew of every
+//     acknowledged change.
 //   - A node is partitioned. Its cache lease expires after 0.8 D on its own clock, which is before D has passed on
 //     the leader's clock. The assumption about clock rates is the same as for the leader lease.
 //   - A leader has been deposed. A leader first registers the node, then checks its own leader lease, and only then
 //     replies. Every cache lease was therefore requested before the leader lease expired. The next leader does not
-//     know these cache leases. It assumes that every node got one just as the old leader lease expired, and delays
-//     changes until D after that time.
+//     know these cache leases, so it assumes the worst case. It delays changes until D after the old leader lease
+//     expired.
 //   - A session runs on the leader. It checks the leader lease instead of a cache lease, because no other leader
 //     serves before the leader lease expires.
 //   - The cluster has a single node. That node never waits for cache leases, not even after a restart. This is safe
@@ -82,9 +86,9 @@ func (g *CacheLeases) Disabled() bool {
 // Register records that a node is about to get a cache lease of duration d. It also records the log index that the
 // node has applied. It returns false if issuing is disabled.
 //
-// The caller must read the log index of the last invalidating change only after this call. With that order, no
-// change can be missed. An earlier change is included in the index, which the node must apply. A later change finds
-// the lease in the table and waits for the node.
+// The reply to the node contains the log index of the last invalidating change. The caller must read that index
+// after calling Register, so that no change is missed. A change made before Register is then covered by the index.
+// A change made after Register finds the lease in the table, and waits for the node.
 func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -111,9 +115,9 @@ func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	return true
 }
 
-// Wait blocks until no node can still use the catalog or cached values that a log entry has invalidated. The entry
-// is identified by its index, and must already have been applied on this node. Wait returns false if the stop
-// channel is closed first.
+// Wait blocks until no node can still use data that the log entry at the given index has made stale. That data is
+// the node's catalog and its cached values. The entry must already have been applied on this node. Wait returns
+// false if the stop channel is closed first.
 func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	pending, unknown := g.lagging(index)
 	for {
@@ -143,9 +147,9 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	}
 }
 
-// lagging returns the nodes that may not have applied the log entry at index, with the expiry times of their cache
-// leases. The caller can ignore leases that are issued after this call, because such a lease becomes valid only
-// once its node has applied the entry.
+// lagging returns the nodes that may not have applied the log entry at the given index. It maps each node to the
+// expiry time of its cache lease. Leases issued after this call do not matter, because they become valid only once
+// their node has applied the entry.
 func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,11 +9,10 @@ import (
 // Clock measures the same time as BootClock at a tenth of the cost. The cost matters because BootClock is a system
 // call, and a node in a cluster reads the clock for every request.
 //
-// The boot clock differs from the monotonic clock only by the time spent suspended, and the kernel adds that time
-// to the wall clock as well. As long as the wall clock and the monotonic clock advance together, no suspend has
-// occurred, and Clock extrapolates from one reading of the boot clock. When they diverge, after a suspend or
-// because the date was set, Clock reads the boot clock again. The result never depends on the date, and never
-// decreases.
+// Clock reads the boot clock once, and then extrapolates with the cheaper monotonic clock. That is accurate until
+// the machine is suspended, because the monotonic clock stops during a suspend. The wall clock does not stop, so
+// Clock detects a suspend by comparing the two. When they diverge, Clock reads the boot clock again. Setting the
+// date also triggers a new reading, but does not affect the result. The result never decreases.
 type Clock struct {
 	boot func() time.Duration
 	read func() instant
@@ -30,8 +29,8 @@ type calibration struct {
 	boot time.Duration
 }
 
-// tolerance is the maximum error of Clock relative to the boot clock, and the shortest machine suspend that Clock
-// detects. It is negligible compared with the safety margin of a lease (240 ms).
+// tolerance is the maximum error of Clock relative to the boot clock. Clock does not detect a machine suspend that
+// is shorter than this. The error is negligible compared with the safety margin of a lease (240 ms).
 const tolerance = time.Millisecond
 
 // NewClock returns a Clock that follows BootClock.

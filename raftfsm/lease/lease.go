@@ -1,21 +1,23 @@
-// Package lease decides when a leader may serve requests from memory (the leader lease: Holder and Waiter), and
-// when any node may use its catalog and cached values (the cache lease: CacheLeases). The package starts no
-// goroutines and does not depend on Raft. Callers supply the clock.
+// Package lease implements two kinds of lease:
+//   - The leader lease lets the leader serve requests from memory (see Holder and Waiter).
+//   - A cache lease lets any node use its catalog and cached values (see CacheLeases).
 //
-// To get the leader lease, a leader reads its clock (call that time T) and then proposes a Raft log entry that
-// claims the lease for a duration D. Once the entry is applied, the leader serves from memory until T + 0.8 D. Any
-// other node that becomes the leader waits until D has passed since it received the last such entry. Until then it
-// serves nothing and proposes no lease of its own.
+// The package starts no goroutines and does not depend on Raft. Callers supply the clock.
 //
-// Invariant: the periods in which two leaders serve never overlap, even if a paused or partitioned leader does not
-// know that it has been deposed.
+// To get the leader lease, a leader reads its clock (call that time T). It then proposes a Raft log entry that
+// claims the lease for a duration D. Once the entry is applied, the leader serves from memory until T + 0.8 D. A
+// new leader on another node waits until D has passed since it received the last lease entry. Until then it serves
+// nothing and proposes no lease of its own.
+//
+// Invariant: two leaders never serve at the same time, even if a paused or partitioned leader does not know that it
+// has been deposed.
 //
 // The assumptions are as follows:
 //   - Uniqueness and durability do not depend on clocks. Reservations and Raft terms guarantee them. The leader
 //     lease only guarantees the order of values.
-//   - Clocks drift by at most 10%. In the worst case, the holder's slow clock lets it serve for 0.8 D / 0.9. That
-//     is still less than D / 1.1, the time that a new leader with a fast clock waits. Clock offsets and jumps of
-//     the wall clock do not matter, because readings from different machines are never compared.
+//   - Clocks drift by at most 10%. A holder with a slow clock serves for at most 0.8 D / 0.9. A new leader with a
+//     fast clock waits at least D / 1.1, which is longer. Clock offsets and jumps of the wall clock do not matter,
+//     because readings from different machines are never compared.
 //   - The holder's clock must keep running while the machine is suspended (see BootClock).
 //   - A hypervisor must not stop the guest's clocks.
 //

@@ -45,9 +45,11 @@ func (w *Waiter) Applied(r Record, received time.Duration) {
 
 // Wait returns how much longer a new leader must wait before it may serve.
 //
-// A node does not wait for its own lease, because nobody can still be using that lease. If this process held it,
-// this process has already stopped serving under it. If an earlier process on the same machine boot held it, that
-// process has exited, because this one holds the lock on the data directory.
+// A node does not wait for its own lease, because nobody can still be using that lease. There are two possible
+// holders:
+//   - This process, which has already stopped serving under the old lease.
+//   - An earlier process since the machine last booted. That process must have exited, because this one holds the
+//     lock on the data directory.
 func (w *Waiter) Wait() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -58,8 +60,9 @@ func (w *Waiter) Wait() time.Duration {
 	return max(0, w.until-w.now())
 }
 
-// Ended returns an upper bound, on the local clock, for the time at which the previous leader stopped serving. This
-// is the expiry time of the last lease, or the current time if that lease was released or was this node's own.
+// Ended returns the latest time at which the previous leader can have stopped serving, on the local clock. Normally
+// this is the expiry time of the last lease. If that lease was released or was this node's own, it is the current
+// time.
 func (w *Waiter) Ended() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -27,8 +27,8 @@ type Report struct {
 	lists  [noConcern + 1]list
 }
 
-// list counts the sequences that the operator must check for the same reason. For printing, it keeps the few
-// sequences that are estimated to have lost the most values.
+// list counts the sequences that the operator must check for one particular reason. It also keeps a few of them for
+// printing: the ones with the highest estimated use since the data was written.
 type list struct {
 	count int
 	top   []choice
@@ -124,9 +124,9 @@ func printList(b *strings.Builder, heading string, count int, lines []string) {
 	}
 }
 
-// tables yields all tables, starting with the non-empty ones. The operator must check them, because a table might
-// hold an application's counter. No table can be ruled out: a counter can be stored as text, and an empty table may
-// have received rows after the restored data was written.
+// tables yields all tables, starting with the non-empty ones. The operator must check every table, because any of
+// them might hold an application's counter. Even a text column can hold a counter. An empty table may have received
+// rows after the restored data was written.
 func (r *Report) tables(yield func(*engine.Database, *engine.Table) bool) {
 	contents := r.before.Contents()
 	for _, empty := range []bool{false, true} {

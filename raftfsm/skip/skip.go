@@ -3,7 +3,7 @@
 //
 // The old cluster may have allocated more values after the restored data was written. Their number is unknown, so
 // it is estimated from each sequence's rate and the age of the data. An estimate that is too low causes duplicates,
-// whereas one that is too high only causes a gap, so the estimates err on the high side. However, the skip is
+// but one that is too high only causes a gap. The estimates therefore err on the high side. However, the skip is
 // capped so that an estimate alone never exhausts a sequence.
 package skip
 
@@ -101,14 +101,14 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	c := choice{db: db, seq: seq, concern: noConcern}
 	rate, recorded := r.rates[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]
 	if recorded {
-		// Adding rate.Burst allows for a periodic job that has a low average rate but may have run just after the
-		// data was written.
+		// Add rate.Burst to allow for periodic jobs. Such a job has a low average rate, but may have run just after
+		// the data was written.
 		age, _ := r.plan.age()
 		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
 		c.estimate = max(minSkip, uint64(min(math.Ceil(values), 1<<63)))
 	} else {
-		// No rate is known, so estimate from the cluster's largest reservation. A sequence that has used fewer
-		// values than that in total cannot have made such a large reservation, so its own usage caps the estimate.
+		// No rate is known, so estimate from the cluster's largest reservation. Cap the estimate by the sequence's
+		// total use so far, because a little-used sequence cannot have made such a large reservation.
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
@@ -141,8 +141,8 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	return c
 }
 
-// room returns how many values a sequence has left before it reaches its own limit or the limit of a column that
-// uses it. For a sequence with CYCLE, it returns the length of one cycle and false.
+// room returns how many values a sequence has left. It considers both the sequence's own limit and the limits of
+// the columns that use the sequence. For a sequence with CYCLE, it returns the length of one cycle and false.
 func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left uint64, ends bool) {
 	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
 		return r.Left, true

@@ -12,7 +12,7 @@ import (
 type Copy struct {
 	Cluster string
 	Life    uint64 // random ID of the source Table, which changes on every restart
-	Serial  uint64 // the batch includes all changes up to this value of the source table's change counter
+	Serial  uint64 // value of the source table's change counter; the batch includes all changes up to that value
 	More    bool   // there are further changes that did not fit in this batch
 	Rows    []*row
 	// Queued holds the allocation records that a leader could not commit before its leadership ended.
@@ -22,8 +22,8 @@ type Copy struct {
 // maxCopyRows is the maximum number of rows in one Copy.
 const maxCopyRows = 2000
 
-// Since returns the rows that have changed since an earlier Copy. The arguments are the fields Life and Serial of
-// that Copy. If that Copy came from a different Table, such as that of the previous leader, all rows count as
+// Since returns the rows that have changed since the caller's last Copy. The arguments are the Life and Serial
+// fields of that Copy. If the Copy came from a different Table, such as the previous leader's, all rows count as
 // changed.
 func (t *Table) Since(life, serial uint64) Copy {
 	t.mu.Lock()
@@ -115,8 +115,8 @@ func (t *Table) HasReport(gateway, number uint64) bool {
 }
 
 // AcceptReport adds a node's report to the statistics. The skipped values in a retried report are counted only
-// once. If this node is not the leader, AcceptReport does nothing and returns false, and the report must be sent to
-// the next leader.
+// once. If this node is not the leader, AcceptReport does nothing and returns false. The report must then be sent
+// to the next leader.
 func (t *Table) AcceptReport(gateway uint64, r *Report) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

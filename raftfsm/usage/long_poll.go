@@ -28,8 +28,8 @@ type longPolls struct {
 }
 
 type longPoll struct {
-	asked    uint64 // number of calls to Table.Gather that were made before the node created the report
-	answered uint64 // number of calls to Table.Gather that had been made when the leader replied
+	asked    uint64 // how many times Table.Gather had been called when the node created its report
+	answered uint64 // how many times Table.Gather had been called when the leader replied
 	at       time.Time
 }
 
@@ -73,7 +73,7 @@ func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct
 }
 
 // answer records that the leader is replying to a node's report. The node creates its next report only after this
-// reply, so that report is fresh enough for all calls to Table.Gather made so far.
+// reply. That next report is therefore newer than every call to Table.Gather so far.
 func (v *longPolls) answer(gateway uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 // The allocator identifies a session only by a number, called the owner ID. Only the node that hosts the session
 // knows its role, application name and address, so the leader has to ask that node for them.
 
-// Unnamed returns, in ascending order, the IDs of the sessions that have allocated values but whose role,
-// application and address are not known yet (see Table.Name). The result includes only the IDs for which the given
-// filter returns true.
+// Unnamed returns the IDs of the sessions that have allocated values but have not been identified yet (see
+// Table.Name). The IDs are in ascending order. The result includes only the IDs for which the given filter returns
+// true.
 func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,8 +15,8 @@ type nodeCache struct {
 	Lost    bool `json:",omitempty"` // the node has stopped reporting; the values count as skipped until it reports again
 }
 
-// maxLostCaches limits, per sequence, how many cache counts are kept for nodes that have stopped reporting. Most
-// such counts belong to processes that have exited.
+// maxLostCaches limits the number of nodeCache entries that a sequence keeps for nodes that have stopped reporting.
+// Most of these entries belong to processes that have exited.
 const maxLostCaches = 8
 
 // held returns the total number of unused values in the caches of nodes that are still reporting.
@@ -66,8 +66,8 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	t.changed(e)
 }
 
-// inherit is called when this node becomes the leader. No node has reported to it yet, so it marks all node cache
-// counts from the previous leader as lost (see nodeCache.Lost). The caller must hold t.mu.
+// inherit is called when this node becomes the leader. It marks the row's node caches as lost until their nodes
+// report to this leader (see nodeCache.Lost). The caller must hold t.mu.
 func (t *Table) inherit(r *row) {
 	for _, s := range r.NodeCaches {
 		t.cached[s.Gateway] = append(t.cached[s.Gateway], r.ID)
@@ -105,8 +105,8 @@ func (t *Table) SetOwnCaches(gateway uint64, list []Skip) {
 }
 
 // ExpireSilentNodes handles nodes that have stopped reporting. It counts the values in their caches as skipped.
-// Such a node may also have discarded cached values without reporting it, so the statistics of all sequences that
-// use caching are marked as estimated.
+// Such a node may also have discarded other cached values without reporting them. The statistics of all sequences
+// that use caching are therefore marked as estimated.
 func (t *Table) ExpireSilentNodes() {
 	late := t.polls.late()
 	t.mu.Lock()

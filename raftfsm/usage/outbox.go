@@ -53,9 +53,9 @@ func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) 
 	}
 }
 
-// Queued returns a batch of the oldest allocation records that are not yet in the Raft log, the queue position
-// after that batch, and whether more records remain. Once the batch is in the Raft log, pass that position to
-// Dequeue.
+// Queued returns a batch of the oldest allocation records that are not yet in the Raft log. It also returns the
+// queue position after that batch, and reports whether more records remain. Once the batch is in the Raft log, pass
+// that position to Dequeue.
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

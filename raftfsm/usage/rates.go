@@ -11,8 +11,8 @@ import (
 // Rates returns the allocation rates that the sequences had at the given time, for a backup or a recovery. It omits
 // sequences with no recorded use, and returns nil if the statistics belong to another cluster.
 //
-// For a sequence that has only recently come into use, the rate is higher than the one that Table.List reports. The
-// rates determine how many values a restore skips, so a rate that is too low would lead to duplicates.
+// The rates determine how many values a restore skips, so a rate that is too low would lead to duplicates. For a
+// newly used sequence, Rates therefore reports a higher rate than Table.List does.
 func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engine.SequenceRate) {
 	var rows []row
 	t.mu.Lock()

@@ -42,7 +42,8 @@ type Table struct {
 	rows    map[engine.SequenceID]*list.Element // index into the linked list below; each element holds a *row
 	order   list.List                           // all rows, most recently changed first
 	serial  uint64                              // change counter, incremented on every change
-	// rows whose most recent session has no known role and address yet, keyed by that session's ID
+	// rows that still lack the role and address of the session that last used the sequence, keyed by that session's
+	// ID
 	unnamed map[uint64][]*row
 	// Report.Number of the last report from each node, keyed by the ID of the node's process
 	reports map[uint64]uint64
@@ -51,7 +52,7 @@ type Table struct {
 	// allocation records that the previous leader could not commit and passed on in its final Copy
 	handedOver []Taken
 	deferred   []Skip                         // counts of skipped values that were not reported before a shutdown; see Table.Defer
-	cached     map[uint64][]engine.SequenceID // for each node process, the sequences of which it has cached values
+	cached     map[uint64][]engine.SequenceID // for each node process, the sequences that have values in its node cache
 	state      Source                         // the replicated state; set by Table.Begin
 
 	polls longPolls
@@ -83,10 +84,10 @@ type Source interface {
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
-// Begin must be called when this node becomes the leader, before it allocates any values. All sequences then resume
-// from their replicated positions, which can be ahead of the positions in the statistics. Begin accounts for the
-// values in between (see Table.reconcile). The last argument is true if the previous leader gave back its unused
-// reserved values before it stepped down.
+// Begin must be called when this node becomes the leader, before it allocates any values. Each sequence resumes
+// from its position in the Raft log, which can be ahead of its position in the statistics. Begin counts the values
+// in between as allocated or skipped (see Table.reconcile). The last argument is true if the previous leader gave
+// back its unused reserved values before it stepped down.
 func (t *Table) Begin(cluster string, state Source, released bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -116,10 +117,12 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 	}
 }
 
-// reconcile accounts for the values between the position in the statistics (r) and the replicated position (pos),
-// and reports whether the two positions differ. If the previous leader gave back its unused reserved values, the
-// values in between count as allocated. Otherwise they count as skipped, although that leader may have allocated
-// some of them in its last second. The caller must hold t.mu.
+// reconcile compares a sequence's position in the statistics (r) with its position in the Raft log (pos), and
+// reports whether they differ. The caller must hold t.mu.
+//
+// If the previous leader gave back its unused reserved values, the values between the two positions count as
+// allocated. Otherwise they count as skipped. This is an estimate, because that leader may have allocated some of
+// them in its last second.
 func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool) bool {
 	known := r.Position
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
@@ -216,9 +219,8 @@ func (t *Table) Track(id engine.SequenceID, at engine.Position) bool {
 	return true
 }
 
-// catchUp updates the statistics of sequences whose position was reset without the allocator reporting it. This
-// happens because `seqd cluster skip` moves all sequences, whereas the allocator reports only those used under the
-// current leader. The caller must hold t.mu.
+// catchUp updates the statistics of sequences that `seqd cluster skip` has moved. That command moves all sequences,
+// but the allocator reports only the ones that have been used under the current leader. The caller must hold t.mu.
 func (t *Table) catchUp(database engine.OID) {
 	for id, e := range t.rows {
 		if database != 0 && id.Database != database {
@@ -312,8 +314,8 @@ func (r *row) rates(now int64) {
 	known := float64(now-r.Since) / 1e6
 	rate := func(i int) float64 { return r.Sums[i] / (spans[i] * -math.Expm1(-known/spans[i])) }
 	all := float64(max(r.Values, 0))
-	// A sequence that has only just come into use may not keep its current rate. So until a full minute (or hour)
-	// has passed, divide the count by that full period instead of extrapolating.
+	// A sequence that has only just come into use may not keep its current rate, so do not extrapolate. Divide the
+	// count by at least a full minute for the Minute rate, and by at least a full hour for the Hour rate.
 	r.Minute = all / spans[0]
 	if known >= spans[0] {
 		r.Minute = rate(0)

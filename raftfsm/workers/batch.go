@@ -83,8 +83,8 @@ func (p *Pools) work() {
 		if writes := b.list(); len(writes) > 0 {
 			err = p.config.Commit(context.Background(), &engine.Commit{Database: b.database, Writes: writes})
 		} else if len(b.changes) > 0 {
-			// There is nothing to commit. That conclusion is reliable only if this node is still the leader, so
-			// confirm it.
+			// There is nothing to commit, according to this node's data. That data could be stale on a deposed
+			// leader, so confirm that this node is still the leader.
 			err = p.config.Confirm(context.Background())
 		}
 		p.finish(b, err)
@@ -235,8 +235,8 @@ func (b *batch) list() []engine.Write {
 	})
 }
 
-// finish records the outcome of a batch and answers its requests. A batch whose outcome is unknown may still commit
-// at any later time, so the leases that it removes must never be renewed again.
+// finish records the outcome of a batch and answers its requests. If the outcome is unknown, the batch may still
+// commit at any later time. The leases that the batch would remove must then never be renewed again.
 func (p *Pools) finish(b *batch, err error) {
 	p.mu.Lock()
 	if outcome := sqlstate.OutcomeOf(err); outcome != sqlstate.NotCommitted {

@@ -1,19 +1,19 @@
-// Package workers implements worker ID leases on the leader. A worker ID is a number, starting at 0, that belongs
-// to one client for as long as the client renews the lease. Snowflake-style ID generators need one for each
+// Package workers implements worker ID leases on the leader. A worker ID is a number that belongs to one client for
+// as long as the client renews the lease. The numbers start at 0. Snowflake-style ID generators need one for each
 // process.
 //
 // The assignment of IDs is replicated (engine.WorkerID), so it survives failovers and restarts. Only the leader
 // measures time, and it uses a monotonic clock. Renewals are kept in the leader's memory and need no Raft log
-// entry, so a new leader does not know about them. Instead, a new leader treats every lease as renewed at the
+// entry, so a new leader does not know about them. A new leader therefore treats every lease as renewed at the
 // moment it begins to serve. This is safe, because that moment is later than any renewal that the previous leader
 // acknowledged. In a database that was copied from a template, leases start when the leader first sees them.
 //
-// Expired leases are removed from the replicated state promptly, because a new leader would otherwise treat them as
-// renewed too.
+// Expired leases are removed from the replicated state promptly. Otherwise a new leader would treat them as renewed
+// too.
 //
-// A client measures its lease from just before it sent the request, so the lease expires for the client before it
-// expires on the leader. To allow for clock drift, the leader waits an additional 10% of the duration before it
-// reassigns the ID.
+// A client measures its lease from just before it sent the request. The lease therefore expires for the client
+// before it expires on the leader. To allow for clock drift, the leader waits an additional 10% of the duration
+// before it reassigns the ID.
 package workers
 
 import (
@@ -149,8 +149,8 @@ func (p *Pools) renew(ctx context.Context, database engine.OID, id engine.Worker
 		p.renewed[name] = p.config.Now()
 	}
 	p.mu.Unlock()
-	// Confirm leadership whether or not the lease was found. A deposed leader could have stale data, and a renewal
-	// recorded only in its memory would have no effect.
+	// Confirm that this node is still the leader, whether or not the lease was found. On a deposed leader, "not
+	// found" could be wrong, and the real leader would never learn of a renewal.
 	if err := p.config.Confirm(ctx); err != nil || held {
 		return err
 	}
@@ -179,9 +179,9 @@ func (p *Pools) list(database engine.OID) []engine.LeasedID {
 	return all
 }
 
-// track must be called before a database's leases are examined. If the database was created while this node was the
-// leader, its leases were copied from its template and have no renewal time yet. In that case, the method treats
-// them as renewed now. p.mu must be held.
+// track starts the lease timers of a database that was created while this node was the leader. Such a database has
+// inherited leases from its template, and the method treats them as renewed now. Call it before examining a
+// database's leases. p.mu must be held.
 func (p *Pools) track(db *engine.Database) {
 	if p.used[db.OID] {
 		return
