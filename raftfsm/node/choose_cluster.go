@@ -172,7 +172,7 @@ var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was 
 // ErrForgot is returned by Open when the node has deleted its empty one-node cluster in order to join another
 // cluster. The caller must call Open again. That call needs a new transport in Config.Peer, because the old
 // transport's connections still carry the old cluster ID.
-var ErrForgot = errors.New("the node has reset its unused data directory in order to join an existing cluster, and must be opened again")
+var ErrForgot = errors.New("the node must be opened again: it has reset its unused data directory in order to join an existing cluster")
 
 // Open starts a node. When Open returns depends on the kind of node:
 //   - For a standalone node, Open returns once the node is serving.

@@ -35,7 +35,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 			WithHint("Remove it from that cluster, then start it with an empty data directory and --join.")
 	}
 	if !n.Blank() {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q holds or has held data of its own, which joining would delete", reply.Node).
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q cannot join: objects have been created on it, and joining would delete its data", reply.Node).
 			WithHint("Start the node with an empty data directory and --join. To keep its data, make the other nodes join this node instead.")
 	}
 	anonymous, err := n.config.Peer.Anonymous()

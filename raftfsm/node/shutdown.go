@@ -156,7 +156,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("committing the last used value of each sequence, because a node's shutdown will leave the cluster without a quorum", "node", id)
+	n.config.Logger.Info("the cluster will lose its quorum when a node stops: saving the last used value of each sequence so that no values are skipped", "node", id)
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)

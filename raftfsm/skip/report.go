@@ -38,10 +38,10 @@ type list struct {
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or past the limit of a column's type; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK: these sequences are close to their limits, so they were advanced by less than the estimate, which may not be enough"},
-	belowEstimate: {"below_estimate", "CHECK: at their recorded allocation rates, these sequences may have used more values than --skip advances them by"},
+	capped:        {"capped", "CHECK: these sequences are close to their limits, so they were advanced by less than their estimated use; they may return duplicates"},
+	belowEstimate: {"below_estimate", "CHECK: --skip may be too small for these sequences; their recorded allocation rates suggest that they used more values"},
 	cycles:        {"cycle", "CHECK: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
-	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced without regard to the age of the data"},
+	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
 	shortHistory:  {"short_history", "CHECK: the allocation rate of these sequences was recorded for less than a day, so the estimate may be too low"},
 	noConcern:     {"", "Other sequences"},
 }

@@ -60,7 +60,7 @@ func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, 
 	}
 	if e.partial {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
-			WithDetail("Some rows could not be stored, and their keys may be larger than any key in the table. The sequence is at %d, and setval was called with %d.", now.LastValue, value).
+			WithDetail("Some rows of the table could not be loaded from a dump, so the largest key may be missing. The sequence is at %d, and setval was called with %d.", now.LastValue, value).
 			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. Truncating the table removes this restriction.")
 	}
 	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {

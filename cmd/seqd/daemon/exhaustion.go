@@ -181,7 +181,7 @@ func (f *exhaustionMonitor) warn() {
 		}
 	}
 	if due > maxWarnings {
-		f.log.Warn("omitted the warnings for some sequences that are exhausted or nearly exhausted", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
+		f.log.Warn("too many sequences are exhausted or nearly exhausted to log a warning for each one", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
 	}
 }
 

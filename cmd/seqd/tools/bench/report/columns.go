@@ -74,7 +74,7 @@ func groups(first string, targets int) []group {
 			numeric("/end", "values lost per disconnect", digits, func(c *cell) float64 { return c.perEnd }),
 			numeric("/DISCARD", "values lost per DISCARD ALL", digits, func(c *cell) float64 { return c.perDiscard }),
 			numeric("/kill", "values lost when the server was killed (kill -9) under this load", digits, func(c *cell) float64 { return c.perKill }),
-			numeric("unordered", "percentage of values returned out of order (smaller than a value that some client had received before the request was sent)", percent, func(c *cell) float64 { return c.outOfOrder }),
+			numeric("unordered", "percentage of values returned out of order (a larger value had already been returned when the request was sent)", percent, func(c *cell) float64 { return c.outOfOrder }),
 			{"errors", "", func(c *cell) string { return whole(float64(c.failures)) }, func(*cell) bool { return true }}}},
 	}
 }

@@ -96,7 +96,7 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 		})
 	}
 	if f.knees {
-		put("knee", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
+		put("sufficient CACHE", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
 	}
 	return c.Max.Y - 9 - y + row + 4
 }

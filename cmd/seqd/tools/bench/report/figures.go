@@ -69,7 +69,7 @@ func (v *page) sections() []section {
 	list := []section{
 		{"throughput", "Throughput vs. CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
 		{"trade", "Cost of a larger CACHE",
-			"Each marker is one CACHE setting, increasing from left to right. It shows the throughput and the number of values lost when a session disconnects or runs DISCARD ALL. " + kneeRule,
+			"Each marker is one CACHE setting, and CACHE increases from left to right. The vertical axis is the throughput. The horizontal axis is the number of values lost when a session disconnects or runs DISCARD ALL. " + kneeRule,
 			v.alongCache(v.tradeOff)},
 		{"loss", "Values lost vs. CACHE",
 			"When a session disconnects or runs DISCARD ALL, its unused cached values are lost and leave a gap in the sequence.",

@@ -143,7 +143,7 @@ func (f figure) altText() string {
 		for _, m := range s.marks {
 			b.WriteString(" " + m.tip)
 			if m.knee {
-				b.WriteString(" (knee)")
+				b.WriteString(" (sufficient CACHE)")
 			}
 			b.WriteString(".")
 		}

@@ -10,8 +10,8 @@ import "fmt"
 // range.
 const kneeShare = 0.9
 
-// kneeRule is the sentence with which reports explain the term "knee" to their readers.
-var kneeRule = fmt.Sprintf("The knee is the smallest CACHE at which a server reaches %.0f%% of its best throughput (using the median over all rounds).", 100*kneeShare)
+// kneeRule is the sentence with which reports explain "sufficient CACHE", which is their name for the knee.
+var kneeRule = fmt.Sprintf("A CACHE setting is called sufficient if it is the smallest that gives %.0f%% of the server's best throughput. Each throughput is the median over all rounds.", 100*kneeShare)
 
 // knee identifies the point of a throughput curve beyond which a larger CACHE gains little. It is the smallest
 // CACHE that reaches 90% (kneeShare) of the best throughput.

@@ -108,19 +108,19 @@ func (v *page) describeKnee(curve []*cell, k knee) string {
 	}
 	at, first := curve[k.at], curve[0]
 	if k.at == 0 {
-		s := fmt.Sprintf("Knee at CACHE %s: the smallest CACHE measured already reaches at least %.0f%% of the best throughput", v.cacheOf(at), 100*kneeShare)
+		s := fmt.Sprintf("CACHE %s is sufficient. It is the smallest setting measured, and it already gives at least %.0f%% of the best throughput", v.cacheOf(at), 100*kneeShare)
 		if k.high > k.at {
 			s += v.inRounds(curve, k)
 		}
 		return s + "."
 	}
-	s := fmt.Sprintf("Knee at CACHE %s%s: %s values/s, %s the throughput at CACHE %s", v.cacheOf(at), v.inRounds(curve, k),
+	s := fmt.Sprintf("CACHE %s is sufficient%s. It gives %s values/s, which is %s the throughput at CACHE %s", v.cacheOf(at), v.inRounds(curve, k),
 		whole(at.rate.median), ratio(at.rate.median/first.rate.median), v.cacheOf(first))
 	if known(at.perLoss) {
-		s += fmt.Sprintf("; loses %s per disconnect or DISCARD ALL", pluralOf(at.perLoss, "value"))
+		s += fmt.Sprintf(". It loses %s per disconnect or DISCARD ALL", pluralOf(at.perLoss, "value"))
 	}
 	if k.open {
-		s += "; this is the largest CACHE measured, so a larger one may be faster still"
+		s += ". This is the largest CACHE measured, so a larger one may be faster still"
 	}
 	return s + "."
 }
@@ -129,7 +129,7 @@ func (v *page) inRounds(curve []*cell, k knee) string {
 	if k.low == k.high {
 		return ""
 	}
-	return fmt.Sprintf(" (the knee of individual rounds ranged from %s to %s)", v.cacheOf(curve[k.low]), v.cacheOf(curve[k.high]))
+	return fmt.Sprintf(" (individual rounds needed a CACHE between %s and %s)", v.cacheOf(curve[k.low]), v.cacheOf(curve[k.high]))
 }
 
 func pluralOf(f float64, word string) string {
