@@ -47,9 +47,10 @@ type Backend struct {
 	maxWait     time.Duration
 	callTimeout time.Duration
 
-	ctx   context.Context // Canceled by Close.
-	end   context.CancelFunc
-	tasks sync.WaitGroup
+	ctx      context.Context // Canceled by Close.
+	end      context.CancelFunc
+	tasks    sync.WaitGroup // Background goroutines that Close waits for.
+	spawning sync.Mutex     // Held while spawn adds to tasks, and while Close cancels ctx.
 
 	route      atomic.Pointer[route]
 	routing    sync.Mutex // Held while route is replaced.
@@ -102,13 +103,28 @@ func New(c Config) *Backend {
 	return b
 }
 
-// Close gives this node's unused cached values back to the leader, releases all locks, and stops the background
-// goroutines. All sessions must already be closed.
+// Close gives this node's unused cached values back to the leader, releases all locks, and waits until the
+// background goroutines have stopped. All sessions must already be closed.
 func (b *Backend) Close() {
 	b.returnCaches()
 	b.reportLast()
+	b.spawning.Lock()
 	b.end()
+	b.spawning.Unlock()
 	b.tasks.Wait()
+}
+
+// spawn runs f in a background goroutine that Close waits for. The function f must return promptly once b.ctx is
+// canceled. If b.ctx is already canceled, f still runs, so that it can wake the goroutines that wait for its result.
+// Close does not wait for f in that case, because f can no longer send a request.
+func (b *Backend) spawn(f func()) {
+	b.spawning.Lock()
+	defer b.spawning.Unlock()
+	if b.ctx.Err() != nil {
+		go f()
+		return
+	}
+	b.tasks.Go(f)
 }
 
 // Catalog returns the latest catalog that this node has applied.

@@ -31,7 +31,7 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	s.gather.joined(len(s.pending))
 	if !s.sending {
 		s.sending = true
-		go s.sendBatches()
+		s.b.spawn(s.sendBatches)
 	}
 	s.mu.Unlock()
 	select {

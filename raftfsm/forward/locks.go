@@ -144,7 +144,7 @@ func (b *Backend) Unlock(owner uint64) {
 		return
 	}
 	h.released = make(chan struct{})
-	go b.release(owner, h)
+	b.spawn(func() { b.release(owner, h) })
 }
 
 // begin is called before a session requests a sequence lock. It waits until the session's previous asynchronous
@@ -168,7 +168,7 @@ func (l *locks) begin(ctx context.Context, owner uint64) error {
 // Backend.attach goroutine. That goroutine keeps a call to the leader open, so that the leader notices if this node
 // fails.
 func (b *Backend) hold(owner uint64, r *route) {
-	r.attach.Do(func() { go b.attach(r) })
+	r.attach.Do(func() { b.spawn(func() { b.attach(r) }) })
 	b.locks.mu.Lock()
 	defer b.locks.mu.Unlock()
 	h := b.locks.owners[owner]

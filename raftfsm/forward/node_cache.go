@@ -147,7 +147,7 @@ func (s *Sequence) startRefill() {
 	want := min(max(k.pace.Step(now, max(refillSpan, tripsAhead*k.rtt), maxRefill), k.wanted), maxRefill)
 	done, serial := make(chan struct{}), k.serial
 	k.refill, k.low, k.wanted = done, want/2, 0
-	go func() {
+	s.b.spawn(func() {
 		defer close(done)
 		f, ok := s.fetchAhead(r, by, want)
 		then := s.b.node.Now()
@@ -166,7 +166,7 @@ func (s *Sequence) startRefill() {
 		default:
 			s.Unused(0, f.Block, engine.SkippedByNode, true)
 		}
-	}()
+	})
 }
 
 // add appends a block of values to the cache, and returns the number of values that it discarded. Values are

@@ -90,9 +90,11 @@ func (b *Backend) txLocksOf(owner uint64) *txLocks {
 		s.timer = time.AfterFunc(lockRenewInterval, func() {
 			if b.rows.of(owner) == s && b.ctx.Err() == nil {
 				s.timer.Reset(lockRenewInterval)
-				ctx, cancel := context.WithTimeout(b.ctx, lockRenewInterval)
-				defer cancel()
-				_ = b.renewRows(ctx, s) // If the locks were lost, the session finds out at its next lock request or commit.
+				b.spawn(func() {
+					ctx, cancel := context.WithTimeout(b.ctx, lockRenewInterval)
+					defer cancel()
+					_ = b.renewRows(ctx, s) // If the locks were lost, the session finds out at its next lock request or commit.
+				})
 			}
 		})
 		b.rows.txs[owner] = s
