@@ -132,7 +132,12 @@ func TestDamagedLogFile(t *testing.T) {
 		t.Errorf("only %d of %d damaged files were refused", refusals, runs)
 	}
 	t.Logf("%d of %d files with a flipped bit were refused, the others opened whole", refusals, runs)
-	for _, size := range []int64{0, 1, 100, 4096, 8192, info.Size() / 2} {
+	file, err := os.ReadFile(filepath.Join(dir, logFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := int64(len(bytes.TrimRight(file, "\x00"))) // bolt preallocates space, so half of the file can be unused.
+	for _, size := range []int64{0, 1, 100, 4096, 8192, used / 2} {
 		c := copyDataDir(t, dir)
 		if err := os.Truncate(filepath.Join(c, logFile), size); err != nil {
 			t.Fatal(err)
