@@ -218,6 +218,18 @@ func (d *allocations) add(begun time.Duration, value int64) {
 	d.mu.Unlock()
 }
 
+// awaitMore waits until clients have received count more values.
+func (d *allocations) awaitMore(t *testing.T, count int) {
+	t.Helper()
+	received := func() int {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return len(d.list)
+	}
+	want := received() + count
+	eventually(t, fmt.Sprint(count, " more values"), func() bool { return received() >= want })
+}
+
 // violation describes the first value that is a duplicate, or that is smaller than a value returned before it was
 // requested. It returns "" if there is none.
 func (d *allocations) violation() string {

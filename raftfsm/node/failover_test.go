@@ -183,12 +183,13 @@ func TestPausedLeaderIsNoticed(t *testing.T) {
 }
 
 func TestAllStopAndStartAgain(t *testing.T) {
-	x := newTestCluster(t, Config{PrelogMax: 1000}).start(3)
+	x := newTestCluster(t, Config{PrelogMax: 1000, Timing: stableTiming}).start(3)
 	id := create(t, x.leader().node.Load(), "s", nil)
 	var d allocations
 	for _, clean := range []bool{true, false, true} {
 		stop := x.clients(4, id, &d)
-		time.Sleep(150 * time.Millisecond)
+		// Every round must allocate values. Otherwise the gap from the crash would count against the next clean stop.
+		d.awaitMore(t, 500)
 		stop()
 		last := x.leader()
 		for _, m := range x.nodes {

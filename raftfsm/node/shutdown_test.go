@@ -20,7 +20,7 @@ func TestStopsSkipNothing(t *testing.T) {
 		var d allocations
 		nodes, leader := x.running(), x.leader()
 		stopClients := x.allocateDuringShutdown(nodes, id, &d)
-		time.Sleep(150 * time.Millisecond)
+		d.awaitMore(t, 500)
 		x.stopAll(order, leader)
 		stopClients()
 		for _, m := range x.nodes {
