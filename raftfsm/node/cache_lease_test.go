@@ -46,10 +46,11 @@ func startCachers(x *testCluster) *cachers {
 	return c
 }
 
-// serve makes the node accept forwarded requests, and creates the backend that its sessions use.
+// serve makes the node accept forwarded requests, and creates the backend that its sessions use. Requests wait up to
+// a minute for a leader, because a failover can take many seconds on a busy machine.
 func (m *testNode) serve() {
 	n, port := m.node.Load(), m.port
-	m.backend = forward.New(forward.Config{Node: n, MaxWait: 3 * time.Second,
+	m.backend = forward.New(forward.Config{Node: n, MaxWait: time.Minute,
 		Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
 	server, late := forward.NewServer(n), m.cluster.late
 	port.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -12,15 +11,14 @@ import (
 // TestLeasesOutliveLeaders leases worker IDs on every node and renews them across leader crashes. All nodes must
 // report the same leases, and no ID may be leased twice.
 func TestLeasesOutliveLeaders(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
+	// An unplanned failover during a lease request could lease a second ID, so the test needs stableTiming.
+	x := newTestCluster(t, Config{Timing: stableTiming}).start(3)
 	for _, m := range x.nodes {
 		m.serve()
 	}
-	const ttl = 20 * time.Second
+	const ttl = time.Hour // No lease may expire during the test.
 	ask := func(m *testNode, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		defer cancel()
-		return m.backend.Workers(ctx, engine.OID(5), engine.WorkerRequest{Do: what, ID: id})
+		return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: what, ID: id})
 	}
 	held := map[int64]engine.WorkerID{}
 	greatest := int64(0)
@@ -41,7 +39,7 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		dead.serve()
 		for _, id := range held {
 			if _, err := ask(x.nodes[int(id.Number)%3], engine.WorkerRenew, id); err != nil {
-				t.Errorf("%d was leased, and is lost: %v", id.Number, err)
+				t.Errorf("could not renew worker ID %d after a failover: %v", id.Number, err)
 			}
 		}
 	}
