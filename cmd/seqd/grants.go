@@ -6,8 +6,6 @@ import (
 	"io"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/seqd/tools/feed"
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -15,7 +13,7 @@ import (
 // grantTarget is a database for --print-grants, with the function that generates the SQL for it.
 type grantTarget struct {
 	dsn   string
-	grant func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error)
+	grant func(context.Context, *pginspect.Conn, *pginspect.Role) (sql, notes []string, err error)
 }
 
 // printGrants prints the SQL that gives a role the privileges that a command needs. It changes nothing.
@@ -28,7 +26,7 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+		defer conn.Close()
 		r, err := pginspect.ReadRole(ctx, conn, role)
 		var sql, notes []string
 		if err == nil && !r.Super {
@@ -45,7 +43,7 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 		if r.Super {
 			fmt.Fprintf(&b, "-- No grants are needed: %s is a superuser.\n", r.Name)
 		}
-		server := fmt.Sprintf("%s:%d", conn.Config().Host, conn.Config().Port)
+		server := conn.Address()
 		if !r.Super && !made[server] {
 			sql = append(r.SetupSQL(), sql...)
 		}
@@ -65,8 +63,8 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 
 // doctorGrants returns the function that generates the grants for seqd doctor, or for seqd doctor --fix if fix is
 // true.
-func doctorGrants(fix bool) func(context.Context, *pgx.Conn, *pginspect.Role) (sql, notes []string, err error) {
-	return func(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, notes []string, err error) {
+func doctorGrants(fix bool) func(context.Context, *pginspect.Conn, *pginspect.Role) (sql, notes []string, err error) {
+	return func(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 		if sql, err = r.GrantsToRead(ctx, conn); err != nil || !fix {
 			return sql, nil, err
 		}

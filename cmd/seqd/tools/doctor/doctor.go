@@ -62,7 +62,7 @@ func Examine(ctx context.Context, dsn string, o Options) *Report {
 	if err != nil {
 		return &Report{Error: err.Error()}
 	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	defer conn.Close()
 	r := &Report{Database: pginspect.Where(conn), Findings: []Finding{}}
 	db, err := pginspect.Read(ctx, conn)
 	if err != nil {

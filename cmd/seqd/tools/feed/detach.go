@@ -6,8 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-
-	"github.com/jackc/pgx/v5"
+	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -45,7 +44,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 	if err := t.connect(ctx); err != nil {
 		return err
 	}
-	defer func() { _ = t.conn.Close(context.WithoutCancel(ctx)) }()
+	defer func() { t.conn.Close() }()
 	alone := false
 	if err := t.conn.QueryRow(ctx, tryExclusiveFeedLock).Scan(&alone); err != nil || !alone {
 		return cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", pginspect.Where(t.conn)))
@@ -62,7 +61,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 		if err := seqd.connect(ctx); err != nil {
 			return err
 		}
-		defer func() { _ = seqd.conn.Close(context.WithoutCancel(ctx)) }()
+		defer func() { seqd.conn.Close() }()
 	}
 	returned, kept := 0, 0
 	for _, s := range t.db.Sequences {
@@ -106,7 +105,7 @@ func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *
 // continues after far. Lock timeouts are retried.
 func (t *target) detach(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
 	for try := 1; ; try++ {
-		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
+		err := t.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
 			now, err := lockSequence(ctx, tx, s, "1s")
 			if err != nil {
 				return err

@@ -11,7 +11,7 @@ import (
 
 // TargetPrivileges returns the statements that let a role feed and detach the sequences of a database, and notes to
 // show to the user.
-func TargetPrivileges(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, notes []string, err error) {
+func TargetPrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 	read, err := r.GrantsToRead(ctx, conn)
 	if err != nil {
 		return nil, nil, err
@@ -26,7 +26,7 @@ func TargetPrivileges(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (s
 // SourcePrivileges returns the statements that let a role run seqd feed against seqd, where it creates a
 // counterpart of each target sequence. The role also becomes the owner of the counterparts that other roles have
 // created.
-func SourcePrivileges(ctx context.Context, conn *pgx.Conn, r *pginspect.Role) (sql, notes []string, err error) {
+func SourcePrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 	var name string
 	if err := conn.QueryRow(ctx, "SELECT current_database()").Scan(&name); err != nil {
 		return nil, nil, err

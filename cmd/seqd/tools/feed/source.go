@@ -14,7 +14,7 @@ import (
 // source is the connection to seqd, which stores the shared sequences and the table of assigned blocks.
 type source struct {
 	dsn  string
-	conn *pgx.Conn
+	conn *pginspect.Conn
 }
 
 // queryTimeout limits each operation on a server, so that one hung server does not stall the feeding of the others.
@@ -42,10 +42,13 @@ func (s *source) connect(ctx context.Context) error {
 	err = conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&existing)
 	// Lock only if the table is missing: after a node fails, a feeder's lock can linger for several seconds.
 	if err == nil && existing == nil {
-		_, err = conn.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+createBlocksTable)
+		err = conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
+			_, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+createBlocksTable)
+			return err
+		})
 	}
 	if err != nil {
-		_ = conn.Close(ctx)
+		conn.Close()
 		return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
 	}
 	s.conn = conn
@@ -107,7 +110,7 @@ type startPoint struct {
 func (s *source) allocate(ctx context.Context, name, server string, seen *Block, n uint64, from *startPoint, of *pginspect.Sequence) (b Block, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
+	err = s.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
 		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
 			return err
 		}
@@ -172,7 +175,7 @@ func (s *source) remaining(ctx context.Context, tx pgx.Tx, name string, of *pgin
 // freeze caps a sequence in seqd at its current position, so that it allocates no more values, and returns that
 // position.
 func (s *source) freeze(ctx context.Context, name string) (last int64, err error) {
-	err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
+	err = s.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
 		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ import (
 // target is a database whose sequences receive blocks.
 type target struct {
 	dsn        string
-	conn       *pgx.Conn
+	conn       *pginspect.Conn
 	db         *pginspect.Database
 	extents    map[string]extent // cached result of readExtents; reset by each poll
 	server     string            // identity of the running server; see identity
@@ -45,12 +45,12 @@ type note struct {
 	Server string `json:"server"`
 }
 
-// notePrefix is the text that precedes a note's JSON. See pginspect.FedMark.
-var notePrefix = strings.TrimSuffix(pginspect.FedMark, "{")
+// notePrefix is the text that precedes a note's JSON. See "seqd feed: {".
+var notePrefix = strings.TrimSuffix("seqd feed: {", "{")
 
 // split separates a comment into the user's text and the note. n is nil if there is no note.
 func split(comment string) (words string, n *note, err error) {
-	i := strings.LastIndex(comment, pginspect.FedMark)
+	i := strings.LastIndex(comment, "seqd feed: {")
 	if i < 0 {
 		return comment, nil, nil
 	}
@@ -96,11 +96,11 @@ func (t *target) connect(ctx context.Context) error {
 	var standby bool
 	if err := conn.QueryRow(ctx, "SELECT pg_is_in_recovery()").Scan(&standby); err == nil && standby {
 		err = errors.New("the server is a read-only standby; connect to the primary")
-		_ = conn.Close(ctx)
+		conn.Close()
 		return fmt.Errorf("%s: %w", pginspect.Where(conn), err)
 	}
 	if err := conn.QueryRow(ctx, identity).Scan(&t.server); err != nil {
-		_ = conn.Close(ctx)
+		conn.Close()
 		return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
 	}
 	t.conn = conn
@@ -158,7 +158,7 @@ func (t *target) apply(ctx context.Context, s *pginspect.Sequence, b Block, ends
 	defer cancel()
 	lowest, highest := b.bounds()
 	n := &note{}
-	err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
+	err := t.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
 		now, err := lockSequence(ctx, tx, s, wait)
 		if err != nil {
 			return err

@@ -18,10 +18,10 @@ const connectTimeout = 10 * time.Second
 
 // Connect connects the way psql does: dsn is a libpq connection string, and missing parameters come from the PG*
 // environment variables, the service file and .pgpass.
-//
-// The session has an empty search_path, so names in query results are schema-qualified. It also has row_security
-// off, so a row-level security policy makes a query fail instead of hiding rows.
-func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
+func Connect(ctx context.Context, dsn string) (*Conn, error) { return ConnectAs(ctx, dsn, "seqd") }
+
+// ConnectAs is like Connect, with another default for application_name.
+func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	if dsn != "" && !strings.Contains(dsn, "=") && !strings.Contains(dsn, "://") {
 		dsn = "dbname='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(dsn) + "'" // as in psql, a bare word is a database name
 	}
@@ -33,8 +33,9 @@ func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 		cfg.ConnectTimeout = connectTimeout
 	}
 	if _, set := cfg.RuntimeParams["application_name"]; !set {
-		cfg.RuntimeParams["application_name"] = "seqd"
+		cfg.RuntimeParams["application_name"] = application
 	}
+	cfg.RuntimeParams["client_encoding"] = "UTF8"
 	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Code == notGranted {
 			c.CustomData()[notGranted] = n.Message
@@ -45,13 +46,7 @@ func Connect(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	if err != nil {
 		return nil, connectError(cfg, err)
 	}
-	for _, set := range []string{"SET search_path = ''", "SET row_security = off", "SET lock_timeout = '2s'"} {
-		if _, err := conn.Exec(ctx, set); err != nil {
-			_ = conn.Close(ctx)
-			return nil, fmt.Errorf("%s: %w", where(cfg), err)
-		}
-	}
-	return conn, nil
+	return &Conn{conn}, nil
 }
 
 // notGranted is the SQLSTATE of the warning privilege_not_granted. A GRANT by a role without the grant option
@@ -60,8 +55,8 @@ const notGranted = "01007"
 
 // NotGranted returns an error if a GRANT on conn has had no effect since the previous call. PostgreSQL reports that
 // only as a warning.
-func NotGranted(conn *pgx.Conn) error {
-	data := conn.PgConn().CustomData()
+func NotGranted(conn *Conn) error {
+	data := conn.conn.PgConn().CustomData()
 	defer delete(data, notGranted)
 	if message, ok := data[notGranted]; ok {
 		return fmt.Errorf("%s", message)
@@ -103,8 +98,15 @@ func withoutPassword(err error) string {
 
 // where returns a display name for a database, such as "shop on db1:5432".
 func where(cfg *pgx.ConnConfig) string {
-	return cfg.Database + " on " + net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port)))
+	return cfg.Database + " on " + address(cfg)
 }
 
 // Where returns a display name for the database of conn, such as "shop on db1:5432".
-func Where(conn *pgx.Conn) string { return where(conn.Config()) }
+func Where(conn *Conn) string { return where(conn.conn.Config()) }
+
+// Address returns the host and port of the server.
+func (c *Conn) Address() string { return address(c.conn.Config()) }
+
+func address(cfg *pgx.ConnConfig) string {
+	return net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port)))
+}

@@ -26,7 +26,7 @@ type use struct{ sequence, table uint32 }
 // ReadDenied finds the roles whose inserts fail for lack of a privilege. It checks table owners and roles that were
 // granted INSERT directly. A role that cannot log in is reported if the inserts of one of its members fail, or if
 // it has no members.
-func (db *Database) ReadDenied(ctx context.Context, conn *pgx.Conn) ([]Denied, error) {
+func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error) {
 	feeds, sequences, tables := map[use]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {

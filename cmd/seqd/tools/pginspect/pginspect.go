@@ -51,11 +51,9 @@ type Sequence struct {
 	Users       []string  // roles other than the owner that were granted USAGE or UPDATE
 	Columns     []*Column // columns that use or own the sequence
 	Comment     string
-	Fed         bool // whether seqd feed manages the sequence; Min and Max are then the bounds of its block
+	// Note is nil unless seqd feed manages the sequence. Min and Max are then the bounds of its block; see Unfed.
+	Note *Note
 }
-
-// FedMark is the start of the note that seqd feed appends to a sequence's comment.
-const FedMark = "seqd feed: {"
 
 // Column is a table column that uses or owns a sequence.
 type Column struct {

@@ -15,7 +15,7 @@ const batchSize = 100
 
 // ReadPositions reads the current position of each sequence. It selects from the sequences themselves, because
 // pg_sequences shows no last_value for a sequence that was reset or never used.
-func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences []*Sequence) error {
+func (db *Database) ReadPositions(ctx context.Context, conn *Conn, sequences []*Sequence) error {
 	byOID := map[uint32]*Sequence{}
 	for _, s := range sequences {
 		byOID[s.OID], s.Read = s, false
@@ -36,7 +36,7 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgx.Conn, sequences
 
 // queryAll runs n queries that return the same columns, batched with UNION ALL, and calls row for each result row.
 // If a batch fails, its queries are retried one by one, and those that fail again are recorded in db.Unread.
-func (db *Database) queryAll(ctx context.Context, conn *pgx.Conn, n int, query func(i int) (name, query string), row func(pgx.Rows) error) error {
+func (db *Database) queryAll(ctx context.Context, conn *Conn, n int, query func(i int) (name, query string), row func(pgx.Rows) error) error {
 	ask := func(sql string) error {
 		rows, err := conn.Query(ctx, sql)
 		if err != nil {
@@ -87,7 +87,7 @@ type Conflict struct {
 
 // ReadConflicts finds the columns that contain values that their sequence has yet to return. If no index can be
 // used, a table is scanned only if its size is at most unindexed bytes. Larger tables are recorded in db.Unread.
-func (db *Database) ReadConflicts(ctx context.Context, conn *pgx.Conn, unindexed int64) ([]Conflict, error) {
+func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
 	var asked []Conflict
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
@@ -125,7 +125,7 @@ func (c *Column) scanReason() string {
 
 // queryValues runs one query for each element of asked. The function query returns the SQL and the field that
 // receives the result, converted to a sequence value. A NULL result is ignored.
-func (db *Database) queryValues(ctx context.Context, conn *pgx.Conn, asked []Conflict, query func(*Conflict) (string, *int64)) error {
+func (db *Database) queryValues(ctx context.Context, conn *Conn, asked []Conflict, query func(*Conflict) (string, *int64)) error {
 	return db.queryAll(ctx, conn, len(asked), func(i int) (name, sql string) {
 		sql, _ = query(&asked[i])
 		return asked[i].Column.SQL(), fmt.Sprintf("SELECT %d::int8, (%s)::int8", i, sql)
@@ -167,7 +167,7 @@ func (b *Conflict) query(farthest bool) string {
 // confirmConflicts removes false positives from suspects and sets First in the rest. Rows inserted after the
 // positions were first read may have taken their values from the sequence, so it reads the positions again. A value
 // that was already in the table and is still ahead of the sequence is a real conflict.
-func (db *Database) confirmConflicts(ctx context.Context, conn *pgx.Conn, suspects []Conflict) ([]Conflict, error) {
+func (db *Database) confirmConflicts(ctx context.Context, conn *Conn, suspects []Conflict) ([]Conflict, error) {
 	var sequences []*Sequence
 	for _, b := range suspects {
 		if !slices.Contains(sequences, b.Sequence) {

@@ -19,7 +19,7 @@ type Role struct {
 }
 
 // ReadRole reads the attributes of the named role. It is not an error if the role does not exist.
-func ReadRole(ctx context.Context, conn *pgx.Conn, name string) (*Role, error) {
+func ReadRole(ctx context.Context, conn *Conn, name string) (*Role, error) {
 	r := &Role{Name: Identifier(name)}
 	var version string
 	err := conn.QueryRow(ctx, `
@@ -46,7 +46,7 @@ func (r *Role) SetupSQL() (sql []string) {
 }
 
 // GrantsToRead returns the statements that let the role read the sequences and the tables that use them.
-func (r *Role) GrantsToRead(ctx context.Context, conn *pgx.Conn) (sql []string, err error) {
+func (r *Role) GrantsToRead(ctx context.Context, conn *Conn) (sql []string, err error) {
 	var schemas, rlsTables []string
 	if err := conn.QueryRow(ctx, `
 WITH fed AS (
@@ -82,7 +82,7 @@ FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.re
 // GrantsToAlter returns the statements that let the role alter the sequences. Only the owner can alter a sequence,
 // so they make the role a member of each owning role. Membership in a superuser role would let it become a
 // superuser, so that case is explained in notes and left to the user.
-func (r *Role) GrantsToAlter(ctx context.Context, conn *pgx.Conn) (sql, notes []string, err error) {
+func (r *Role) GrantsToAlter(ctx context.Context, conn *Conn) (sql, notes []string, err error) {
 	rows, err := conn.Query(ctx, `
 SELECT o.rolname, o.rolsuper, count(*)
 FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_roles o ON o.oid = c.relowner

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 
 // reader accumulates the results of the catalog queries.
 type reader struct {
-	conn      *pgx.Conn
+	conn      *Conn
 	db        *Database
 	sequences map[uint32]*Sequence
 	tables    map[uint32]*Table
@@ -26,9 +25,9 @@ type reader struct {
 }
 
 // Read reads the sequences of a database, their positions and the columns that use them.
-func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
+func Read(ctx context.Context, conn *Conn) (*Database, error) {
 	r := &reader{
-		conn: conn, db: &Database{Name: conn.Config().Database, Server: where(conn.Config())},
+		conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: where(conn.conn.Config())},
 		sequences: map[uint32]*Sequence{}, tables: map[uint32]*Table{},
 		roots: map[uint32]uint32{}, domains: map[uint32]uint32{},
 	}
@@ -68,8 +67,8 @@ func Read(ctx context.Context, conn *pgx.Conn) (*Database, error) {
 
 // ReadSequences is a cheaper version of Read. It reads the sequences with their positions and comments, but not the
 // columns that use them.
-func ReadSequences(ctx context.Context, conn *pgx.Conn) (*Database, error) {
-	r := &reader{conn: conn, db: &Database{Name: conn.Config().Database, Server: Where(conn)}, sequences: map[uint32]*Sequence{}}
+func ReadSequences(ctx context.Context, conn *Conn) (*Database, error) {
+	r := &reader{conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: Where(conn)}, sequences: map[uint32]*Sequence{}}
 	if err := errors.Join(r.readSequences(ctx), r.readComments(ctx)); err != nil {
 		return nil, err
 	}
@@ -232,7 +231,8 @@ func (r *reader) readComments(ctx context.Context) error {
 SELECT d.objoid, d.description FROM pg_description d JOIN pg_sequence s ON s.seqrelid = d.objoid
 WHERE d.classoid = 'pg_class'::regclass AND d.objsubid = 0`, []any{&oid, &text}, func() {
 		if s := r.sequences[oid]; s != nil {
-			s.Comment, s.Fed = text, strings.Contains(text, FedMark)
+			s.Comment = text
+			_, s.Note, _ = SplitComment(text) // seqd feed reports a damaged note
 		}
 	})
 }

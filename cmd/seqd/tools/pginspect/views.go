@@ -11,7 +11,7 @@ import (
 // readViews finds the automatically updatable views of the given tables and returns a map from view OID to table
 // OID. For an insert through such a view, PostgreSQL checks INSERT on the table against the view's owner, but
 // checks the sequence against the inserting role. Views with security_invoker, rules or triggers are skipped.
-func readViews(ctx context.Context, conn *pgx.Conn, tables map[string]uint32) (map[uint32]uint32, error) {
+func readViews(ctx context.Context, conn *Conn, tables map[string]uint32) (map[uint32]uint32, error) {
 	rows, err := conn.Query(ctx, `
 WITH simple AS MATERIALIZED (
 SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace

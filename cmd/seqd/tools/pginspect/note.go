@@ -1,0 +1,105 @@
+package pginspect
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+)
+
+// noteMark is the start of a Note within a sequence's comment. The brace begins the JSON.
+const noteMark = "seqd feed: {"
+
+// Block is a range of values that seqd feed has assigned to one sequence. First is the value used first, so in a
+// descending sequence it is greater than Last.
+type Block struct {
+	First int64 `json:"first"`
+	Last  int64 `json:"last"`
+}
+
+// Bounds returns the MINVALUE and MAXVALUE that limit a sequence to the block.
+func (b Block) Bounds() (lowest, highest int64) { return min(b.First, b.Last), max(b.First, b.Last) }
+
+// Limits reports whether the MINVALUE and MAXVALUE of s are the block's bounds.
+func (b Block) Limits(s *Sequence) bool {
+	lowest, highest := b.Bounds()
+	return s.Min == lowest && s.Max == highest
+}
+
+// Note is the state that seqd feed stores for each sequence in the user's database.
+//
+// It is stored as JSON at the end of the sequence's comment. A comment follows a rename, is included in every dump,
+// and remains available without seqd. Unlike a table, it is not copied to other databases by logical replication.
+// Version 1 of the format has none of the fields from Key on.
+type Note struct {
+	Block
+	Start  int64  `json:"start"` // START, MINVALUE and MAXVALUE before the sequence was fed
+	Min    int64  `json:"min"`
+	Max    int64  `json:"max"`
+	Ends   int64  `json:"ends"`   // Last value that fitted the sequence and its columns when Block was assigned.
+	Server string `json:"server"` // Identity of the server and database to which Block was assigned.
+
+	Key      string `json:"key,omitempty"`      // Permanent identity: the sequence's name when it was first fed.
+	Type     string `json:"type,omitempty"`     // Data type to which Min and Max refer.
+	Since    *int64 `json:"since,omitempty"`    // First value that the sequence can have returned.
+	Floor    *int64 `json:"floor,omitempty"`    // Furthest value that it used outside of its own blocks.
+	Previous *Block `json:"previous,omitempty"` // The block before Block.
+}
+
+// SplitComment separates a sequence's comment into the user's text and the note, which is nil if there is none.
+func SplitComment(comment string) (text string, n *Note, err error) {
+	i := strings.LastIndex(comment, noteMark)
+	if i < 0 {
+		return comment, nil, nil
+	}
+	rest := comment[i+len(noteMark)-1:]
+	d := json.NewDecoder(strings.NewReader(rest))
+	if err := d.Decode(&n); err != nil {
+		return comment, nil, errors.New("cannot parse the seqd feed note in the sequence's comment")
+	}
+	return strings.TrimSuffix(comment[:i], "\n") + rest[d.InputOffset():], n, nil
+}
+
+// CommentSQL returns the statement that sets the comment of s to text, followed by n unless it is nil.
+func CommentSQL(s *Sequence, text string, n *Note) string {
+	if n != nil {
+		encoded, _ := json.Marshal(n) // cannot fail for integers and strings
+		if text != "" {
+			text += "\n"
+		}
+		// A key that contains the mark must not be mistaken for the start of the note.
+		text += noteMark + strings.ReplaceAll(string(encoded[1:]), noteMark, `seqd feed: \u007b`)
+	}
+	if text == "" {
+		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
+	}
+	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + Literal(text)
+}
+
+// Unfed returns s as it would be defined without seqd feed: at the same position, but with its original START,
+// MINVALUE and MAXVALUE in place of the bounds of its block. If s is not fed, Unfed returns s itself.
+//
+// A bound that was the limit of the original data type follows a change of the type, as it does in ALTER SEQUENCE
+// … AS. A bound that the user has widened since the sequence was fed stays widened.
+func (s *Sequence) Unfed() *Sequence {
+	n := s.Note
+	if n == nil {
+		return s
+	}
+	u := *s
+	lowest, highest := s.Type.Bounds()
+	u.Min, u.Max = max(min(n.Min, s.Min), lowest), min(max(n.Max, s.Max), highest)
+	for _, t := range []Type{SmallInt, Integer} {
+		if n.Type != "" && n.Type != t.String() {
+			continue
+		}
+		oldLowest, oldHighest := t.Bounds()
+		if n.Min == oldLowest && u.Min == oldLowest {
+			u.Min = lowest
+		}
+		if n.Max == oldHighest && u.Max == oldHighest {
+			u.Max = highest
+		}
+	}
+	u.Start, u.Note = min(max(n.Start, u.Min), u.Max), nil
+	return &u
+}
