@@ -1,18 +1,15 @@
 package pginspect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"seqd/engine/sql/parser"
 )
 
-// usesQuery lists the pairs of sequence and column that pg_depend records: ownership, identity columns and defaults
-// that call nextval.
+// usesQuery lists the pairs of sequence and column that pg_depend records. See use.how for the letters.
 const usesQuery = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
@@ -21,23 +18,97 @@ const usesQuery = `
   UNION
   SELECT d.refobjid, a.adrelid, a.adnum, 'd'
   FROM pg_depend d JOIN pg_attrdef a ON a.oid = d.objid JOIN pg_sequence s ON s.seqrelid = d.refobjid
-  WHERE d.classid = 'pg_attrdef'::regclass AND d.refclassid = 'pg_class'::regclass`
+  WHERE d.classid = 'pg_attrdef'::regclass AND d.refclassid = 'pg_class'::regclass
+  UNION
+  SELECT d.refobjid, a.attrelid, a.attnum, 't'
+  FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.refobjid JOIN pg_attribute a ON a.atttypid = d.objid
+  WHERE d.classid = 'pg_type'::regclass AND d.refclassid = 'pg_class'::regclass
+  AND a.attnum > 0 AND NOT a.attisdropped AND NOT a.atthasdef AND a.attidentity = ''`
 
-// lockedTables is a subquery for the tables on which a session holds or awaits an ACCESS EXCLUSIVE lock. Functions
-// such as pg_relation_size and pg_get_expr would block on these tables.
-const lockedTables = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
-  AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`
+// use is one relationship between a sequence and a column.
+type use struct {
+	sequence *Sequence
+	column   Column
+	text     bool // whether the column has a string type
+	filled   bool // whether the column has any default or is an identity column
+	// how is one of these letters:
+	//   - i: the column is an identity column.
+	//   - a: the column owns the sequence.
+	//   - d: the column's default calls nextval.
+	//   - n: the column's default calls nextval with the name as text.
+	//   - t: the default of the column's domain calls nextval.
+	how string
+}
+
+// columnKey identifies a column. It contains the name, because a column's number can differ between partitions.
+type columnKey struct {
+	table uint32
+	name  string
+}
+
+// useKey identifies a member of Sequence.Columns.
+type useKey struct {
+	sequence uint32
+	columnKey
+}
 
 // readColumns reads the columns that own a sequence, are identity columns, or have a default that calls nextval.
+//
+// It locks no table. In particular, it passes 0 as the relation to pg_get_expr, which would otherwise lock that
+// relation. The function needs the relation only for column names, and a default cannot refer to a column.
 func (r *reader) readColumns(ctx context.Context) error {
-	if err := r.readUses(ctx, usesQuery); err != nil {
-		return err
-	}
+	query := usesQuery
 	byName, err := r.usesByName(ctx)
-	if err != nil || len(byName) == 0 {
+	if err != nil {
 		return err
 	}
-	return r.readUses(ctx, "VALUES "+strings.Join(byName, ", "))
+	if len(byName) > 0 {
+		query += "\nUNION ALL SELECT * FROM (VALUES " + strings.Join(byName, ", ") + ") AS by_name"
+	}
+	uses, err := r.readUses(ctx, query)
+	listed := map[useKey]bool{}
+	for _, u := range uses {
+		listed[useKey{u.sequence.OID, columnKey{u.column.Table.OID, u.column.Name}}] = true
+	}
+	columns := map[useKey]*Column{}
+	for _, u := range uses {
+		key := useKey{u.sequence.OID, columnKey{u.column.Table.OID, u.column.Name}}
+		inherited := false // A partition usually uses the same sequence as its parent, which then stands for it.
+		for p := u.column.Table.relation.parent; p != nil && !inherited; p = p.parent {
+			inherited = listed[useKey{key.sequence, columnKey{p.oid, key.name}}]
+		}
+		if inherited {
+			continue
+		}
+		if columns[key] == nil {
+			columns[key] = &u.column
+			u.sequence.Columns = append(u.sequence.Columns, &u.column)
+			r.tables[key.table] = u.column.Table
+		}
+		u.addTo(columns[key])
+	}
+	return err
+}
+
+// addTo records the relationship in c. A column can have several relationships with one sequence.
+func (u *use) addTo(c *Column) {
+	switch u.how {
+	case "i":
+		c.Identity, c.Owner, c.Formula = true, true, &Formula{Factor: 1}
+	case "a":
+		c.Owner = true
+		if !u.filled && c.Type != Other { // the application presumably calls nextval itself
+			c.Formula = &Formula{Factor: 1}
+		}
+	default:
+		c.Default, c.Domain, c.ByName = u.column.Default, u.column.Domain, u.how == "n"
+		if c.Type == Other && !u.text {
+			return
+		}
+		if c.Formula = formulaOf(c.Default); c.Formula != nil && u.text {
+			c.Formula.Text = true
+		}
+	}
 }
 
 // sequenceByName matches a nextval call whose argument is text, so that the sequence is looked up by name on every
@@ -48,30 +119,33 @@ var sequenceByName = regexp.MustCompile(`nextval\(\('((?:[^']|'')+)'::text\)::re
 // dependency for them. An unqualified name is looked up in the table's schema and then in public. The result is a
 // list of VALUES rows for readUses.
 func (r *reader) usesByName(ctx context.Context) (uses []string, err error) {
+	sequences := map[[2]string]*Sequence{}
+	for _, s := range r.db.Sequences {
+		sequences[[2]string{s.Schema, s.Name}] = s
+	}
 	var table uint32
 	var column int16
-	var schema, expression string
+	var expression string
 	err = r.each(ctx, `
-SELECT d.adrelid, d.adnum, n.nspname, pg_get_expr(d.adbin, d.adrelid)
-FROM pg_attrdef d JOIN pg_class c ON c.oid = d.adrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p')
-AND CASE WHEN d.adrelid IN `+lockedTables+` THEN false ELSE pg_get_expr(d.adbin, d.adrelid) LIKE '%nextval((%' END`,
-		[]any{&table, &column, &schema, &expression}, func() {
+SELECT d.adrelid, d.adnum, pg_get_expr(d.adbin, 0)
+FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum
+WHERE CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) LIKE '%nextval((%' ELSE false END`,
+		[]any{&table, &column, &expression}, func() {
 			m := sequenceByName.FindStringSubmatch(expression)
-			if m == nil {
+			if m == nil || r.relations[table] == nil {
 				return
 			}
 			name, err := parser.ParseNameList(strings.ReplaceAll(m[1], "''", "'"))
 			if err != nil {
 				return
 			}
-			for _, in := range []string{schema, "public"} {
-				i := slices.IndexFunc(r.db.Sequences, func(s *Sequence) bool {
-					return len(name) == 1 && s.Schema == in && s.Name == name[0] ||
-						len(name) == 2 && s.Schema == name[0] && s.Name == name[1]
-				})
-				if i >= 0 {
-					uses = append(uses, fmt.Sprintf("(%d::oid, %d::oid, %d, 'n')", r.db.Sequences[i].OID, table, column))
+			schemas := []string{r.relations[table].schema, "public"}
+			if len(name) > 1 {
+				schemas = name[len(name)-2 : len(name)-1]
+			}
+			for _, schema := range schemas {
+				if s := sequences[[2]string{schema, name[len(name)-1]}]; s != nil {
+					uses = append(uses, fmt.Sprintf("(%d::oid, %d::oid, %d, 'n')", s.OID, table, column))
 					return
 				}
 			}
@@ -79,79 +153,70 @@ AND CASE WHEN d.adrelid IN `+lockedTables+` THEN false ELSE pg_get_expr(d.adbin,
 	return uses, err
 }
 
-// readUses reads the columns listed by the query uses, which returns a sequence, a table, a column number and a
-// letter for their relationship:
-//   - i: the column is an identity column.
-//   - a: the column owns the sequence.
-//   - d: the column's default calls nextval.
-//   - n: the column's default calls nextval with the name as text.
-func (r *reader) readUses(ctx context.Context, uses string) error {
+// readUses reads the columns listed by query, which returns a sequence, a table, a column number and the letter for
+// their relationship.
+func (r *reader) readUses(ctx context.Context, query string) (uses []*use, err error) {
 	var sequence, table, kind uint32
-	var how, schema, name, column, category, expression string
-	var number int16
 	var modifier int32
-	var size int64
-	type use struct {
-		sequence uint32
-		column   Column
-		how      string
-	}
-	var inPartitions []use
-	err := r.each(ctx, `
-WITH uses (seq, tab, col, how) AS (`+uses+`)
-SELECT u.seq, u.how, c.oid, n.nspname, c.relname, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory::text,
-  CASE WHEN c.relkind = 'f' THEN 0 WHEN c.relkind = 'p' OR c.oid IN `+lockedTables+` THEN 1 ELSE pg_relation_size(c.oid) END,
-  CASE WHEN u.how NOT IN ('d', 'n') THEN '' WHEN c.oid IN `+lockedTables+` THEN '?' ELSE pg_get_expr(d.adbin, d.adrelid) END
-FROM uses u JOIN pg_class c ON c.oid = u.tab AND c.relkind <> 'v' JOIN pg_namespace n ON n.oid = c.relnamespace
+	var u use
+	err = r.each(ctx, `
+WITH uses (seq, tab, col, how) AS (`+query+`)
+SELECT u.seq, u.how, u.tab, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory = 'S',
+  a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
+  coalesce(CASE WHEN u.how = 't' THEN pg_get_expr(t.typdefaultbin, 0)
+    WHEN u.how IN ('d', 'n') AND a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END, '')
+FROM uses u JOIN pg_class c ON c.oid = u.tab JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = u.tab AND a.attnum = u.col JOIN pg_type t ON t.oid = a.atttypid
 LEFT JOIN pg_attrdef d ON d.adrelid = u.tab AND d.adnum = u.col
-ORDER BY n.nspname, c.relname, a.attnum`,
-		[]any{&sequence, &how, &table, &schema, &name, &number, &column,
-			&kind, &modifier, &category, &size, &expression}, func() {
-			s := r.sequences[sequence]
-			if s == nil {
-				return // the sequence was created after the sequences were read
+ORDER BY n.nspname, c.relname, a.attnum, u.how`,
+		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &u.filled, &u.column.Default},
+		func() {
+			found := u
+			if found.sequence = r.sequences[sequence]; found.sequence == nil || r.relations[table] == nil {
+				return // a view, a temporary table, or an object that was created a moment ago
 			}
-			t := r.table(table)
-			t.Schema, t.Name, t.Bytes = schema, name, size
-			c := Column{Table: t, Number: number, Name: column, Type: r.typeOf(kind), Default: expression}
-			c.Capacity = typmodCapacity(modifier, category == "S")
-			switch {
-			case how == "i":
-				c.Formula = &Formula{Factor: 1}
-			case expression == "?":
-				r.db.Unread = append(r.db.Unread, Unread{c.SQL(), "the table is locked by another session"})
-			case expression != "" && (c.Type != Other || category == "S"):
-				if c.Formula = formulaOf(expression); c.Formula != nil && category == "S" {
-					c.Formula.Text = true
-				}
+			found.column.Table = r.relations[table].asTable()
+			found.column.Type, found.column.Capacity = r.columnType(kind, modifier, u.text)
+			if u.how == "t" {
+				found.column.Domain = r.domains[kind].name
 			}
-			if r.root(table) == table {
-				s.addColumn(c, how)
-			} else {
-				inPartitions = append(inPartitions, use{sequence, c, how})
-			}
+			uses = append(uses, &found)
 		})
-	for _, u := range inPartitions { // Usually the root table already uses the same sequence.
-		s, root := r.sequences[u.sequence], r.root(u.column.Table.OID)
-		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return c.Table.OID == root }); i >= 0 {
-			s.Columns[i].Table.Bytes += u.column.Table.Bytes
-			continue
-		}
-		s.addColumn(u.column, u.how)
-	}
-	return err
+	return uses, err
 }
 
-// addColumn records a column that uses or owns s, merging it with an existing entry. See readUses for the values of
-// how.
-func (s *Sequence) addColumn(c Column, how string) {
-	known := s.column(c.Table, c.Number)
-	known.Name, known.Type, known.Capacity, known.Formula = c.Name, c.Type, c.Capacity, cmp.Or(known.Formula, c.Formula)
-	known.Identity, known.Owner = known.Identity || how == "i", known.Owner || how == "a" || how == "i"
-	if c.Default != "" {
-		known.Default, known.ByName = c.Default, how == "n"
+// domain is a type that is defined on top of another type.
+type domain struct {
+	name     string // schema-qualified name, quoted for SQL
+	base     uint32
+	modifier int32
+}
+
+func (r *reader) readDomains(ctx context.Context) error {
+	var oid uint32
+	var schema, name string
+	var d domain
+	return r.each(ctx, `
+SELECT t.oid, n.nspname, t.typname, t.typbasetype, t.typtypmod
+FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace WHERE t.typtype = 'd'`,
+		[]any{&oid, &schema, &name, &d.base, &d.modifier}, func() {
+			d.name = Name(schema, name)
+			r.domains[oid] = d
+		})
+}
+
+// builtinTypes maps type OIDs to types. These OIDs are the same in all PostgreSQL-compatible servers.
+var builtinTypes = map[uint32]Type{21: SmallInt, 23: Integer, 20: BigInt, 1700: Numeric}
+
+// columnType returns the Type and the Capacity of a column, resolving domains.
+func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capacity int) {
+	for d, ok := r.domains[oid]; ok; d, ok = r.domains[oid] { // Domains can be nested.
+		oid, modifier = d.base, max(modifier, d.modifier)
 	}
+	if t = builtinTypes[oid]; t == Numeric || text {
+		capacity = typmodCapacity(modifier, text)
+	}
+	return t, capacity
 }
 
 // typmodCapacity decodes the type modifier of numeric(p, s), varchar(n) or char(n). It returns the maximum number
@@ -164,13 +229,4 @@ func typmodCapacity(modifier int32, text bool) int {
 		return int(modifier)
 	}
 	return int(modifier>>16) - int(modifier<<21>>21) // precision minus scale; the scale is signed
-}
-
-func (s *Sequence) column(t *Table, number int16) *Column {
-	i := slices.IndexFunc(s.Columns, func(c *Column) bool { return c.Table == t && c.Number == number })
-	if i < 0 {
-		i = len(s.Columns)
-		s.Columns = append(s.Columns, &Column{Table: t, Number: number})
-	}
-	return s.Columns[i]
 }

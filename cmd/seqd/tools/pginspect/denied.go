@@ -20,18 +20,18 @@ type Denied struct {
 	Column   *Column
 }
 
-// use identifies a table and a sequence that one of its column defaults uses.
-type use struct{ sequence, table uint32 }
+// tableUse identifies a table and a sequence that one of its column defaults uses.
+type tableUse struct{ sequence, table uint32 }
 
 // ReadDenied finds the roles whose inserts fail for lack of a privilege. It checks table owners and roles that were
 // granted INSERT directly. A role that cannot log in is reported if the inserts of one of its members fail, or if
 // it has no members.
 func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error) {
-	feeds, sequences, tables := map[use]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
+	feeds, sequences, tables := map[tableUse]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
 			if c.Default != "" {
-				feeds[use{s.OID, c.Table.OID}], sequences[s.OID] = c, s
+				feeds[tableUse{s.OID, c.Table.OID}], sequences[s.OID] = c, s
 				tables[c.Table.SQL()] = c.Table.OID
 			}
 		}
@@ -60,7 +60,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *Conn) ([]Denied, error
 		return nil, err
 	}
 	var found []Denied
-	var u use
+	var u tableUse
 	var role, schema, relation, closed string
 	var public bool
 	var members []string

@@ -3,10 +3,8 @@
 package pginspect
 
 import (
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"seqd/engine/sql/parser"
 )
@@ -28,7 +26,7 @@ type Unread struct {
 }
 
 // String formats u as one human-readable line.
-func (u Unread) String() string { return u.What + ": " + u.Why }
+func (u Unread) String() string { return Printable(u.What + ": " + u.Why) }
 
 // Sequence holds the parameters and the current position of a sequence.
 type Sequence struct {
@@ -41,6 +39,8 @@ type Sequence struct {
 	Min, Max  int64
 	Cache     int64
 	Cycle     bool
+	Unlogged  bool // whether a crash or a failover resets the sequence
+	Alterable bool // whether the current role has the privileges of the owner, which ALTER SEQUENCE requires
 
 	Last   int64 // last_value: the last value returned or, if Called is false, the next one
 	Called bool
@@ -50,23 +50,28 @@ type Sequence struct {
 	InExtension bool      // whether the sequence belongs to an extension, which manages its definition
 	Users       []string  // roles other than the owner that were granted USAGE or UPDATE
 	Columns     []*Column // columns that use or own the sequence
-	Comment     string
+	// References are the columns that hold the sequence's values through foreign keys, directly or through other
+	// members of References. A foreign key in a partitioned table counts once, at the root table.
+	References []*Column
+	Comment    string
 	// Note is nil unless seqd feed manages the sequence. Min and Max are then the bounds of its block; see Unfed.
 	Note *Note
 }
 
-// Column is a table column that uses or owns a sequence.
+// Column is a table column that uses or owns a sequence, or that references such a column.
 type Column struct {
-	Table    *Table
-	Name     string
-	Number   int16
-	Type     Type
-	Identity bool
-	Default  string   // default expression, if it uses the sequence
-	ByName   bool     // whether the default names the sequence as text, which is looked up on every call
-	Owner    bool     // whether the column owns the sequence (OWNED BY)
-	Capacity int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
-	Formula  *Formula // how the value is derived from the sequence value; nil if unknown
+	Table      *Table
+	Name       string
+	Number     int16
+	Type       Type
+	Identity   bool
+	Default    string   // default expression, if it uses the sequence
+	Domain     string   // if Default belongs to the column's domain, the name of that domain, quoted for SQL
+	ByName     bool     // whether the default names the sequence as text, which is looked up on every call
+	Owner      bool     // whether the column owns the sequence (OWNED BY)
+	Capacity   int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
+	Formula    *Formula // how the value is derived from the sequence value; nil if unknown
+	Referenced *Column  // for a member of Sequence.References, the column that its foreign key references
 }
 
 // Table is an ordinary table or the root of a partition hierarchy.
@@ -74,10 +79,13 @@ type Table struct {
 	OID       uint32
 	Schema    string
 	Name      string
-	Owner     string // owning role, quoted for SQL
-	Bytes     int64
+	Owner     string  // owning role, quoted for SQL
+	Bytes     int64   // size including all partitions, but without indexes
 	PerSecond float64 // average rows inserted per second; 0 if unknown
 	Indexes   []Index
+	Unlogged  bool
+
+	relation *relation
 }
 
 // Index holds the properties of an index that determine whether it enforces uniqueness and whether it can find a
@@ -159,6 +167,10 @@ func (c *Column) bounds() (lowest, highest int64) {
 // default.
 func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" }
 
+// HoldsValues reports whether the column is taken to hold the sequence's values, as its Formula describes. A column
+// that only owns the sequence holds them unless it has another default or a type that is not numeric.
+func (c *Column) HoldsValues() bool { return c.Formula != nil }
+
 // Ascending reports whether the sequence counts up.
 func (s *Sequence) Ascending() bool { return s.Increment > 0 }
 
@@ -191,6 +203,18 @@ func (s *Sequence) Limit(c *Column) int64 {
 		return min(s.Max, highest)
 	}
 	return max(s.Min, lowest)
+}
+
+// Capacity returns the last value that fits the sequence's own bound and every column that holds its values,
+// including References. It also returns the column that imposes this limit, or nil if the sequence's bound does.
+func (s *Sequence) Capacity() (limit int64, by *Column) {
+	limit = s.Limit(nil)
+	for _, c := range slices.Concat(s.Columns, s.References) {
+		if l := s.Limit(c); s.Later(limit, l) {
+			limit, by = l, c
+		}
+	}
+	return limit, by
 }
 
 // Left returns the number of values that remain, up to and including limit.
@@ -233,47 +257,4 @@ func (t *Table) Key(column int16) bool {
 	return slices.ContainsFunc(t.Indexes, func(i Index) bool {
 		return i.Unique && !i.Partial && i.Columns[0] == column
 	})
-}
-
-// Name returns schema.name, quoted for SQL.
-func Name(schema, name string) string { return Identifier(schema) + "." + Identifier(name) }
-
-// Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
-// sequences.
-func Identifier(name string) string {
-	if !strings.ContainsFunc(name, unprintable) {
-		return parser.QuoteIdent(name)
-	}
-	return escaped(`U&"`, name, '"', `\%04x`)
-}
-
-// Literal returns text as an SQL string literal. Like Identifier, it escapes unprintable characters.
-func Literal(text string) string {
-	if !strings.ContainsFunc(text, unprintable) && !strings.Contains(text, `\`) {
-		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
-	}
-	return escaped("E'", text, '\'', `\u%04x`)
-}
-
-// escaped returns text between the delimiters open and quote. It writes unprintable characters using format, and
-// doubles quotes and backslashes.
-func escaped(open, text string, quote rune, format string) string {
-	b := strings.Builder{}
-	b.WriteString(open)
-	for _, r := range text {
-		switch {
-		case unprintable(r):
-			fmt.Fprintf(&b, format, r)
-			continue
-		case r == quote, r == '\\':
-			b.WriteRune(r)
-		}
-		b.WriteRune(r)
-	}
-	b.WriteRune(quote)
-	return b.String()
-}
-
-func unprintable(r rune) bool {
-	return r < ' ' || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029 || r >= 0x202a && r <= 0x202e
 }

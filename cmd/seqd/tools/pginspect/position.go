@@ -91,7 +91,7 @@ func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int
 	var asked []Conflict
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
-			if _, more := s.Next(); !s.Read || !more || s.Cycle || !c.UsesSequence() || c.Formula == nil || c.Table.Bytes == 0 {
+			if _, more := s.Next(); !s.Read || !more || s.Cycle || !c.HoldsValues() || c.Table.Bytes == 0 {
 				continue
 			}
 			if !c.Formula.Plain() && !c.Table.Unique(c.Number) {

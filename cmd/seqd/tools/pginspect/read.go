@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"syscall"
 	"time"
 
@@ -19,9 +18,9 @@ type reader struct {
 	conn      *Conn
 	db        *Database
 	sequences map[uint32]*Sequence
-	tables    map[uint32]*Table
-	roots     map[uint32]uint32 // parent of each partition or inheritance child
-	domains   map[uint32]uint32 // base type of each domain
+	relations map[uint32]*relation // all tables and partitions
+	tables    map[uint32]*Table    // the tables with a column that belongs to a sequence
+	domains   map[uint32]domain
 }
 
 // Read reads the sequences of a database, their positions and the columns that use them.
@@ -29,7 +28,7 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 	r := &reader{
 		conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: where(conn.conn.Config())},
 		sequences: map[uint32]*Sequence{}, tables: map[uint32]*Table{},
-		roots: map[uint32]uint32{}, domains: map[uint32]uint32{},
+		relations: map[uint32]*relation{}, domains: map[uint32]domain{},
 	}
 	if err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery()").
 		Scan(&r.db.Name, &r.db.Version, &r.db.Standby); err != nil {
@@ -38,7 +37,7 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
-	for _, read := range []func(context.Context) error{r.readRoots, r.readDomains, r.readColumns} {
+	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readReferences, r.readIndexes, r.readSizes} {
 		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
@@ -48,7 +47,6 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 		read func(context.Context) error
 	}{
 		{"owners", r.readOwners},
-		{"indexes", r.readIndexes},
 		{"insert statistics", r.readInserts},
 		{"comments", r.readComments},
 	} {
@@ -75,15 +73,15 @@ func ReadSequences(ctx context.Context, conn *Conn) (*Database, error) {
 	return r.db, r.db.ReadPositions(ctx, conn, r.db.Sequences)
 }
 
-// Reason formats err for users. For a server error it returns the message and the SQLSTATE.
+// Reason formats err as printable text for users. For a server error it returns the message and the SQLSTATE.
 func Reason(err error) string {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return "the server closed the connection"
 	}
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		return fmt.Sprintf("%s (SQLSTATE %s)", pg.Message, pg.Code)
+		return fmt.Sprintf("%s (SQLSTATE %s)", Printable(pg.Message), Printable(pg.Code))
 	}
-	return err.Error()
+	return Printable(err.Error())
 }
 
 // IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
@@ -105,61 +103,17 @@ func (r *reader) readSequences(ctx context.Context) error {
 	var s Sequence
 	var kind uint32
 	return r.each(ctx, `
-SELECT c.oid, n.nspname, c.relname, s.seqtypid, s.seqstart, s.seqincrement, s.seqmin, s.seqmax, s.seqcache, s.seqcycle
+SELECT c.oid, n.nspname, c.relname, s.seqtypid, s.seqstart, s.seqincrement, s.seqmin, s.seqmax, s.seqcache, s.seqcycle,
+  c.relpersistence = 'u', pg_has_role(c.relowner, 'USAGE')
 FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid
 JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relpersistence <> 't' ORDER BY n.nspname, c.relname`,
-		[]any{&s.OID, &s.Schema, &s.Name, &kind, &s.Start, &s.Increment, &s.Min, &s.Max, &s.Cache, &s.Cycle}, func() {
+		[]any{&s.OID, &s.Schema, &s.Name, &kind, &s.Start, &s.Increment, &s.Min, &s.Max, &s.Cache, &s.Cycle, &s.Unlogged, &s.Alterable}, func() {
 			found := s
-			found.Type = r.typeOf(kind)
+			found.Type = builtinTypes[kind]
 			r.sequences[s.OID] = &found
 			r.db.Sequences = append(r.db.Sequences, &found)
 		})
-}
-
-// typeOf returns the Type for a type OID, resolving domains. The OIDs of int2, int4, int8 and numeric are the same
-// in all PostgreSQL-compatible servers.
-func (r *reader) typeOf(oid uint32) Type {
-	for range 32 { // Domains can be nested.
-		base, domain := r.domains[oid]
-		if !domain {
-			break
-		}
-		oid = base
-	}
-	return map[uint32]Type{21: SmallInt, 23: Integer, 20: BigInt, 1700: Numeric}[oid]
-}
-
-func (r *reader) readRoots(ctx context.Context) error {
-	var child, parent uint32
-	return r.each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
-		[]any{&child, &parent}, func() { r.roots[child] = parent })
-}
-
-func (r *reader) readDomains(ctx context.Context) error {
-	var domain, base uint32
-	return r.each(ctx, "SELECT oid, typbasetype FROM pg_type WHERE typtype = 'd'",
-		[]any{&domain, &base}, func() { r.domains[domain] = base })
-}
-
-// root returns the topmost ancestor of a partition or inheritance child, or table itself if it has no parent.
-// Sequence use and inserts are attributed to the root.
-func (r *reader) root(table uint32) uint32 {
-	for range len(r.roots) {
-		parent, ok := r.roots[table]
-		if !ok {
-			break
-		}
-		table = parent
-	}
-	return table
-}
-
-func (r *reader) table(oid uint32) *Table {
-	if r.tables[oid] == nil {
-		r.tables[oid] = &Table{OID: oid}
-	}
-	return r.tables[oid]
 }
 
 func (r *reader) readOwners(ctx context.Context) error {
@@ -188,22 +142,6 @@ FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owne
 	})
 }
 
-func (r *reader) readIndexes(ctx context.Context) error {
-	var table uint32
-	var i Index
-	return r.each(ctx, `
-SELECT i.indrelid, i.indkey::int2[], i.indisunique, i.indpred IS NOT NULL, m.amname = 'btree'
-FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
-WHERE i.indisvalid`,
-		[]any{&table, &i.Columns, &i.Unique, &i.Partial, &i.Ordered}, func() {
-			if t := r.tables[table]; t != nil && len(i.Columns) > 0 {
-				index := i
-				index.Columns = slices.Clone(i.Columns)
-				t.Indexes = append(t.Indexes, index)
-			}
-		})
-}
-
 // readInserts computes the average insert rate of each table. The rates stay unknown unless the statistics have a
 // reset time that is at least minStatsAge ago.
 func (r *reader) readInserts(ctx context.Context) error {
@@ -217,8 +155,10 @@ WHERE datname = current_database()`).Scan(&seconds)
 	var table uint32
 	var inserts int64
 	return r.each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
-		if t := r.tables[r.root(table)]; t != nil {
-			t.PerSecond += float64(inserts) / seconds
+		for rel := r.relations[table]; rel != nil; rel = rel.parent {
+			if t := r.tables[rel.oid]; t != nil {
+				t.PerSecond += float64(inserts) / seconds
+			}
 		}
 	})
 }

@@ -1,0 +1,82 @@
+package pginspect
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// lockedTables is a subquery for the relations on which a session holds or awaits an ACCESS EXCLUSIVE lock. Any
+// query on these relations would block.
+const lockedTables = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
+  AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`
+
+// Blocker is a transaction for which ALTER SEQUENCE would have to wait.
+type Blocker struct {
+	PID         int    // server process; 0 for a prepared transaction
+	Transaction string // virtual transaction ID, which tells one transaction of a session from the next
+	Role        string
+	Application string        // application_name
+	Age         time.Duration // time since the transaction began or was prepared; 0 if the current role cannot see it
+	Prepared    string        // identifier of a prepared transaction, as given to PREPARE TRANSACTION
+}
+
+// String describes b in one printable line, such as `process 4711 (role app, application "psql", transaction open for 5m0s)`.
+func (b Blocker) String() string {
+	name := fmt.Sprintf("process %d", b.PID)
+	if b.PID == 0 {
+		name = "a prepared transaction"
+		if b.Prepared != "" {
+			name = "prepared transaction " + Literal(b.Prepared)
+		}
+	}
+	var details []string
+	if b.Role != "" {
+		details = append(details, "role "+Identifier(b.Role))
+	}
+	if b.Application != "" {
+		details = append(details, `application "`+Printable(b.Application)+`"`)
+	}
+	if b.Age >= time.Second {
+		details = append(details, "transaction open for "+b.Age.Round(time.Second).String())
+	}
+	if len(details) == 0 {
+		return name
+	}
+	return name + " (" + strings.Join(details, ", ") + ")"
+}
+
+// Blockers returns, by sequence OID, the other transactions that hold a lock that conflicts with ALTER SEQUENCE.
+// The oldest comes first. Every open transaction that has called nextval holds such a lock.
+func (c *Conn) Blockers(ctx context.Context) (map[uint32][]Blocker, error) {
+	rows, err := c.Query(ctx, `
+WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted),
+prepared AS (
+  SELECT l.virtualtransaction, p.gid, p.owner, p.prepared
+  FROM locks l JOIN pg_prepared_xacts p ON p.transaction = l.transactionid WHERE l.pid IS NULL)
+SELECT DISTINCT l.relation, coalesce(l.pid, 0), coalesce(l.virtualtransaction, ''), coalesce(a.usename::text, p.owner::text, ''),
+  coalesce(a.application_name, ''), coalesce(p.gid, ''),
+  coalesce(extract(epoch FROM now() - coalesce(a.xact_start, p.prepared)), 0)::float8 AS age
+FROM locks l JOIN pg_sequence s ON s.seqrelid = l.relation
+LEFT JOIN pg_stat_activity a ON a.pid = l.pid
+LEFT JOIN prepared p ON l.pid IS NULL AND p.virtualtransaction = l.virtualtransaction
+WHERE l.locktype = 'relation' AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock') AND l.pid IS DISTINCT FROM pg_backend_pid()
+ORDER BY age DESC, 2`)
+	if err != nil {
+		return nil, err
+	}
+	blockers := map[uint32][]Blocker{}
+	var sequence uint32
+	var b Blocker
+	var seconds float64
+	_, err = pgx.ForEachRow(rows, []any{&sequence, &b.PID, &b.Transaction, &b.Role, &b.Application, &b.Prepared, &seconds}, func() error {
+		b.Age = max(time.Duration(seconds*float64(time.Second)), 0)
+		blockers[sequence] = append(blockers[sequence], b)
+		return nil
+	})
+	return blockers, err
+}

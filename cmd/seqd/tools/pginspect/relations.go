@@ -1,0 +1,131 @@
+package pginspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// relation is a table or a partition, as a node of its partition or inheritance hierarchy.
+type relation struct {
+	oid          uint32
+	schema, name string
+	stored       bool // whether it is an ordinary table, which stores rows, and not a partitioned or foreign one
+	partition    bool
+	unlogged     bool
+	parent       *relation // the first parent, if it inherits from several
+	children     []*relation
+	bytes        int64    // size without children and indexes
+	measured     bool     // whether bytes is exact, and not the estimate of the last VACUUM or ANALYZE
+	indexes      int      // number of indexes, all of which a query on the relation locks
+	ordered      []string // columns whose maximum an index can find
+	table        *Table
+}
+
+// asTable returns the Table for r. It returns the same one every time.
+func (r *relation) asTable() *Table {
+	if r.table == nil {
+		r.table = &Table{OID: r.oid, Schema: r.schema, Name: r.name, Unlogged: r.unlogged, relation: r}
+	}
+	return r.table
+}
+
+// partitionRoot returns the topmost table of which r is a partition, or r itself if it is not a partition.
+func (r *relation) partitionRoot() *relation {
+	for r.partition && r.parent != nil {
+		r = r.parent
+	}
+	return r
+}
+
+// family returns r and all its descendants.
+func (r *relation) family() []*relation {
+	all, seen := []*relation{r}, map[*relation]bool{}
+	for i := 0; i < len(all); i++ {
+		for _, child := range all[i].children {
+			if !seen[child] { // With multiple inheritance, there can be several paths to a table.
+				all, seen[child] = append(all, child), true
+			}
+		}
+	}
+	return all
+}
+
+// readRelations reads all tables and their hierarchies. It locks none of them.
+func (r *reader) readRelations(ctx context.Context) error {
+	var row relation
+	if err := r.each(ctx, `
+SELECT c.oid, n.nspname, c.relname, c.relkind = 'r', c.relispartition, c.relpersistence = 'u',
+  greatest(c.relpages, 0)::int8 * current_setting('block_size')::int8
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'f') AND c.relpersistence <> 't'`,
+		[]any{&row.oid, &row.schema, &row.name, &row.stored, &row.partition, &row.unlogged, &row.bytes}, func() {
+			found := row
+			r.relations[row.oid] = &found
+		}); err != nil {
+		return err
+	}
+	var childOID, parentOID uint32
+	return r.each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
+		[]any{&childOID, &parentOID}, func() {
+			if child, parent := r.relations[childOID], r.relations[parentOID]; child != nil && parent != nil {
+				child.parent, parent.children = parent, append(parent.children, child)
+			}
+		})
+}
+
+func (r *reader) readIndexes(ctx context.Context) error {
+	var table uint32
+	var valid bool
+	var first string
+	var i Index
+	return r.each(ctx, `
+SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indpred IS NOT NULL, m.amname = 'btree'
+FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
+LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
+		[]any{&table, &valid, &i.Columns, &first, &i.Unique, &i.Partial, &i.Ordered}, func() {
+			rel := r.relations[table]
+			if rel == nil {
+				return
+			}
+			rel.indexes++
+			if valid && i.Ordered && !i.Partial {
+				rel.ordered = append(rel.ordered, first)
+			}
+			if t := r.tables[table]; t != nil && valid && len(i.Columns) > 0 {
+				index := i
+				index.Columns = slices.Clone(i.Columns)
+				t.Indexes = append(t.Indexes, index)
+			}
+		})
+}
+
+// readSizes sets the size of each table, including all its partitions. For a relation that another session has
+// locked, it uses the planner's estimate.
+func (r *reader) readSizes(ctx context.Context) error {
+	var oids []string
+	for _, t := range r.tables {
+		for _, rel := range t.relation.family() {
+			if rel.stored {
+				oids = append(oids, fmt.Sprint(rel.oid))
+			}
+		}
+	}
+	for batch := range slices.Chunk(oids, batchSize) {
+		var oid uint32
+		var bytes int64
+		if err := r.each(ctx, `SELECT o, coalesce(pg_relation_size(o), 0) FROM unnest('{`+strings.Join(batch, ",")+`}'::oid[]) AS o WHERE o NOT IN `+lockedTables,
+			[]any{&oid, &bytes}, func() { r.relations[oid].bytes, r.relations[oid].measured = bytes, true }); err != nil {
+			return err
+		}
+	}
+	for _, t := range r.tables {
+		for _, rel := range t.relation.family() {
+			t.Bytes += rel.bytes
+			if rel.stored && !rel.measured {
+				t.Bytes++
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package pginspect
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"seqd/engine/sql/parser"
+)
+
+// Name returns schema.name, quoted for SQL.
+func Name(schema, name string) string { return Identifier(schema) + "." + Identifier(name) }
+
+// laterKeywords are the keywords that PostgreSQL 16 to 18 added and that quote_ident quotes there. The parser has
+// the keywords of PostgreSQL 15, which include those of 12 to 14 that need quotes.
+var laterKeywords = map[string]bool{
+	"json": true, "json_array": true, "json_arrayagg": true, "json_exists": true, "json_object": true,
+	"json_objectagg": true, "json_query": true, "json_scalar": true, "json_serialize": true, "json_table": true,
+	"json_value": true, "merge_action": true, "system_user": true,
+}
+
+// byteEscapes is the code point that stands for byte 0 in an identifier. SQL has no escape for a byte that is not
+// valid UTF-8 in an identifier, so Identifier writes a lone surrogate, which no real name contains.
+const byteEscapes = 0xdc00
+
+// Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
+// sequences.
+func Identifier(name string) string {
+	switch {
+	case laterKeywords[name]:
+		return `"` + name + `"`
+	case isPrintable(name):
+		return parser.QuoteIdent(name)
+	}
+	return `U&"` + escape(strings.NewReplacer(`"`, `""`, `\`, `\\`).Replace(name),
+		func(r rune) string { return fmt.Sprintf(`\%04x`, r) },
+		func(b byte) string { return fmt.Sprintf(`\%04x`, byteEscapes+int(b)) }) + `"`
+}
+
+// Literal returns text as an SQL string literal. Like Identifier, it escapes unprintable characters.
+func Literal(text string) string {
+	text = strings.ReplaceAll(text, "'", "''")
+	if isPrintable(text) && !strings.Contains(text, `\`) {
+		return "'" + text + "'"
+	}
+	return "E'" + escape(strings.ReplaceAll(text, `\`, `\\`), unicodeEscape, byteEscape) + "'"
+}
+
+// Printable returns text in a form that is safe in a terminal and in an SQL "--" comment. It writes control
+// characters, including line breaks, and bytes that are not valid UTF-8 as escapes such as \n, \x1b and \u202e.
+// Applying it twice changes nothing more.
+func Printable(text string) string {
+	if isPrintable(text) {
+		return text
+	}
+	return escape(text, func(r rune) string {
+		if i := strings.IndexRune("\n\r\t", r); i >= 0 {
+			return `\` + "nrt"[i:i+1]
+		}
+		if r < utf8.RuneSelf {
+			return byteEscape(byte(r))
+		}
+		return unicodeEscape(r)
+	}, byteEscape)
+}
+
+func unicodeEscape(r rune) string { return fmt.Sprintf(`\u%04x`, r) }
+func byteEscape(b byte) string    { return fmt.Sprintf(`\x%02x`, b) }
+
+// escape replaces the unprintable characters and the invalid bytes of text with the results of the two functions.
+func escape(text string, character func(rune) string, invalid func(byte) string) string {
+	var b strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		switch {
+		case r == utf8.RuneError && size == 1:
+			b.WriteString(invalid(text[0]))
+		case unprintable(r):
+			b.WriteString(character(r))
+		default:
+			b.WriteString(text[:size])
+		}
+		text = text[size:]
+	}
+	return b.String()
+}
+
+func isPrintable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, unprintable)
+}
+
+// unprintable reports whether r is a control character, a line or paragraph separator, or a character that changes
+// the direction of text. All of these have four hexadecimal digits.
+func unprintable(r rune) bool {
+	return unicode.IsControl(r) || r >= utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+}
