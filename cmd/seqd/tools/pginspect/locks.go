@@ -52,6 +52,22 @@ func (b Blocker) String() string {
 // Blockers returns, by sequence OID, the other transactions that hold a lock that conflicts with ALTER SEQUENCE.
 // The oldest comes first. Every open transaction that has called nextval holds such a lock.
 func (c *Conn) Blockers(ctx context.Context) (map[uint32][]Blocker, error) {
+	return c.holders(ctx, "l.relation IN (SELECT seqrelid FROM pg_sequence) AND l.mode NOT IN ('AccessShareLock', 'RowShareLock')")
+}
+
+// LockHolders returns the other transactions that hold any lock on one of the relations. A statement that needs an
+// ACCESS EXCLUSIVE lock, such as ALTER TABLE, has to wait for all of them.
+func (c *Conn) LockHolders(ctx context.Context, relations []uint32) (all []Blocker, err error) {
+	oids := strings.Trim(strings.ReplaceAll(fmt.Sprint(relations), " ", ","), "[]")
+	byRelation, err := c.holders(ctx, "l.relation = ANY ('{"+oids+"}'::oid[])")
+	for _, oid := range relations {
+		all = append(all, byRelation[oid]...)
+	}
+	return all, err
+}
+
+// holders returns, by relation OID, the other transactions that hold a lock l that meets the condition.
+func (c *Conn) holders(ctx context.Context, condition string) (map[uint32][]Blocker, error) {
 	rows, err := c.Query(ctx, `
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted),
 prepared AS (
@@ -60,22 +76,22 @@ prepared AS (
 SELECT DISTINCT l.relation, coalesce(l.pid, 0), coalesce(l.virtualtransaction, ''), coalesce(a.usename::text, p.owner::text, ''),
   coalesce(a.application_name, ''), coalesce(p.gid, ''),
   coalesce(extract(epoch FROM now() - coalesce(a.xact_start, p.prepared)), 0)::float8 AS age
-FROM locks l JOIN pg_sequence s ON s.seqrelid = l.relation
+FROM locks l
 LEFT JOIN pg_stat_activity a ON a.pid = l.pid
 LEFT JOIN prepared p ON l.pid IS NULL AND p.virtualtransaction = l.virtualtransaction
 WHERE l.locktype = 'relation' AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
-AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock') AND l.pid IS DISTINCT FROM pg_backend_pid()
+AND `+condition+` AND l.mode <> 'SIReadLock' AND l.pid IS DISTINCT FROM pg_backend_pid()
 ORDER BY age DESC, 2`)
 	if err != nil {
 		return nil, err
 	}
 	blockers := map[uint32][]Blocker{}
-	var sequence uint32
+	var relation uint32
 	var b Blocker
 	var seconds float64
-	_, err = pgx.ForEachRow(rows, []any{&sequence, &b.PID, &b.Transaction, &b.Role, &b.Application, &b.Prepared, &seconds}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&relation, &b.PID, &b.Transaction, &b.Role, &b.Application, &b.Prepared, &seconds}, func() error {
 		b.Age = max(time.Duration(seconds*float64(time.Second)), 0)
-		blockers[sequence] = append(blockers[sequence], b)
+		blockers[relation] = append(blockers[relation], b)
 		return nil
 	})
 	return blockers, err
