@@ -52,7 +52,7 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 			fmt.Fprintf(&b, "%s;\n", strings.TrimSpace(statement))
 		}
 		for _, note := range notes {
-			fmt.Fprintf(&b, "-- %s\n", note)
+			fmt.Fprintf(&b, "-- %s\n", pginspect.Printable(note))
 		}
 		if _, err := io.WriteString(out, b.String()); err != nil {
 			return err

@@ -126,7 +126,7 @@ func (r *reader) usesByName(ctx context.Context) (uses []string, err error) {
 	var table uint32
 	var column int16
 	var expression string
-	err = r.each(ctx, `
+	err = r.conn.each(ctx, `
 SELECT d.adrelid, d.adnum, pg_get_expr(d.adbin, 0)
 FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = d.adrelid AND a.attnum = d.adnum
 WHERE CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) LIKE '%nextval((%' ELSE false END`,
@@ -159,7 +159,7 @@ func (r *reader) readUses(ctx context.Context, query string) (uses []*use, err e
 	var sequence, table, kind uint32
 	var modifier int32
 	var u use
-	err = r.each(ctx, `
+	err = r.conn.each(ctx, `
 WITH uses (seq, tab, col, how) AS (`+query+`)
 SELECT u.seq, u.how, u.tab, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory = 'S',
   a.atthasdef OR a.attidentity <> '' OR t.typdefaultbin IS NOT NULL,
@@ -196,7 +196,7 @@ func (r *reader) readDomains(ctx context.Context) error {
 	var oid uint32
 	var schema, name string
 	var d domain
-	return r.each(ctx, `
+	return r.conn.each(ctx, `
 SELECT t.oid, n.nspname, t.typname, t.typbasetype, t.typtypmod
 FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace WHERE t.typtype = 'd'`,
 		[]any{&oid, &schema, &name, &d.base, &d.modifier}, func() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Conn is a connection to a user's database.
@@ -16,6 +17,7 @@ import (
 // does not expose the underlying connection, and it applies its settings again in each transaction:
 //   - search_path is empty, so names in results are schema-qualified and no user object can shadow a built-in one.
 //   - row_security is off, so a policy makes a query fail instead of hiding rows.
+//   - standard_conforming_strings is on, so a backslash in a literal means the same to the server and to this package.
 //   - lock_timeout and statement_timeout bound every wait.
 type Conn struct{ conn *pgx.Conn }
 
@@ -32,6 +34,7 @@ const (
 // localSettings returns a statement that applies the settings of a Conn to the current transaction.
 func localSettings(lockTimeout time.Duration) string {
 	return fmt.Sprintf(`SELECT pg_catalog.set_config('search_path', '', true), pg_catalog.set_config('row_security', 'off', true),
+  pg_catalog.set_config('standard_conforming_strings', 'on', true),
   pg_catalog.set_config('lock_timeout', '%d', true), pg_catalog.set_config('statement_timeout', '%d', true)`,
 		max(lockTimeout.Milliseconds(), 1), (lockTimeout + statementTimeout).Milliseconds())
 }
@@ -41,7 +44,7 @@ func (c *Conn) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, er
 	// The statements of a batch share one implicit transaction and one round trip.
 	batch := &pgx.Batch{}
 	batch.Queue(localSettings(readLockTimeout))
-	batch.Queue(sql, args...)
+	batch.Queue(c.encode(sql), args...)
 	results := c.conn.SendBatch(ctx, batch)
 	_, err := results.Exec()
 	var rows pgx.Rows
@@ -102,7 +105,41 @@ func (r firstRow) Scan(into ...any) error {
 }
 
 // Tx is a transaction with the settings of a Conn.
-type Tx struct{ pgx.Tx }
+type Tx struct {
+	pgx.Tx
+	conn *Conn
+}
+
+// Exec is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+func (tx Tx) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
+	return tx.Tx.Exec(ctx, tx.conn.encode(sql), args...)
+}
+
+// Query is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+func (tx Tx) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
+	return tx.Tx.Query(ctx, tx.conn.encode(sql), args...)
+}
+
+// QueryRow is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+func (tx Tx) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
+	return tx.Tx.QueryRow(ctx, tx.conn.encode(sql), args...)
+}
+
+// SendBatch is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+func (tx Tx) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResults {
+	for _, q := range batch.QueuedQueries {
+		q.SQL = tx.conn.encode(q.SQL)
+	}
+	return tx.Tx.SendBatch(ctx, batch)
+}
+
+// encode returns sql in a form that the server accepts in its encoding.
+func (c *Conn) encode(sql string) string {
+	if c.conn.PgConn().ParameterStatus("server_encoding") == "UTF8" {
+		return sql
+	}
+	return unescapeNonASCII(sql)
+}
 
 // Begin starts a READ COMMITTED transaction whose statements wait at most lockTimeout for a lock.
 func (c *Conn) Begin(ctx context.Context, lockTimeout time.Duration) (Tx, error) {
@@ -114,7 +151,7 @@ func (c *Conn) Begin(ctx context.Context, lockTimeout time.Duration) (Tx, error)
 	if _, err := tx.Exec(ctx, localSettings(lockTimeout)+idle); err != nil {
 		return Tx{}, errors.Join(err, tx.Rollback(ctx))
 	}
-	return Tx{tx}, nil
+	return Tx{tx, c}, nil
 }
 
 // Transact runs f in a transaction, as started by Begin. It commits if f returns nil, and otherwise rolls back.

@@ -27,7 +27,7 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	}
 	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
-		return nil, errors.New(withoutPassword(err))
+		return nil, errors.New(Printable(withoutPassword(err)))
 	}
 	if cfg.ConnectTimeout == 0 {
 		cfg.ConnectTimeout = connectTimeout
@@ -38,13 +38,20 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	cfg.RuntimeParams["client_encoding"] = "UTF8"
 	cfg.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Code == notGranted {
-			c.CustomData()[notGranted] = n.Message
+			c.CustomData()[notGranted] = Printable(n.Message)
 		}
 	}
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
 	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err == nil && conn.PgConn().ParameterStatus("server_encoding") == "SQL_ASCII" {
+		// Such a database stores any bytes. The server would reject every result that is not valid UTF-8, so ask
+		// for the bytes as they are.
+		(&Conn{conn}).Close()
+		cfg.RuntimeParams["client_encoding"] = "SQL_ASCII"
+		conn, err = pgx.ConnectConfig(ctx, cfg)
+	}
 	if err != nil {
-		return nil, connectError(cfg, err)
+		return nil, errors.New(Printable(connectError(cfg, err).Error()))
 	}
 	return &Conn{conn}, nil
 }
@@ -96,17 +103,17 @@ func withoutPassword(err error) string {
 	return "invalid connection string: " + text
 }
 
-// where returns a display name for a database, such as "shop on db1:5432".
+// where returns a printable name for a database, such as "shop on db1:5432".
 func where(cfg *pgx.ConnConfig) string {
-	return cfg.Database + " on " + address(cfg)
+	return Printable(cfg.Database) + " on " + address(cfg)
 }
 
-// Where returns a display name for the database of conn, such as "shop on db1:5432".
+// Where returns a printable name for the database of conn, such as "shop on db1:5432".
 func Where(conn *Conn) string { return where(conn.conn.Config()) }
 
 // Address returns the host and port of the server.
 func (c *Conn) Address() string { return address(c.conn.Config()) }
 
 func address(cfg *pgx.ConnConfig) string {
-	return net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port)))
+	return net.JoinHostPort(Printable(cfg.Host), strconv.Itoa(int(cfg.Port)))
 }

@@ -9,10 +9,18 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// lockedTables is a subquery for the relations on which a session holds or awaits an ACCESS EXCLUSIVE lock. Any
-// query on these relations would block.
-const lockedTables = `(SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL
-  AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`
+// lockedRelations returns the relations on which another session holds or awaits an ACCESS EXCLUSIVE lock, so that
+// any query on them would block. A lock on an index counts as a lock on its table.
+func (c *Conn) lockedRelations(ctx context.Context) map[uint32]bool {
+	locked := map[uint32]bool{}
+	var oid uint32
+	// An error is harmless: the caller's queries then time out on the locked relations, or fail for the same reason.
+	_ = c.each(ctx, `
+SELECT coalesce(i.indrelid, l.relation) FROM pg_locks l LEFT JOIN pg_index i ON i.indexrelid = l.relation
+WHERE l.mode = 'AccessExclusiveLock' AND l.locktype = 'relation'
+AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`, []any{&oid}, func() { locked[oid] = true })
+	return locked
+}
 
 // Blocker is a transaction for which ALTER SEQUENCE would have to wait.
 type Blocker struct {

@@ -5,8 +5,6 @@ package pginspect
 import (
 	"math"
 	"slices"
-
-	"seqd/engine/sql/parser"
 )
 
 // Database holds the information read from one database.
@@ -56,6 +54,8 @@ type Sequence struct {
 	Comment    string
 	// Note is nil unless seqd feed manages the sequence. Min and Max are then the bounds of its block; see Unfed.
 	Note *Note
+
+	commentErr error // why Comment could not be read
 }
 
 // Column is a table column that uses or owns a sequence, or that references such a column.
@@ -130,9 +130,7 @@ func (t Type) String() string {
 func (s *Sequence) SQL() string { return Name(s.Schema, s.Name) }
 
 // Literal returns the qualified name as a string literal, suitable as the regclass argument of nextval or setval.
-func (s *Sequence) Literal() string {
-	return Literal(parser.QuoteIdent(s.Schema) + "." + parser.QuoteIdent(s.Name))
-}
+func (s *Sequence) Literal() string { return regclassLiteral(s.Schema, s.Name) }
 
 // SQL returns the schema-qualified name, quoted for SQL.
 func (t *Table) SQL() string { return Name(t.Schema, t.Name) }

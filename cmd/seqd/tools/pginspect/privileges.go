@@ -45,16 +45,15 @@ func (r *Role) SetupSQL() (sql []string) {
 	return sql
 }
 
-// GrantsToRead returns the statements that let the role read the sequences and the tables that use them.
+// GrantsToRead returns the statements that let the role read the sequences and the tables that use them,
+// including their partitions.
 func (r *Role) GrantsToRead(ctx context.Context, conn *Conn) (sql []string, err error) {
 	var schemas, rlsTables []string
 	if err := conn.QueryRow(ctx, `
-WITH fed AS (
-  SELECT d.refobjid AS seq, a.adrelid AS tab FROM pg_depend d JOIN pg_attrdef a ON a.oid = d.objid
-  WHERE d.classid = 'pg_attrdef'::regclass AND d.refclassid = 'pg_class'::regclass
-  UNION SELECT objid, refobjid FROM pg_depend
-  WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass AND deptype IN ('a', 'i') AND refobjsubid > 0),
-used AS (SELECT seqrelid AS rel FROM pg_sequence UNION SELECT f.tab FROM fed f JOIN pg_sequence s ON s.seqrelid = f.seq)
+WITH RECURSIVE tables AS (
+  SELECT tab AS rel FROM (`+usesQuery+`) AS uses
+  UNION SELECT i.inhrelid FROM tables t JOIN pg_inherits i ON i.inhparent = t.rel),
+used AS (SELECT seqrelid AS rel FROM pg_sequence UNION SELECT rel FROM tables)
 SELECT coalesce(array_agg(DISTINCT n.nspname::text ORDER BY n.nspname::text), '{}'),
   coalesce(array_agg(n.nspname || '.' || c.relname) FILTER (WHERE c.relrowsecurity), '{}')
 FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relpersistence <> 't'`).

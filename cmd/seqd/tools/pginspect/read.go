@@ -25,6 +25,19 @@ type reader struct {
 
 // Read reads the sequences of a database, their positions and the columns that use them.
 func Read(ctx context.Context, conn *Conn) (*Database, error) {
+	for attempt := 1; ; attempt++ {
+		db, err := read(ctx, conn)
+		if attempt == attempts || !hasCode(err, concurrentDrop...) {
+			return db, err
+		}
+	}
+}
+
+// concurrentDrop lists the SQLSTATEs with which a catalog function fails if an object is dropped while it runs:
+// internal_error (for "cache lookup failed") and undefined_table.
+var concurrentDrop = []string{"XX000", "42P01"}
+
+func read(ctx context.Context, conn *Conn) (*Database, error) {
 	r := &reader{
 		conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: where(conn.conn.Config())},
 		sequences: map[uint32]*Sequence{}, tables: map[uint32]*Table{},
@@ -34,6 +47,7 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 		Scan(&r.db.Name, &r.db.Version, &r.db.Standby); err != nil {
 		return nil, err
 	}
+	r.db.Version = Printable(r.db.Version)
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
 	}
@@ -48,7 +62,6 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 	}{
 		{"owners", r.readOwners},
 		{"insert statistics", r.readInserts},
-		{"comments", r.readComments},
 	} {
 		if err := part.read(ctx); err != nil {
 			if ctx.Err() != nil || conn.IsClosed() {
@@ -57,7 +70,7 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 			r.db.Unread = append(r.db.Unread, Unread{part.what, Reason(err)})
 		}
 	}
-	if err := r.db.ReadPositions(ctx, conn, r.db.Sequences); err != nil {
+	if err := r.db.readAllPositions(ctx, conn); err != nil {
 		return nil, err
 	}
 	return r.db, nil
@@ -67,10 +80,10 @@ func Read(ctx context.Context, conn *Conn) (*Database, error) {
 // columns that use them.
 func ReadSequences(ctx context.Context, conn *Conn) (*Database, error) {
 	r := &reader{conn: conn, db: &Database{Name: conn.conn.Config().Database, Server: Where(conn)}, sequences: map[uint32]*Sequence{}}
-	if err := errors.Join(r.readSequences(ctx), r.readComments(ctx)); err != nil {
+	if err := r.readSequences(ctx); err != nil {
 		return nil, err
 	}
-	return r.db, r.db.ReadPositions(ctx, conn, r.db.Sequences)
+	return r.db, r.db.readAllPositions(ctx, conn)
 }
 
 // Reason formats err as printable text for users. For a server error it returns the message and the SQLSTATE.
@@ -85,13 +98,11 @@ func Reason(err error) string {
 }
 
 // IsLockTimeout reports whether err is 55P03 (lock_not_available), after which a retry may succeed.
-func IsLockTimeout(err error) bool {
-	pg := (*pgconn.PgError)(nil)
-	return errors.As(err, &pg) && pg.Code == "55P03"
-}
+func IsLockTimeout(err error) bool { return hasCode(err, "55P03") }
 
-func (r *reader) each(ctx context.Context, sql string, into []any, row func()) error {
-	rows, err := r.conn.Query(ctx, sql)
+// each runs a query. For each row, it scans the values and calls row.
+func (c *Conn) each(ctx context.Context, sql string, into []any, row func()) error {
+	rows, err := c.Query(ctx, sql)
 	if err != nil {
 		return err
 	}
@@ -99,18 +110,48 @@ func (r *reader) each(ctx context.Context, sql string, into []any, row func()) e
 	return err
 }
 
+// readSequences reads the definitions and the comments of the sequences. One query reads both, so that the note of
+// seqd feed in a comment matches the bounds of its sequence.
 func (r *reader) readSequences(ctx context.Context) error {
+	err := r.readDefinitions(ctx, "coalesce(d.description, '')")
+	if !hasCode(err, "22P05") { // untranslatable_character
+		return err
+	}
+	// Some encodings, such as WIN1252, have characters that do not exist in Unicode. Find the comments with those.
+	r.db.Sequences = nil
+	clear(r.sequences)
+	if err := r.readDefinitions(ctx, "''"); err != nil {
+		return err
+	}
+	tasks := make([]*task, len(r.db.Sequences))
+	for i, s := range r.db.Sequences {
+		tasks[i] = &task{into: []any{&s.Comment}, sql: func() string {
+			return fmt.Sprintf("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
+		}}
+	}
+	err = r.conn.runTasks(ctx, tasks)
+	for i, s := range r.db.Sequences {
+		_, s.Note, _ = SplitComment(s.Comment)
+		s.commentErr = tasks[i].err
+	}
+	return err
+}
+
+// readDefinitions reads the sequences. comment is the SQL expression for a sequence's comment.
+func (r *reader) readDefinitions(ctx context.Context, comment string) error {
 	var s Sequence
 	var kind uint32
-	return r.each(ctx, `
+	return r.conn.each(ctx, `
 SELECT c.oid, n.nspname, c.relname, s.seqtypid, s.seqstart, s.seqincrement, s.seqmin, s.seqmax, s.seqcache, s.seqcycle,
-  c.relpersistence = 'u', pg_has_role(c.relowner, 'USAGE')
-FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid
-JOIN pg_namespace n ON n.oid = c.relnamespace
+  c.relpersistence = 'u', pg_has_role(c.relowner, 'USAGE'), `+comment+`
+FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_description d ON d.objoid = c.oid AND d.classoid = 'pg_class'::regclass AND d.objsubid = 0
 WHERE c.relpersistence <> 't' ORDER BY n.nspname, c.relname`,
-		[]any{&s.OID, &s.Schema, &s.Name, &kind, &s.Start, &s.Increment, &s.Min, &s.Max, &s.Cache, &s.Cycle, &s.Unlogged, &s.Alterable}, func() {
+		[]any{&s.OID, &s.Schema, &s.Name, &kind, &s.Start, &s.Increment, &s.Min, &s.Max, &s.Cache, &s.Cycle,
+			&s.Unlogged, &s.Alterable, &s.Comment}, func() {
 			found := s
 			found.Type = builtinTypes[kind]
+			_, found.Note, _ = SplitComment(s.Comment) // seqd feed reports a damaged note
 			r.sequences[s.OID] = &found
 			r.db.Sequences = append(r.db.Sequences, &found)
 		})
@@ -121,7 +162,7 @@ func (r *reader) readOwners(ctx context.Context) error {
 	var owner string
 	var foreign bool
 	var users []string
-	return r.each(ctx, `
+	return r.conn.each(ctx, `
 SELECT c.oid, pg_get_userbyid(c.relowner), c.relkind = 'S' AND EXISTS (
   SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'), ARRAY(
   SELECT CASE WHEN g.grantee = 0 THEN '' ELSE pg_get_userbyid(g.grantee)::text END FROM aclexplode(c.relacl) g
@@ -154,25 +195,11 @@ WHERE datname = current_database()`).Scan(&seconds)
 	}
 	var table uint32
 	var inserts int64
-	return r.each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
+	return r.conn.each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {
 		for rel := r.relations[table]; rel != nil; rel = rel.parent {
 			if t := r.tables[rel.oid]; t != nil {
 				t.PerSecond += float64(inserts) / seconds
 			}
-		}
-	})
-}
-
-// readComments reads the comments of the sequences, where seqd feed stores its notes.
-func (r *reader) readComments(ctx context.Context) error {
-	var oid uint32
-	var text string
-	return r.each(ctx, `
-SELECT d.objoid, d.description FROM pg_description d JOIN pg_sequence s ON s.seqrelid = d.objoid
-WHERE d.classoid = 'pg_class'::regclass AND d.objsubid = 0`, []any{&oid, &text}, func() {
-		if s := r.sequences[oid]; s != nil {
-			s.Comment = text
-			_, s.Note, _ = SplitComment(text) // seqd feed reports a damaged note
 		}
 	})
 }

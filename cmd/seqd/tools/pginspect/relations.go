@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // relation is a table or a partition, as a node of its partition or inheritance hierarchy.
@@ -12,6 +11,8 @@ type relation struct {
 	oid          uint32
 	schema, name string
 	stored       bool // whether it is an ordinary table, which stores rows, and not a partitioned or foreign one
+	foreign      bool
+	readable     bool // whether the current role may select from it directly
 	partition    bool
 	unlogged     bool
 	parent       *relation // the first parent, if it inherits from several
@@ -55,18 +56,19 @@ func (r *relation) family() []*relation {
 // readRelations reads all tables and their hierarchies. It locks none of them.
 func (r *reader) readRelations(ctx context.Context) error {
 	var row relation
-	if err := r.each(ctx, `
-SELECT c.oid, n.nspname, c.relname, c.relkind = 'r', c.relispartition, c.relpersistence = 'u',
+	if err := r.conn.each(ctx, `
+SELECT c.oid, n.nspname, c.relname, c.relkind = 'r', c.relkind = 'f', c.relispartition, c.relpersistence = 'u',
+  coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false),
   greatest(c.relpages, 0)::int8 * current_setting('block_size')::int8
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'f') AND c.relpersistence <> 't'`,
-		[]any{&row.oid, &row.schema, &row.name, &row.stored, &row.partition, &row.unlogged, &row.bytes}, func() {
+		[]any{&row.oid, &row.schema, &row.name, &row.stored, &row.foreign, &row.partition, &row.unlogged, &row.readable, &row.bytes}, func() {
 			found := row
 			r.relations[row.oid] = &found
 		}); err != nil {
 		return err
 	}
 	var childOID, parentOID uint32
-	return r.each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
+	return r.conn.each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
 		[]any{&childOID, &parentOID}, func() {
 			if child, parent := r.relations[childOID], r.relations[parentOID]; child != nil && parent != nil {
 				child.parent, parent.children = parent, append(parent.children, child)
@@ -79,7 +81,7 @@ func (r *reader) readIndexes(ctx context.Context) error {
 	var valid bool
 	var first string
 	var i Index
-	return r.each(ctx, `
+	return r.conn.each(ctx, `
 SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indpred IS NOT NULL, m.amname = 'btree'
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
 LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
@@ -101,29 +103,37 @@ LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
 }
 
 // readSizes sets the size of each table, including all its partitions. For a relation that another session has
-// locked, it uses the planner's estimate.
+// locked, it keeps the planner's estimate.
 func (r *reader) readSizes(ctx context.Context) error {
-	var oids []string
+	var tasks []*task
+	sizes := map[*relation]*int64{}
 	for _, t := range r.tables {
 		for _, rel := range t.relation.family() {
-			if rel.stored {
-				oids = append(oids, fmt.Sprint(rel.oid))
+			if rel.stored && sizes[rel] == nil {
+				sizes[rel] = new(int64)
+				tasks = append(tasks, &task{
+					sql:  func() string { return fmt.Sprintf("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
+					into: []any{sizes[rel]}, relations: []uint32{rel.oid},
+				})
 			}
 		}
 	}
-	for batch := range slices.Chunk(oids, batchSize) {
-		var oid uint32
-		var bytes int64
-		if err := r.each(ctx, `SELECT o, coalesce(pg_relation_size(o), 0) FROM unnest('{`+strings.Join(batch, ",")+`}'::oid[]) AS o WHERE o NOT IN `+lockedTables,
-			[]any{&oid, &bytes}, func() { r.relations[oid].bytes, r.relations[oid].measured = bytes, true }); err != nil {
-			return err
+	if err := r.conn.runTasks(ctx, tasks); err != nil {
+		return err
+	}
+	for _, t := range tasks {
+		switch rel := r.relations[t.relations[0]]; t.err {
+		case nil:
+			rel.bytes, rel.measured = *sizes[rel], true
+		case errLocked:
+		default:
+			return t.err
 		}
 	}
 	for _, t := range r.tables {
 		for _, rel := range t.relation.family() {
-			t.Bytes += rel.bytes
-			if rel.stored && !rel.measured {
-				t.Bytes++
+			if rel.stored {
+				t.Bytes += rel.bytes
 			}
 		}
 	}

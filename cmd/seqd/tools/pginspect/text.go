@@ -2,6 +2,8 @@ package pginspect
 
 import (
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -12,6 +14,22 @@ import (
 // Name returns schema.name, quoted for SQL.
 func Name(schema, name string) string { return Identifier(schema) + "." + Identifier(name) }
 
+// regclassLiteral returns schema.name as a string literal that can be cast to regclass.
+func regclassLiteral(schema, name string) string { return Literal(quote(schema) + "." + quote(name)) }
+
+// oidArray returns an SQL constant of type oid[].
+func oidArray(oids []uint32) string {
+	return "'{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(oids), "[]"), " ", ",") + "}'::oid[]"
+}
+
+// quote quotes name as quote_ident does in the latest PostgreSQL. It escapes nothing.
+func quote(name string) string {
+	if laterKeywords[name] {
+		return `"` + name + `"`
+	}
+	return parser.QuoteIdent(name)
+}
+
 // laterKeywords are the keywords that PostgreSQL 16 to 18 added and that quote_ident quotes there. The parser has
 // the keywords of PostgreSQL 15, which include those of 12 to 14 that need quotes.
 var laterKeywords = map[string]bool{
@@ -21,17 +39,15 @@ var laterKeywords = map[string]bool{
 }
 
 // byteEscapes is the code point that stands for byte 0 in an identifier. SQL has no escape for a byte that is not
-// valid UTF-8 in an identifier, so Identifier writes a lone surrogate, which no real name contains.
+// valid UTF-8 in an identifier, so Identifier writes a lone surrogate, which no real name contains. Conn
+// restores the byte. If a user pastes such an identifier, the server rejects it.
 const byteEscapes = 0xdc00
 
 // Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
 // sequences.
 func Identifier(name string) string {
-	switch {
-	case laterKeywords[name]:
-		return `"` + name + `"`
-	case isPrintable(name):
-		return parser.QuoteIdent(name)
+	if isPrintable(name) {
+		return quote(name)
 	}
 	return `U&"` + escape(strings.NewReplacer(`"`, `""`, `\`, `\\`).Replace(name),
 		func(r rune) string { return fmt.Sprintf(`\%04x`, r) },
@@ -94,4 +110,40 @@ func isPrintable(text string) bool {
 // the direction of text. All of these have four hexadecimal digits.
 func unprintable(r rune) bool {
 	return unicode.IsControl(r) || r >= utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+}
+
+var (
+	// quotedToken matches a comment, a string literal or a quoted identifier.
+	quotedToken = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?\*/|\bE'(?:[^'\\]|\\.|'')*'|'[^']*'|(?:\bU&)?"(?:[^"]|"")*"`)
+	// literalEscape and identifierEscape match a doubled backslash, or the escape for one character.
+	literalEscape    = regexp.MustCompile(`\\\\|\\u[0-9a-f]{4}`)
+	identifierEscape = regexp.MustCompile(`\\\\|\\[0-9a-f]{4}`)
+)
+
+// unescapeNonASCII replaces the escapes that Identifier and Literal write for characters above U+007F, and for invalid
+// bytes in identifiers, with the characters and bytes themselves. PostgreSQL 12 accepts these escapes only in a UTF8
+// database, and no version accepts them in an SQL_ASCII database.
+func unescapeNonASCII(sql string) string {
+	if !strings.Contains(sql, `\`) {
+		return sql
+	}
+	unescape := func(escape string) string {
+		code, _ := strconv.ParseUint(strings.TrimLeft(escape, `\u`), 16, 16) // 0 for a doubled backslash
+		switch {
+		case code < utf8.RuneSelf:
+			return escape
+		case code&^0x7f == byteEscapes+utf8.RuneSelf:
+			return string([]byte{byte(code)})
+		}
+		return string(rune(code))
+	}
+	return quotedToken.ReplaceAllStringFunc(sql, func(token string) string {
+		switch token[0] {
+		case 'E':
+			return literalEscape.ReplaceAllStringFunc(token, unescape)
+		case 'U':
+			return identifierEscape.ReplaceAllStringFunc(token, unescape)
+		}
+		return token
+	})
 }

@@ -2,8 +2,8 @@ package pginspect
 
 import (
 	"context"
-
-	"github.com/jackc/pgx/v5"
+	"fmt"
+	"slices"
 
 	"seqd/engine/sql/parser"
 )
@@ -12,41 +12,87 @@ import (
 // OID. For an insert through such a view, PostgreSQL checks INSERT on the table against the view's owner, but
 // checks the sequence against the inserting role. Views with security_invoker, rules or triggers are skipped.
 func readViews(ctx context.Context, conn *Conn, tables map[string]uint32) (map[uint32]uint32, error) {
-	rows, err := conn.Query(ctx, `
-WITH simple AS MATERIALIZED (
-SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind = 'v' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-AND NOT coalesce(c.reloptions::text[] && ARRAY['security_invoker=true', 'security_invoker=on', 'security_invoker=1'], false)
-AND NOT EXISTS (SELECT FROM pg_rewrite r WHERE r.ev_class = c.oid AND r.rulename <> '_RETURN')
-AND NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid)
-AND NOT EXISTS (
-  SELECT FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
-  WHERE r.ev_class = c.oid AND d.refclassid = 'pg_class'::regclass AND d.refobjid IN `+lockedTables+`))
-SELECT oid, nspname, relname, pg_get_viewdef(oid) FROM simple WHERE pg_relation_is_updatable(oid, false) & 8 = 8`)
+	dependents, err := readSimpleViews(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	var oid uint32
-	var schema, name, definition string
-	views, over := map[string]uint32{}, map[uint32]string{}
-	if _, err := pgx.ForEachRow(rows, []any{&oid, &schema, &name, &definition}, func() error {
-		views[Name(schema, name)], over[oid] = oid, selectsFrom(definition)
-		return nil
-	}); err != nil {
-		return nil, err
+	// Each round reads the views that depend on the relations that the previous round found.
+	found, level := map[uint32]uint32{}, map[string]viewBase{}
+	for name, oid := range tables {
+		level[name] = viewBase{oid: oid, table: oid, locks: []uint32{oid}}
 	}
-	found := map[uint32]uint32{}
-	for view, from := range over {
-		for range len(over) { // Follow views that are defined on other views.
-			if next, ok := views[from]; ok {
-				from = over[next]
+	for len(level) > 0 {
+		views, tasks := map[*view]*task{}, []*task{}
+		for _, base := range level {
+			for _, v := range dependents[base.oid] {
+				if _, known := found[v.oid]; !known && views[v] == nil {
+					views[v] = v.task(base.locks)
+					tasks = append(tasks, views[v])
+				}
 			}
 		}
-		if table, ok := tables[from]; ok {
-			found[view] = table
+		if err := conn.runTasks(ctx, tasks); err != nil {
+			return nil, err
 		}
+		next := map[string]viewBase{}
+		for v, t := range views {
+			if t.err != nil && t.err != errLocked && !hasCode(t.err, concurrentDrop...) {
+				return nil, t.err
+			}
+			if base, ok := level[selectsFrom(v.definition)]; ok && t.err == nil {
+				found[v.oid], next[v.name] = base.table, viewBase{v.oid, base.table, t.relations}
+			}
+		}
+		level = next
 	}
 	return found, nil
+}
+
+// viewBase is a table, or an updatable view of one, from which further views can select.
+type viewBase struct {
+	oid, table uint32
+	locks      []uint32 // the relations to lock in order to find out whether it is updatable
+}
+
+// view is a view that may be automatically updatable.
+type view struct {
+	oid        uint32
+	name       string   // schema-qualified name, quoted for SQL
+	uses       []uint32 // the view itself and the relations that its definition mentions
+	definition string   // "" if the view does not accept inserts
+}
+
+// task returns a task that reads the definition of v. That locks v.uses and also the given relations.
+func (v *view) task(locks []uint32) *task {
+	return &task{into: []any{&v.definition}, relations: slices.Concat(v.uses, locks), sql: func() string {
+		return fmt.Sprintf("SELECT coalesce(CASE WHEN pg_relation_is_updatable(%[1]d::oid, false) & 8 = 8 THEN pg_get_viewdef(%[1]d::oid) END, '')", v.oid)
+	}}
+}
+
+// readSimpleViews returns, for each relation, the views without security_invoker, rules or triggers that mention it.
+// It leaves out the views that mention more relations than one query may lock.
+func readSimpleViews(ctx context.Context, conn *Conn) (map[uint32][]*view, error) {
+	dependents := map[uint32][]*view{}
+	var oid uint32
+	var schema, name string
+	var uses []uint32
+	return dependents, conn.each(ctx, `
+SELECT c.oid, n.nspname, c.relname, array_agg(DISTINCT d.refobjid)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_rewrite w ON w.ev_class = c.oid
+JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = w.oid AND d.refclassid = 'pg_class'::regclass
+WHERE c.relkind = 'v' AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+AND NOT coalesce(c.reloptions::text[] && ARRAY['security_invoker=true', 'security_invoker=on', 'security_invoker=1'], false)
+AND NOT EXISTS (SELECT FROM pg_rewrite r WHERE r.ev_class = c.oid AND r.rulename <> '_RETURN')
+AND NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid)
+GROUP BY c.oid, n.nspname, c.relname`, []any{&oid, &schema, &name, &uses}, func() {
+		if len(uses) > batchLocks {
+			return
+		}
+		v := &view{oid: oid, name: Name(schema, name), uses: slices.Clone(uses)}
+		for _, used := range uses {
+			dependents[used] = append(dependents[used], v)
+		}
+	})
 }
 
 // selectsFrom returns the quoted name of the one relation that a view definition selects from, or "" if the view is

@@ -1,0 +1,280 @@
+package pginspect
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Conflict describes values that a column already contains although its sequence has not reached them. All values
+// are sequence values: the column's Formula has been inverted.
+//
+// With an INCREMENT other than 1 or -1, the sequence skips values, and a column can contain those for two reasons:
+//   - Interleaved sites use the same INCREMENT with different offsets, and hold each other's rows. The skipped values
+//     belong to the other sites and never collide.
+//   - A pooled allocator, such as Hibernate's, turns each value v into a pool of IDs. With INCREMENT 50, the pool is
+//     either v-49..v or v..v+49, and the database does not record which. Every skipped value is used.
+type Conflict struct {
+	Sequence *Sequence
+	Column   *Column
+
+	// First and Last are the first and the last value that the sequence will return and that collides: the column
+	// contains it or, if Pooled is set, a value of its pool. Calling setval with Last ends the conflict and keeps
+	// the sequence's offset. Both are 0 unless Collides is set.
+	First, Last int64
+	// Furthest is the furthest value in the column within the sequence's bounds, even if the sequence would skip it.
+	Furthest int64
+	// Pooled reports whether the values in the column look like those of a pooled allocator, or like imported rows,
+	// and not like those of interleaved sites. See looksPooled for the rule.
+	Pooled bool
+	// Collides reports whether the sequence will produce a value that the column contains. It is always set in the
+	// results of ReadConflicts. See ReadValuesAhead for the other cases.
+	Collides bool
+}
+
+// PastFurthest returns the first value of the sequence that is at or past Furthest, or its last value if there is
+// none. After setval with this value, neither kind of pool contains a value of the column, whatever Pooled says.
+func (c Conflict) PastFurthest() int64 { return c.Sequence.roundUp(c.Furthest) }
+
+// ReadConflicts finds the columns that contain values that their sequence has yet to return. It checks the members of
+// Sequence.Columns that hold the sequence's values, for the sequences in db.Sequences. A caller may first narrow that
+// list or replace its members with modified copies. It reads the positions of suspicious sequences again.
+//
+// If no index can be used, a table is scanned only if the partitions to scan have at most unindexed bytes in total.
+// Larger tables are recorded in db.Unread. Foreign tables are not checked, because their rows are on another server.
+func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
+	ahead, err := db.ReadValuesAhead(ctx, conn, unindexed)
+	return slices.DeleteFunc(ahead, func(c Conflict) bool { return !c.Collides }), err
+}
+
+// ReadValuesAhead is like ReadConflicts, but it also returns the columns that contain only values that the sequence
+// skips. For these, Collides is false, and one of the following holds:
+//   - Pooled is false. The values appear to belong to interleaved sites.
+//   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value. That is healthy if the
+//     application uses the pool v..v+49, but causes duplicates if it uses v-49..v.
+func (db *Database) ReadValuesAhead(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
+	checks := db.planChecks(unindexed)
+	all := slices.Clone(checks)
+	checks, err := findFurthest(ctx, conn, checks)
+	if err != nil {
+		return nil, err
+	}
+	if err := examineSkipped(ctx, conn, checks); err != nil {
+		return nil, err
+	}
+	if checks, err = db.confirm(ctx, conn, checks); err != nil {
+		return nil, err
+	}
+	if err := findFirst(ctx, conn, checks); err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		if c.unread != "" {
+			db.Unread = append(db.Unread, Unread{c.Column.SQL(), c.unread})
+		}
+	}
+	var found []Conflict
+	for _, c := range checks {
+		found = append(found, c.Conflict)
+	}
+	return found, nil
+}
+
+// check is the state of the search in one column.
+type check struct {
+	Conflict
+	parts    []tablePart // the parts of the table that can contain values ahead of the sequence
+	furthest tablePart   // the part that contains Furthest
+	exact    *int64      // the furthest value in the column that the sequence will return itself; nil if there is none
+	unread   string      // the first reason why the search is incomplete
+}
+
+// planChecks returns a check for each column that can have a conflict.
+func (db *Database) planChecks(unindexed int64) (checks []*check) {
+	for _, s := range db.Sequences {
+		if _, more := s.Next(); !s.Read || !more || s.Cycle {
+			continue
+		}
+		for _, column := range s.Columns {
+			if !column.HoldsValues() || !column.Formula.Plain() && !column.Table.Unique(column.Number) {
+				continue // in a non-unique column, a matching label need not come from the sequence
+			}
+			c := &check{Conflict: Conflict{Sequence: s, Column: column}}
+			c.parts, c.unread = column.parts(unindexed)
+			checks = append(checks, c)
+		}
+	}
+	return checks
+}
+
+// skips reports whether the column can contain values that the sequence skips, but that an allocator may use.
+func (c *check) skips() bool { return c.Column.Formula.Plain() && c.Sequence.step() > 1 }
+
+// from returns the first value that can be a conflict. If the sequence skips values, that is the first value of the
+// pool that ends with the sequence's next value.
+func (c *check) from() int64 {
+	s := c.Sequence
+	next, _ := s.Next()
+	switch {
+	case !c.skips():
+		return next
+	case s.Ascending():
+		return max(next, math.MinInt64+s.Increment-1) - (s.Increment - 1)
+	}
+	return min(next, math.MaxInt64+(s.Increment+1)) - (s.Increment + 1)
+}
+
+// findFurthest sets Furthest, and returns the checks whose columns contain values ahead of their sequence.
+func findFurthest(ctx context.Context, conn *Conn, checks []*check) ([]*check, error) {
+	var searches []*search
+	for _, c := range checks {
+		searches = append(searches, c.searches(c.from(), !c.skips(), true)...)
+		c.parts = nil
+	}
+	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
+		c := s.check
+		if len(c.parts) == 0 || c.Sequence.Later(value, c.Furthest) {
+			c.Furthest, c.furthest = value, s.part
+		}
+		c.parts = append(c.parts, s.part)
+	})
+	return slices.DeleteFunc(checks, func(c *check) bool { return len(c.parts) == 0 }), err
+}
+
+// examineSkipped sets exact and Pooled. That takes further queries only for the sequences that skip values.
+func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
+	var searches []*search
+	var samples []*sample
+	for _, c := range checks {
+		if !c.skips() {
+			c.exact = &c.Furthest
+			continue
+		}
+		if next, _ := c.Sequence.Next(); !c.Sequence.Later(next, c.Furthest) {
+			searches = append(searches, c.searches(next, true, true)...)
+		}
+		if c.Sequence.step() >= minPool {
+			samples = append(samples, c.sample())
+		}
+	}
+	if err := runSearches(ctx, conn, searches, func(s *search, value int64) {
+		if c := s.check; c.exact == nil || c.Sequence.Later(value, *c.exact) {
+			c.exact = &value
+		}
+	}); err != nil {
+		return err
+	}
+	tasks := make([]*task, len(samples))
+	for i, s := range samples {
+		tasks[i] = &s.task
+	}
+	err := conn.runTasks(ctx, tasks)
+	for _, s := range samples {
+		if c := s.check; c.succeeded(c.furthest, s.err) {
+			c.Pooled = looksPooled(c.Sequence.step(), s.values, s.offsets, c.exact != nil)
+		}
+	}
+	return err
+}
+
+const (
+	// minPool is the smallest INCREMENT that is taken for the size of a pool. Smaller ones are usual for interleaving.
+	minPool = 20
+	// maxSites is the largest number of interleaved sites that is considered plausible.
+	maxSites = 32
+	// sampleSize is the number of a column's furthest values that decide whether it looks pooled.
+	sampleSize = 1000
+)
+
+// looksPooled decides from a sample of values whether a column is filled from pools of size step. offsets is the
+// number of different remainders that the values leave when divided by step.
+//
+// Each interleaved site uses one offset again and again, and most offsets stay unused. Pools use all offsets. A few
+// values that all have different offsets count as pooled only if the column has a collision anyway.
+func looksPooled(step uint64, values, offsets int64, collides bool) bool {
+	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || collides && values > 1 && offsets == values)
+}
+
+// confirm removes false positives, and sets Collides and Last in the remaining checks. Rows inserted after the
+// positions were first read may have taken their values from the sequence, so it reads the positions again. A value
+// that was already in the table and is still ahead of the sequence is a real conflict.
+func (db *Database) confirm(ctx context.Context, conn *Conn, checks []*check) ([]*check, error) {
+	var sequences []*Sequence
+	for i, c := range checks {
+		if i == 0 || checks[i-1].Sequence != c.Sequence { // the checks of a sequence are adjacent
+			sequences = append(sequences, c.Sequence)
+		}
+	}
+	if _, err := db.readPositions(ctx, conn, sequences); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(checks, func(c *check) bool { return !c.decide() }), nil
+}
+
+// decide sets Collides, First and Last from the sequence's current position. It reports whether the column still
+// contains a value ahead of the sequence.
+func (c *check) decide() bool {
+	s := c.Sequence
+	next, more := s.Next()
+	switch {
+	case !s.Read || !more || s.Later(c.from(), c.Furthest):
+		return false
+	case c.Pooled && !s.Later(next, c.Furthest):
+		c.Collides, c.Last = true, c.PastFurthest()
+	case c.exact != nil && !s.Later(next, *c.exact):
+		c.Collides, c.Last = true, *c.exact
+	}
+	c.First = c.Last // until findFirst finds an earlier one
+	return true
+}
+
+// findFirst sets First in the checks that collide.
+func findFirst(ctx context.Context, conn *Conn, checks []*check) error {
+	var searches []*search
+	for _, c := range checks {
+		if next, _ := c.Sequence.Next(); c.Collides {
+			searches = append(searches, c.searches(next, !c.Pooled, false)...)
+		}
+	}
+	return runSearches(ctx, conn, searches, func(s *search, value int64) {
+		c := s.check
+		if value = c.Sequence.roundUp(value); c.Sequence.Later(c.First, value) {
+			c.First = value
+		}
+	})
+}
+
+// succeeded reports whether a task on p has a result. Otherwise it records the reason, unless p no longer exists.
+func (c *check) succeeded(p tablePart, err error) bool {
+	if err != nil && err != errDropped && c.unread == "" {
+		c.unread = explain("the table", err)
+		if p.relation != c.Column.Table.relation {
+			c.unread = fmt.Sprintf("partition %s: %s", Name(p.schema, p.name), c.unread)
+		}
+	}
+	return err == nil
+}
+
+// step returns the absolute value of the sequence's INCREMENT.
+func (s *Sequence) step() uint64 {
+	if s.Ascending() {
+		return uint64(s.Increment)
+	}
+	return -uint64(s.Increment)
+}
+
+// roundUp returns the first value at or past value that the sequence has yet to return. If there is none, it returns
+// the sequence's last value.
+func (s *Sequence) roundUp(value int64) int64 {
+	next, more := s.Next()
+	if !more {
+		return s.Last
+	}
+	if !s.Later(value, next) {
+		return next
+	}
+	distance := uint64(max(value, next)) - uint64(min(value, next))
+	steps := min((distance-1)/s.step()+1, s.Left(s.Limit(nil))-1)
+	return next + int64(steps)*s.Increment // overflows cancel out, because the result is within the bounds
+}

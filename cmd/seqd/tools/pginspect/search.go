@@ -1,0 +1,159 @@
+package pginspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// tablePart is the portion of a table that one query reads. Usually it is one relation without its children, because
+// a query on a parent locks every partition and every index of those.
+type tablePart struct {
+	*relation
+	members []*relation // the relations that the query reads: either the relation alone, or with all its descendants
+}
+
+// parts divides the column's table into the parts to search. If it leaves rows out, it also returns the reason.
+// unindexed is the number of bytes that may be scanned.
+func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
+	root := c.Table.relation
+	family := root.family()
+	var scanned int64
+	locks, readable, foreign := 0, true, false
+	for _, r := range family {
+		locks, foreign = locks+1+r.indexes, foreign || r.foreign
+		if !r.stored || r.measured && r.bytes == 0 {
+			continue
+		}
+		if c.needsScan(r) {
+			if !r.measured { // without its size, a scan is not known to be affordable
+				unread = explain("the table", errLocked)
+				continue
+			}
+			scanned += r.bytes
+		}
+		parts, readable = append(parts, tablePart{r, []*relation{r}}), readable && r.readable
+	}
+	switch {
+	case scanned > unindexed:
+		why := "no index starts with this column"
+		if c.Formula.Text {
+			why = "the column embeds its numbers in text, so no index can find the largest one"
+		}
+		return slices.DeleteFunc(parts, func(p tablePart) bool { return c.needsScan(p.relation) }),
+			fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, scanned>>20)
+	case !readable && unread == "" && !foreign && locks <= batchLocks:
+		// A privilege on the parent covers the partitions only in queries on the parent.
+		return []tablePart{{root, family}}, ""
+	}
+	return parts, unread
+}
+
+// needsScan reports whether finding the column's largest number in r requires reading all of r.
+func (c *Column) needsScan(r *relation) bool {
+	return c.Formula.Text || !slices.Contains(r.ordered, c.Name)
+}
+
+// task returns a task that reads the numbers in the column c of p. query receives an item for a FROM clause and the
+// name of the column in it, and returns the query. filtered says that the query may have to skip many index entries.
+func (p tablePart) task(c *Column, filtered bool, query func(from, column string) string, into ...any) task {
+	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}}
+	for _, r := range p.members {
+		t.relations, t.indexes = append(t.relations, r.oid), t.indexes+r.indexes
+		if filtered || c.needsScan(r) {
+			t.bytes += r.bytes
+		}
+	}
+	for r := p.parent; r != nil; r = r.parent { // Planning a query on a partition can lock its ancestors.
+		t.relations = append(t.relations, r.oid)
+	}
+	t.sql = func() string {
+		from, column := Name(p.schema, p.name), Identifier(c.Name)
+		if len(p.members) == 1 {
+			from = "ONLY " + from
+		}
+		if c.Formula.Text {
+			from, column = fmt.Sprintf("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
+		}
+		// The server resolves the regclass after it has locked the table, so both names lead to the same table.
+		return fmt.Sprintf("SELECT found.*, %s::regclass::oid FROM (%s) AS found", regclassLiteral(p.schema, p.name), query(from, column))
+	}
+	return t
+}
+
+// search is a task that finds the first or the last value of a range in one part of a table.
+type search struct {
+	task
+	check  *check
+	part   tablePart
+	number *int64 // the result, as the column stores it; nil if the range is empty
+}
+
+// searches returns a search for each of c.parts. The range extends from the sequence value first to the sequence's
+// limit. If exact is set, it contains only the values that the sequence reaches from first with its INCREMENT.
+func (c *check) searches(first int64, exact, last bool) (searches []*search) {
+	s, f := c.Sequence, c.Column.Formula
+	begin, end := f.apply(first), f.apply(s.Limit(nil))
+	function := "min"
+	if s.Ascending() == last {
+		function = "max"
+	}
+	increment := uint64(1)
+	if exact {
+		increment = s.step()
+	}
+	filtered := increment > 1 || f.Factor > 1
+	query := func(from, column string) string {
+		where := fmt.Sprintf("%s BETWEEN %d AND %d", column, min(begin, end), max(begin, end))
+		if filtered || c.Column.Type == Numeric {
+			where += fmt.Sprintf(" AND (%s::numeric - (%d)) %% (%d::numeric * %d) = 0", column, begin, increment, f.Factor)
+		}
+		return fmt.Sprintf("SELECT %s(%s)::int8 FROM %s WHERE %s", function, column, from, where)
+	}
+	for _, p := range c.parts {
+		found := &search{check: c, part: p}
+		found.task = p.task(c.Column, filtered, query, &found.number)
+		searches = append(searches, found)
+	}
+	return searches
+}
+
+// runSearches runs the searches, and calls found with each result, converted to a sequence value.
+func runSearches(ctx context.Context, conn *Conn, searches []*search, found func(s *search, value int64)) error {
+	tasks := make([]*task, len(searches))
+	for i, s := range searches {
+		tasks[i] = &s.task
+	}
+	if err := conn.runTasks(ctx, tasks); err != nil {
+		return err
+	}
+	for _, s := range searches {
+		t := s.check.Column.Table
+		t.Schema, t.Name = t.relation.schema, t.relation.name // in case it was renamed
+		if s.check.succeeded(s.part, s.err) && s.number != nil {
+			found(s, s.check.Column.Formula.invert(*s.number))
+		}
+	}
+	return nil
+}
+
+// sample is a task that counts the furthest values of a column and their different offsets. See looksPooled.
+type sample struct {
+	task
+	check           *check
+	values, offsets int64
+}
+
+func (c *check) sample() *sample {
+	comparison, order := "<=", "DESC"
+	if !c.Sequence.Ascending() {
+		comparison, order = ">=", "ASC"
+	}
+	s := &sample{check: c}
+	s.task = c.furthest.task(c.Column, false, func(from, column string) string {
+		return fmt.Sprintf(`SELECT count(DISTINCT v) AS numbers, count(DISTINCT (v - (%[3]d)) %% %[6]d) AS offsets
+FROM (SELECT %[1]s::numeric AS v FROM %[2]s AS t WHERE %[1]s %[4]s %[3]d ORDER BY t.%[1]s %[5]s LIMIT %[7]d) AS furthest`,
+			column, from, c.Furthest, comparison, order, c.Sequence.step(), sampleSize)
+	}, &s.values, &s.offsets)
+	return s
+}
