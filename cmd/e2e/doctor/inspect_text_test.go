@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// TestInspectText tests names and comments on the same versions of PostgreSQL as TestVersions, which reports it if
+// only one is installed.
+func TestInspectText(t *testing.T) {
+	t.Parallel()
+	versions := pgserver.Others(filepath.Join("..", "..", ".."))
+	if len(versions) == 0 {
+		versions["15"] = ""
+	}
+	for version, bin := range versions {
+		t.Run(version, func(t *testing.T) {
+			pg := pgserver.ForTest(t, pgserver.Options{Bin: bin})
+			d := inspect(t, pg.DSN("postgres"))
+			inspectKeywords(d)
+			for encoding, name := range map[string]string{ // The names are in the database's encoding.
+				"UTF8":      "é\u202e\u2066\u0085\x1b\n\\u0085'\"",
+				"LATIN1":    "\xe9\x85\x1b\n\\0085'\"",
+				"EUC_JP":    "\xc6\xfc\xcb\xdc\n",
+				"SQL_ASCII": "\xe9\xff é\u202e\n",
+			} {
+				t.Run(encoding, func(t *testing.T) { inspectEncoding(newEncoded(t, pg, encoding), name) })
+			}
+			t.Run("WIN1252", func(t *testing.T) {
+				d := newEncoded(t, pg, "WIN1252")
+				d.exec("CREATE SEQUENCE a; CREATE SEQUENCE b; COMMENT ON SEQUENCE a IS '\x81'; COMMENT ON SEQUENCE b IS '\x80'")
+				db := d.read()
+				if a, b := db.Sequences[0], db.Sequences[1]; a.Read || !b.Read || b.Comment != "€" || len(db.Unread) != 1 {
+					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v", a, b, db.Unread)
+				}
+			})
+			d.exec("CREATE DATABASE \"a\nb\x1b\"")
+			if out, exit := run(t, "doctor", "--print-grants", "r\n", pg.DSN("a%0Ab%1B")); exit != 0 ||
+				!strings.HasPrefix(out, `-- Run as a superuser in a\nb\x1b on `) {
+				t.Errorf("exit code %d:\n%s", exit, out)
+			} else {
+				d.exec(out)
+			}
+		})
+	}
+}
+
+// inspectKeywords checks that Identifier quotes every keyword that the server quotes.
+func inspectKeywords(d inspected) {
+	var words []string
+	d.check(d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
+	for _, word := range words {
+		if pginspect.Identifier(word) == word {
+			d.Errorf("the keyword %s is not quoted", word)
+		}
+	}
+}
+
+// newEncoded creates a database in which the test's own connection uses the database's encoding.
+func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
+	must(t, pgserver.Connect(t, pg.DSN("postgres")), fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
+	d := inspect(t, pg.DSN(encoding))
+	d.exec("SET client_encoding = '" + encoding + "'")
+	return d
+}
+
+// inspectEncoding uses name for a table, a column, a sequence and a comment. It reads them and writes the comment back.
+func inspectEncoding(d inspected, name string) {
+	quoted, literal := `"`+strings.ReplaceAll(name, `"`, `""`)+`"`, "'"+strings.ReplaceAll(name, "'", "''")+"'"
+	sequence := `"s` + quoted[1:]
+	d.exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);
+CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`, quoted, sequence, literal))
+	db := d.read()
+	found := d.ahead(db, 0)
+	if len(found) != 1 || !strings.HasSuffix(found[0], "collides 5..5") || pginspect.Printable(found[0]) != found[0] {
+		d.Fatalf("%q", found)
+	}
+	s := db.Sequences[0]
+	d.check(d.conn.Transact(d.Context(), time.Second, func(tx pginspect.Tx) error {
+		d.check(tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
+		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
+	}))
+	result, err := d.admin.PgConn().Exec(d.Context(), fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).ReadAll()
+	d.check(err)
+	if got := string(result[0].Rows[0][0]); got != name+"!" {
+		d.Errorf("the comment is %q, want %q", got, name+"!")
+	}
+}
