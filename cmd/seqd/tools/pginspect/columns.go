@@ -10,6 +10,7 @@ import (
 )
 
 // usesQuery lists the pairs of sequence and column that pg_depend records. See use.how for the letters.
+// OFFSET 0 makes the server read pg_depend once. Without it, a seqd server takes quadratic time for the joins.
 const usesQuery = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
@@ -17,13 +18,15 @@ const usesQuery = `
   AND d.deptype IN ('a', 'i') AND d.refobjsubid > 0
   UNION
   SELECT d.refobjid, a.adrelid, a.adnum, 'd'
-  FROM pg_depend d JOIN pg_attrdef a ON a.oid = d.objid JOIN pg_sequence s ON s.seqrelid = d.refobjid
-  WHERE d.classid = 'pg_attrdef'::regclass AND d.refclassid = 'pg_class'::regclass
+  FROM (SELECT objid, refobjid FROM pg_depend
+    WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass OFFSET 0) d
+  JOIN pg_attrdef a ON a.oid = d.objid JOIN pg_sequence s ON s.seqrelid = d.refobjid
   UNION
   SELECT d.refobjid, a.attrelid, a.attnum, 't'
-  FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.refobjid JOIN pg_attribute a ON a.atttypid = d.objid
-  WHERE d.classid = 'pg_type'::regclass AND d.refclassid = 'pg_class'::regclass
-  AND a.attnum > 0 AND NOT a.attisdropped AND NOT a.atthasdef AND a.attidentity = ''`
+  FROM (SELECT objid, refobjid FROM pg_depend
+    WHERE classid = 'pg_type'::regclass AND refclassid = 'pg_class'::regclass OFFSET 0) d
+  JOIN pg_sequence s ON s.seqrelid = d.refobjid JOIN pg_attribute a ON a.atttypid = d.objid
+  WHERE a.attnum > 0 AND NOT a.attisdropped AND NOT a.atthasdef AND a.attidentity = ''`
 
 // use is one relationship between a sequence and a column.
 type use struct {

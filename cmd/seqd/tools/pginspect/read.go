@@ -163,8 +163,8 @@ func (r *reader) readOwners(ctx context.Context) error {
 	var foreign bool
 	var users []string
 	return r.conn.each(ctx, `
-SELECT c.oid, pg_get_userbyid(c.relowner), c.relkind = 'S' AND EXISTS (
-  SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'), ARRAY(
+SELECT c.oid, pg_get_userbyid(c.relowner), c.relkind = 'S' AND c.oid IN (
+  SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'), ARRAY(
   SELECT CASE WHEN g.grantee = 0 THEN '' ELSE pg_get_userbyid(g.grantee)::text END FROM aclexplode(c.relacl) g
   WHERE c.relkind = 'S' AND g.grantee <> c.relowner AND g.privilege_type IN ('USAGE', 'UPDATE') GROUP BY g.grantee)
 FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owner, &foreign, &users}, func() {
