@@ -128,8 +128,14 @@ func TestPlantedFaults(t *testing.T) {
 	if strings.Contains(out, "failed:") || exit != 1 {
 		t.Fatalf("exit code %d:\n%s", exit, out)
 	}
-	left := []string{ // people must look at these
-		`behind "My App"."It's"."the ""No"""`, "cycles wheel.id", "denied closed.doors.id", "ends short.no", "ends tickets.id", "ends tiny.id", "shared b.id", "unowned near.id",
+	if got, _ := examine(t, pg.DSN("postgres")); len(got) != len(want)-11 { // 8 sequences were moved, and 3 privileges granted.
+		t.Fatalf("after --fix:\n%s", strings.Join(got, "\n"))
+	}
+	if out, exit := run(t, "doctor", "--fix", "--yes", "--include", "narrower,wider,unowned", pg.DSN("postgres")); strings.Contains(out, "failed:") || exit != 1 {
+		t.Fatalf("exit code %d:\n%s", exit, out)
+	}
+	left := []string{ // The fixes of these findings have a risk, and were not included.
+		`behind "My App"."It's"."the ""No"""`, "cycles wheel.id", "denied closed.doors.id", "ends short.no", "ends tickets.id", "ends tiny.id", "shared b.id",
 	}
 	if got, _ := examine(t, pg.DSN("postgres")); !slices.Equal(got, left) {
 		t.Fatalf("after --fix:\n%s", strings.Join(got, "\n"))

@@ -27,7 +27,7 @@ func (*Recover) Help() string {
 
 // Help returns the detailed description of the command.
 func (*Doctor) Help() string {
-	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if something could not be checked.`
+	return `Without --fix, the command changes nothing. It exits with status 0 if no problems remain, 1 if there are findings, and 2 if something could not be checked. Each finding has a level: critical, warning or note. To ignore the lower levels in the exit status, use --fail-on.`
 }
 
 // Help returns the detailed description of the command.

@@ -6,20 +6,6 @@ import (
 	"time"
 )
 
-// Doctor holds the arguments of seqd doctor.
-type Doctor struct {
-	Databases []string `arg:"" optional:"" name:"database" help:"Databases to check, as psql connection strings. Without any, the command uses PGHOST, PGDATABASE and the other libpq environment variables. Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
-
-	Fix  bool          `help:"Run the suggested SQL, asking for confirmation of each finding."`
-	Yes  bool          `help:"With --fix, do not ask for confirmation."`
-	JSON bool          `name:"json" help:"Print the findings as JSON."`
-	Skip []string      `enum:"behind,ends,denied,cycles,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (nearly exhausted), denied (missing privilege), cycles (CYCLE on a unique column), narrower or wider (the sequence's type differs from the column's), shared (used by several columns) and unowned (not dropped with its table)."`
-	Soon time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). If the rate of a sequence is unknown, it is reported when 80% of its values are used."`
-	Scan Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
-
-	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
-}
-
 // Feed holds the arguments of seqd feed.
 type Feed struct {
 	From string   `placeholder:"DSN" help:"Connection string of the seqd server. For a cluster, list all nodes as hosts."`
@@ -96,17 +82,4 @@ func (r *Return) Databases() []string {
 		return nil
 	}
 	return []string{r.To}
-}
-
-func (d *Doctor) validate() error {
-	if d.Yes && !d.Fix {
-		return errors.New("--yes: requires --fix")
-	}
-	if d.Fix && d.JSON {
-		return errors.New("--fix and --json cannot be combined")
-	}
-	if d.Soon < 0 {
-		return fmt.Errorf("--soon %v: must not be negative", d.Soon)
-	}
-	return nil
 }

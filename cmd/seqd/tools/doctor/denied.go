@@ -12,7 +12,7 @@ const membersShown = 3
 
 // deniedFinding returns the finding for a role whose inserts fail because it lacks a privilege.
 func deniedFinding(d pginspect.Denied) Finding {
-	f := Finding{Kind: Denied, Sequence: d.Sequence.SQL(), Column: d.Column.SQL()}
+	f := newFinding(Denied, Critical, d.Sequence, d.Column)
 	into := d.Into
 	if into != d.Column.Table.SQL() {
 		into += " (a view of " + d.Column.Table.SQL() + ")"
@@ -28,7 +28,8 @@ func deniedFinding(d pginspect.Denied) Finding {
 	if d.Schema != "" {
 		f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on schema %s: %s fail (permission denied for schema)",
 			d.Role, into, d.Schema, whose)
-		f.SQL, f.Care = []string{fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema, d.Role)}, "the role may have been denied access to the schema on purpose"
+		f.SQL = []string{fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema, d.Role)}
+		f.Risk = "this also enables the role's privileges on every other object in the schema. Access may have been denied on purpose."
 		return f
 	}
 	f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on sequence %s: %s fail (permission denied for sequence)",

@@ -5,6 +5,8 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
@@ -13,29 +15,71 @@ import (
 // Kind is the category of a finding.
 type Kind string
 
-// The kinds of findings, most severe first.
+// The kinds of findings.
 const (
-	Behind   Kind = "behind"   // the table contains values that the sequence has yet to return
-	Ends     Kind = "ends"     // the sequence is close to exhaustion
-	Denied   Kind = "denied"   // a role has INSERT but cannot use the sequence or the schema
-	Cycles   Kind = "cycles"   // a sequence with CYCLE supplies a unique column
-	Narrower Kind = "narrower" // the sequence's type is narrower than its column's
-	Wider    Kind = "wider"    // the sequence's type is wider than its column's
-	Shared   Kind = "shared"   // several columns use the same sequence
-	Unowned  Kind = "unowned"  // no column owns the sequence
+	Behind    Kind = "behind"    // The table contains values that the sequence has yet to return.
+	Ends      Kind = "ends"      // The sequence is close to exhaustion.
+	Block     Kind = "block"     // The block that seqd feed has assigned is close to exhaustion.
+	Denied    Kind = "denied"    // A role has INSERT but cannot use the sequence or the schema.
+	Pooled    Kind = "pooled"    // The table contains values of the pool that the next value stands for.
+	Unlogged  Kind = "unlogged"  // An unlogged sequence supplies a logged table.
+	Cycles    Kind = "cycles"    // A sequence with CYCLE supplies a unique column.
+	Reference Kind = "reference" // A foreign key column is narrower than the column that it references.
+	Narrower  Kind = "narrower"  // The sequence's type is narrower than its column's.
+	Wider     Kind = "wider"     // The sequence's type is wider than its column's.
+	Shared    Kind = "shared"    // Several columns use the same sequence.
+	Unowned   Kind = "unowned"   // No column owns the sequence.
 )
 
-// Kinds lists all kinds, most severe first.
-var Kinds = []Kind{Behind, Ends, Denied, Cycles, Narrower, Wider, Shared, Unowned}
+// Kinds lists all kinds, in the order in which findings of the same level are reported.
+var Kinds = []Kind{Behind, Ends, Block, Denied, Pooled, Unlogged, Cycles, Reference, Narrower, Wider, Shared, Unowned}
+
+// Level is the severity of a finding.
+type Level string
+
+// The levels of findings.
+const (
+	Critical Level = "critical" // Inserts fail now, or will fail soon.
+	Warning  Level = "warning"  // Inserts can fail later.
+	Note     Level = "note"     // The design is unusual, and often intentional.
+)
+
+// Levels lists all levels, most severe first.
+var Levels = []Level{Critical, Warning, Note}
+
+// AtLeast reports whether l is as severe as other, or more severe.
+func (l Level) AtLeast(other Level) bool {
+	return slices.Index(Levels, l) <= slices.Index(Levels, other)
+}
 
 // Finding describes one problem and its fix.
 type Finding struct {
 	Kind     Kind     `json:"kind"`
+	Level    Level    `json:"level"`
 	Sequence string   `json:"sequence"`
 	Column   string   `json:"column,omitempty"`
 	Text     string   `json:"text"`
-	SQL      []string `json:"sql,omitempty"`  // statements of the fix, to be run in one transaction
-	Care     string   `json:"care,omitempty"` // why the SQL needs review; if set, --fix does not run it
+	SQL      []string `json:"sql,omitempty"`  // Statements of the fix, to be run in one transaction.
+	Risk     string   `json:"risk,omitempty"` // Harm that the SQL can do. If set, --fix runs the SQL only with --include.
+	Care     string   `json:"care,omitempty"` // Copy of Risk, under the name that earlier releases used.
+	// Steps holds the lines of a psql script that changes the sequence's columns to bigint online.
+	Steps []string `json:"steps,omitempty"`
+	// Obstacles explains why there are no Steps, or what the user must add to them.
+	Obstacles []string `json:"obstacles,omitempty"`
+
+	sequence  *pginspect.Sequence // The sequence as it was examined.
+	exclusive []uint32            // Relations on which the SQL takes an ACCESS EXCLUSIVE lock.
+	widens    bool                // Whether changing the columns to bigint solves the problem.
+	used      float64             // Used fraction of the limit that the finding is about. It orders findings of one kind.
+}
+
+// newFinding returns a finding about s and, unless it is nil, c.
+func newFinding(kind Kind, level Level, s *pginspect.Sequence, c *pginspect.Column) Finding {
+	f := Finding{Kind: kind, Level: level, Sequence: s.SQL(), sequence: s}
+	if c != nil {
+		f.Column = c.SQL()
+	}
+	return f
 }
 
 // Report holds the findings for one database.
@@ -47,48 +91,62 @@ type Report struct {
 	Findings  []Finding `json:"findings"`
 	Unread    []string  `json:"unread,omitempty"` // objects that could not be checked, each with the reason
 	Error     string    `json:"error,omitempty"`  // error that prevented all checks
+
+	name      string // Like Database, but also set if the connection failed.
+	sequences []*pginspect.Sequence
+}
+
+// Has reports whether there is a finding of the given level or a more severe one.
+func (r *Report) Has(level Level) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Level.AtLeast(level) })
 }
 
 // Options configures the checks.
 type Options struct {
 	Scan int64         // size limit for full table scans, in bytes
 	Soon time.Duration // report sequences that will be exhausted within this time
-	Skip map[Kind]bool
+	Skip []Kind
 }
 
 // Examine connects to a database and checks its sequences. Errors are returned in Report.Error.
 func Examine(ctx context.Context, dsn string, o Options) *Report {
 	conn, err := pginspect.Connect(ctx, dsn)
 	if err != nil {
-		return &Report{Error: err.Error()}
+		name, _, _ := strings.Cut(err.Error(), ": ") // The error starts with the name of the database.
+		return &Report{Error: err.Error(), name: name}
 	}
 	defer conn.Close()
-	r := &Report{Database: pginspect.Where(conn), Findings: []Finding{}}
+	r := &Report{Database: pginspect.Where(conn), Findings: []Finding{}, name: pginspect.Where(conn)}
+	if err := r.examine(ctx, conn, o); err != nil {
+		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
+	}
+	return r
+}
+
+func (r *Report) examine(ctx context.Context, conn *pginspect.Conn, o Options) error {
 	db, err := pginspect.Read(ctx, conn)
 	if err != nil {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
-		return r
+		return err
 	}
-	conflicts, err := db.ReadConflicts(ctx, conn, o.Scan)
-	if err != nil {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
-		return r
+	e := &examiner{conn: conn, db: db, scan: o.Scan}
+	if err := e.readCollisions(ctx); err != nil {
+		return err
 	}
-	denied, err := db.ReadDenied(ctx, conn)
-	if err != nil && conn.IsClosed() {
-		r.Error = fmt.Sprintf("%s: %s", r.Database, pginspect.Reason(err))
-		return r
-	} else if err != nil {
-		db.Unread = append(db.Unread, pginspect.Unread{What: "privileges", Why: pginspect.Reason(err)})
+	e.denied, err = db.ReadDenied(ctx, conn)
+	e.failed("privileges", err)
+	found := slices.DeleteFunc(diagnose(db, e.facts, o.Soon), func(f Finding) bool { return slices.Contains(o.Skip, f.Kind) })
+	for i := range found {
+		if found[i].widens {
+			e.addSteps(ctx, &found[i])
+		}
 	}
-	r.Version, r.Standby, r.Sequences = db.Version, db.Standby, len(db.Sequences)
+	if e.fatal != nil {
+		return e.fatal
+	}
+	r.Version, r.Standby, r.Sequences, r.sequences = db.Version, db.Standby, len(db.Sequences), db.Sequences
+	r.Findings = append(r.Findings, found...)
 	for _, u := range db.Unread {
 		r.Unread = append(r.Unread, u.String())
 	}
-	for _, f := range diagnose(db, conflicts, denied, o.Soon) {
-		if !o.Skip[f.Kind] {
-			r.Findings = append(r.Findings, f)
-		}
-	}
-	return r
+	return nil
 }

@@ -5,81 +5,154 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Print writes the report in human-readable form. The SQL in it can be pasted into psql.
-func (r *Report) Print(out io.Writer) error {
-	b := strings.Builder{}
-	switch {
-	case r.Error != "":
-		fmt.Fprintf(&b, "%s\n", sanitize(r.Error))
-	case len(r.Findings) == 0:
-		fmt.Fprintf(&b, "%s: %s, no findings\n", sanitize(r.Database), count(r.Sequences, "sequence"))
-	default:
-		fmt.Fprintf(&b, "%s: %s, %s\n", sanitize(r.Database), count(r.Sequences, "sequence"), count(len(r.Findings), "finding"))
+// indent is the start of the lines of SQL, and of the other lines that belong to the line before them.
+const indent = "          "
+
+// summaries describes the kinds of warnings that a schema often has many of, for one reason and long before inserts
+// fail. Print shows only the first of several such warnings.
+var summaries = map[Kind]string{
+	Pooled:    "%d columns contain values of their sequence's next pool",
+	Reference: "%d foreign key columns are narrower than the keys that they reference",
+	Narrower:  "%d columns are wider than their sequences",
+}
+
+// printer collects lines. It escapes each of them, so that no text from the server can start a new line or send
+// escape sequences to the terminal.
+type printer struct{ strings.Builder }
+
+func (p *printer) line(format string, args ...any) {
+	p.WriteString(pginspect.Printable(fmt.Sprintf(format, args...)) + "\n")
+}
+
+// Print writes the report in human-readable form. The SQL in it can be pasted into psql. Unless all is set, it
+// summarizes the notes and the repeated warnings.
+func (r *Report) Print(out io.Writer, all bool) error {
+	p := &printer{}
+	if r.Error != "" {
+		p.line("%s", r.Error)
+	} else {
+		p.line("%s: %s, %s", r.Database, count(r.Sequences, "sequence"), r.Summary())
 	}
 	if r.Standby && len(r.Findings) > 0 {
-		b.WriteString("This server is a read-only standby. Run the SQL on its primary.\n")
+		p.line("This server is a read-only standby. Run the SQL on its primary.")
 	}
-	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "\n%-8s  %s\n", f.Kind, f.Text)
-		comment := "" // SQL that needs review is commented out, so that pasting does not run it
-		if f.Care != "" {
-			comment = "-- "
-			fmt.Fprintf(&b, "          -- Review before running: %s\n", f.Care)
+	var notes []string
+	for rest := r.Findings; len(rest) > 0; {
+		f, n := rest[0], 1 // The next n findings have the same level and kind.
+		for n < len(rest) && rest[n].Level == f.Level && rest[n].Kind == f.Kind {
+			n++
 		}
-		for _, statement := range f.script() {
-			fmt.Fprintf(&b, "          %s%s;\n", comment, statement)
+		switch {
+		case !all && f.Level == Note:
+			notes = append(notes, fmt.Sprintf("%d %s", n, f.Kind))
+		case !all && n > 1 && summaries[f.Kind] != "":
+			p.line("")
+			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.Level, f.Kind, fmt.Sprintf(summaries[f.Kind], n))
+			p.line("%s-- The most urgent: %s", indent, f.Text)
+		default:
+			for _, f := range rest[:n] {
+				p.line("")
+				p.finding(f)
+			}
 		}
+		rest = rest[n:]
 	}
-	if len(r.Unread) > 0 {
-		b.WriteString("\nNot checked:\n")
-		for _, u := range r.Unread[:min(len(r.Unread), unreadShown)] {
-			fmt.Fprintf(&b, "          %s\n", sanitize(u))
+	if len(notes) > 0 {
+		if r.Has(Warning) {
+			p.line("")
 		}
-		if more := len(r.Unread) - unreadShown; more > 0 {
-			fmt.Fprintf(&b, "          and %d more (use --json to list all)\n", more)
-		}
-		if slices.ContainsFunc(r.Unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
-			b.WriteString("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --print-grants ROLE\n")
-		}
+		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
-	_, err := io.WriteString(out, b.String())
+	p.unread(r.Unread)
+	_, err := io.WriteString(out, p.String())
 	return err
+}
+
+// Summary returns the number of findings, in total and by level.
+func (r *Report) Summary() string {
+	if len(r.Findings) == 0 {
+		return "no findings"
+	}
+	byLevel := map[Level]int{}
+	for _, f := range r.Findings {
+		byLevel[f.Level]++
+	}
+	var parts []string
+	for _, level := range Levels {
+		if n := byLevel[level]; n > 0 && level == Critical {
+			parts = append(parts, fmt.Sprintf("%d critical", n))
+		} else if n > 0 {
+			parts = append(parts, count(n, string(level)))
+		}
+	}
+	return fmt.Sprintf("%s (%s)", count(len(r.Findings), "finding"), strings.Join(parts, ", "))
+}
+
+// String returns the text, the risk and the SQL of f as Print shows them, without the steps of an online change.
+func (f Finding) String() string {
+	p := &printer{}
+	f.Steps, f.Obstacles = nil, nil
+	p.finding(f)
+	return p.String()
+}
+
+func (p *printer) finding(f Finding) {
+	p.line("%-8s  %s: %s", f.Level, f.Kind, f.Text)
+	comment := "" // SQL that has a risk is commented out, so that pasting does not run it.
+	if f.Risk != "" {
+		comment = "-- "
+		p.line("%s-- Risk: %s", indent, f.Risk)
+	}
+	for _, statement := range f.script() {
+		p.line("%s%s%s;", indent, comment, statement)
+	}
+	if len(f.Steps) > 0 {
+		p.line("%s-- The following steps change the columns to bigint online instead. To print them as a script, run seqd doctor with --widen and the name of the sequence.", indent)
+		for _, line := range f.Steps {
+			p.line("%s--   %s", indent, line)
+		}
+	} else if len(f.Obstacles) > 0 {
+		p.line("%s-- seqd doctor cannot write the steps of an online change to bigint: %s", indent, strings.Join(f.Obstacles, " "))
+	}
 }
 
 // unreadShown is the maximum number of unchecked objects that Print lists. For a role without privileges there can
 // be thousands.
 const unreadShown = 10
 
-// setLockTimeout limits how long a fix waits for transactions that use the sequence or table. The timeout is short
-// because other sessions queue behind the waiting fix.
-const setLockTimeout = "SET LOCAL lock_timeout = '2s'"
-
-// script returns the finding's SQL for a user to run by hand: wrapped in a transaction with a lock timeout, unless
-// it is a single GRANT.
-func (f *Finding) script() []string {
-	if len(f.SQL) == 0 || len(f.SQL) == 1 && strings.HasPrefix(f.SQL[0], "GRANT ") {
-		return f.SQL
+func (p *printer) unread(unread []string) {
+	if len(unread) == 0 {
+		return
 	}
-	script := append([]string{"BEGIN", setLockTimeout}, f.SQL...)
-	return append(script, "COMMIT")
+	p.line("")
+	p.line("Not checked:")
+	for _, u := range unread[:min(len(unread), unreadShown)] {
+		p.line("%s%s", indent, u)
+	}
+	if more := len(unread) - unreadShown; more > 0 {
+		p.line("%sand %d more (use --json to list all)", indent, more)
+	}
+	if slices.ContainsFunc(unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
+		p.line("To print the SQL that grants a role the privileges for all checks, run: seqd doctor --print-grants ROLE")
+	}
 }
 
-func count(n int, what string) string {
+// script returns the finding's SQL for a user to run by hand: wrapped in a transaction with a lock timeout, unless
+// it is a GRANT.
+func (f *Finding) script() []string {
+	if len(f.SQL) == 0 || f.Kind == Denied {
+		return f.SQL
+	}
+	return slices.Concat([]string{"BEGIN", fmt.Sprintf("SET LOCAL lock_timeout = '%v'", lockWait)}, f.SQL, []string{"COMMIT"})
+}
+
+func count[N int | uint64](n N, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// sanitize replaces control characters, so that untrusted text from the server cannot send escape sequences to the
-// terminal.
-func sanitize(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r >= 0x7f && r < 0xa0 {
-			return '�'
-		}
-		return r
-	}, s)
 }

@@ -1,0 +1,59 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Doctor holds the arguments of seqd doctor.
+type Doctor struct {
+	Databases []string `arg:"" optional:"" name:"database" help:"Databases to check, as psql connection strings. Without any, the command uses PGHOST, PGDATABASE and the other libpq environment variables. Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
+
+	Notes  bool          `help:"List every finding. Without this flag, notes and repeated warnings are summarized."`
+	FailOn string        `name:"fail-on" enum:"critical,warning,note" default:"note" placeholder:"LEVEL" help:"Lowest level of finding that causes exit status 1: critical, warning or note (default: ${default})."`
+	Skip   []string      `enum:"behind,ends,block,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (nearly exhausted), block (the block from seqd feed is nearly exhausted), denied (missing privilege), pooled (the table has values of the next pool), unlogged (unlogged sequence of a logged table), cycles (CYCLE on a unique column), reference (a foreign key is narrower than its key), narrower or wider (the sequence's type differs from the column's), shared (used by several columns) and unowned (not dropped with its table)."`
+	Soon   time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). Whatever its rate, a sequence is reported when 80% of its values are used."`
+	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
+
+	Fix     bool     `help:"Run the fixes that are safe, asking for confirmation of each. They move a sequence forward when a collision is near, or grant USAGE on a sequence."`
+	Include []string `enum:"behind,ends,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"With --fix, also run the fixes of these kinds that have a risk. See --skip for the kinds."`
+	Yes     bool     `help:"With --fix, do not ask for confirmation."`
+
+	JSON           bool   `name:"json" help:"Print all findings as JSON."`
+	Prometheus     bool   `help:"Print metrics in the text format of Prometheus: the number of findings, and the used fraction of each sequence."`
+	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"Write the same metrics to this file instead, replacing it atomically. Use this flag with the textfile collector of node_exporter."`
+	Widen          string `placeholder:"SEQUENCE" help:"Print a psql script that changes the columns of this sequence, and their foreign keys, to bigint online. The command does not run the script."`
+
+	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
+}
+
+func (d *Doctor) validate() error {
+	var modes []string
+	for i, set := range []bool{d.Fix, d.JSON, d.Prometheus && d.PrometheusFile == "", d.PrometheusFile != "", d.Widen != ""} {
+		if set {
+			modes = append(modes, []string{"--fix", "--json", "--prometheus", "--prometheus-file", "--widen"}[i])
+		}
+	}
+	switch {
+	case d.Yes && !d.Fix:
+		return errors.New("--yes: requires --fix")
+	case len(d.Include) > 0 && !d.Fix:
+		return errors.New("--include: requires --fix")
+	case len(modes) > 1:
+		return fmt.Errorf("%s and %s cannot be combined", modes[0], modes[1])
+	case d.PrintGrants != "" && len(modes) > 0 && !d.Fix && !d.JSON:
+		return fmt.Errorf("--print-grants and %s cannot be combined", modes[0])
+	case d.Widen != "" && len(d.Databases) > 1:
+		return errors.New("--widen: accepts only one database, because the script differs between databases")
+	case d.Soon < 0:
+		return fmt.Errorf("--soon %v: must not be negative", d.Soon)
+	}
+	for _, kind := range d.Include {
+		if slices.Contains(d.Skip, kind) {
+			return fmt.Errorf("--include %s and --skip %[1]s cannot be combined", kind)
+		}
+	}
+	return nil
+}

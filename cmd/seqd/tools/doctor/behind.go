@@ -1,0 +1,169 @@
+package doctor
+
+import (
+	"fmt"
+	"math"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// Several databases can share a key space, each with a range of its own, and replicate their rows to each other.
+// A table then contains values far ahead of its sequence, and moving the sequence there would create duplicates.
+// These limits separate such a range from the rows of an import.
+const (
+	// nearCalls is the maximum number of nextval calls before a collision for which the sequence is moved without review.
+	nearCalls = 100
+	// gapValues is the largest gap between values in a table that the sequence is moved across without review.
+	gapValues = 10_000
+	// remoteCalls is the number of nextval calls before a collision from which it is only a note.
+	remoteCalls = 1 << 32
+)
+
+// minPool is the smallest increment that is taken to be pooled, so that an application calls nextval once for that
+// many values. A smaller increment usually interleaves the values of several databases.
+const minPool = 20
+
+// collision is a conflict, with the facts that decide how far its sequence can be moved.
+type collision struct {
+	pginspect.Conflict
+	end        int64 // Last value of the run that starts at First. Within a run, no gap is larger than maxGap.
+	verified   bool  // Whether end was verified. Otherwise it equals Last.
+	subscribed bool  // Whether the table receives rows through logical replication.
+}
+
+func distance(a, b int64) uint64 { return uint64(max(a, b)) - uint64(min(a, b)) }
+
+// step returns the absolute value of the increment of s.
+func step(s *pginspect.Sequence) uint64 { return distance(0, s.Increment) }
+
+// maxGap returns gapValues, or a few increments of s if that is more.
+func maxGap(s *pginspect.Sequence) uint64 { return max(gapValues, 4*min(step(s), math.MaxInt64/4)) }
+
+// calls returns the number of nextval calls that succeed before the collision.
+func (b *collision) calls() uint64 {
+	next, _ := b.Sequence.Next()
+	if !b.Sequence.Later(b.First, next) {
+		return 0
+	}
+	return distance(next, b.First) / step(b.Sequence)
+}
+
+// alignedAt returns the first value at or after value that s can return. Moving s there keeps an interleaved
+// sequence on its own values, and leaves the whole pool of the following call free. It returns false if s ends first.
+func alignedAt(s *pginspect.Sequence, value int64) (int64, bool) {
+	missing := (step(s) - distance(s.Last, value)%step(s)) % step(s)
+	switch limit := s.Limit(nil); {
+	case s.Later(value, limit) || missing > distance(value, limit):
+		return 0, false
+	case s.Ascending():
+		return value + int64(missing), true
+	}
+	return value - int64(missing), true
+}
+
+// lockSQL returns a statement that locks s until COMMIT. PostgreSQL has no LOCK for sequences, so the statement
+// sets CACHE to its current value. It waits for open transactions that have called nextval, blocks further calls,
+// and makes all sessions discard their cached values. See verifyUnchanged for concurrent changes of CACHE.
+func lockSQL(s *pginspect.Sequence) string {
+	return fmt.Sprintf("ALTER SEQUENCE %s CACHE %d /* unchanged; blocks nextval until COMMIT */", s.SQL(), s.Cache)
+}
+
+// moveTo gives f the SQL that moves its sequence past value, and never backward. It sets the risk if the move uses up
+// much of the sequence.
+func (f *Finding) moveTo(value int64) {
+	s := f.sequence
+	limit, _ := s.Capacity()
+	after, fits := *s, false
+	if after.Last, fits = alignedAt(s, value); !fits {
+		f.Text += ". The sequence cannot be moved past these values, because it reaches its limit first"
+		return
+	}
+	furthest := "greatest"
+	if !s.Ascending() {
+		furthest = "least"
+	}
+	f.SQL = []string{lockSQL(s), fmt.Sprintf("SELECT setval(%s, %s(%d, (SELECT last_value FROM %s)))", s.Literal(), furthest, after.Last, s.SQL())}
+	if after.Called = true; after.Left(limit) < s.Left(limit)/2 || after.Left(limit) == 0 {
+		f.Risk = "this skips more than half of the sequence's remaining values. Check that the row with the last value is not a mistake."
+	}
+}
+
+const otherRangeRisk = "if these rows come from another database that has its own range of IDs, both databases will generate the same IDs. " +
+	"In that case, limit this sequence to its own range with MINVALUE and MAXVALUE instead."
+
+// checkCollision returns a finding for the values that start at b.First. If more values follow after a large gap, it
+// returns a second finding for those.
+func checkCollision(b collision) []Finding {
+	s, c := b.Sequence, b.Column
+	f := newFinding(Behind, Warning, s, c)
+	unique, near := c.Table.Unique(c.Number), b.calls() <= nearCalls
+	part := unique && !c.Table.Key(c.Number)
+	switch {
+	case unique && !part && (near || float64(b.calls()) < callsPerSecond(s)*criticalTime.Seconds()):
+		f.Level = Critical
+	case b.calls() >= remoteCalls:
+		f.Level = Note
+	}
+	f.Text = collisionText(b, unique, part)
+	if s.Note != nil {
+		f.Text += ". The sequence is managed by seqd feed: to move it past these values, run seqd return and then seqd feed"
+		return []Finding{f}
+	}
+	f.moveTo(b.end)
+	switch {
+	case f.SQL == nil:
+	case !near || !b.verified:
+		f.Risk = otherRangeRisk
+	case b.subscribed:
+		f.Risk = "the table receives rows through logical replication. If the publisher still inserts rows, both databases will generate the same IDs."
+	case part && f.Risk == "":
+		f.Risk = "the column is part of a composite key. If the numbering restarts on purpose (for example, every year), no fix is needed."
+	}
+	if !s.Later(b.Last, b.end) {
+		return []Finding{f}
+	}
+	rest := newFinding(Behind, Warning, s, c)
+	rest.Text = fmt.Sprintf("%s has not reached a second range of values in %s, which follows a gap after %d and ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
+	if rest.moveTo(b.Last); rest.SQL != nil {
+		rest.Risk = otherRangeRisk
+	}
+	return []Finding{f, rest}
+}
+
+func collisionText(b collision, unique, part bool) string {
+	s, c := b.Sequence, b.Column
+	next, _ := s.Next()
+	consequence := "inserts create duplicate values"
+	if part {
+		consequence = "inserts fail (duplicate key value) if the other key columns also match"
+	} else if unique {
+		consequence = "inserts fail (duplicate key value)"
+	}
+	when := "starting now"
+	if b.calls() > 0 {
+		when = fmt.Sprintf("starting at value %d", b.First)
+	}
+	last := b.end
+	if s.Later(last, b.Furthest) { // The end was rounded to a value of the sequence.
+		last = b.Furthest
+	}
+	has := "already contains values up to"
+	if !c.Formula.Plain() {
+		has = "already contains values derived from sequence values up to"
+	}
+	return fmt.Sprintf("%s returns %d next, but %s %s %d: %s, %s", s.SQL(), next, c.SQL(), has, last, consequence, when)
+}
+
+// checkPool returns the finding for a column that contains values of the pool that ends with the sequence's next value.
+func checkPool(p pginspect.Conflict) []Finding {
+	s := p.Sequence
+	next, _ := s.Next()
+	f := newFinding(Pooled, Warning, s, p.Column)
+	f.Text = fmt.Sprintf("%s returns %d next, and %s contains %d, which is less than one increment before that: "+
+		"inserts fail if the application uses the values before the result of nextval, as Hibernate's pooled optimizer does",
+		s.SQL(), next, p.Column.SQL(), p.Furthest)
+	if f.moveTo(next); f.SQL != nil && f.Risk == "" {
+		f.Risk = "this skips one pool. It is unnecessary if the application uses the values after the result of nextval, as the pooled-lo optimizer does."
+	}
+	return []Finding{f}
+}

@@ -1,0 +1,200 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seqd/cmd/seqd/tools/doctor/widen"
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+const (
+	// warningUsed and criticalUsed are the used fractions of a sequence from which it is reported, whatever its rate.
+	warningUsed  = 0.8
+	criticalUsed = 0.95
+	// criticalTime is the time until inserts fail below which a finding is critical.
+	criticalTime = 30 * 24 * time.Hour
+	// blockUsed is the used fraction of a block from which it is reported. A running seqd feed can let an unusually large
+	// block get fuller, so the number of remaining values must also be below a tenth of the default block size.
+	blockUsed        = 0.9
+	blockLeft        = 100_000
+	blockLeftInteger = 2_000
+)
+
+// usage returns the number of values that s can still return up to limit, and the fraction that it has used.
+func usage(s *pginspect.Sequence, limit int64) (left uint64, used float64) {
+	left = s.Left(limit)
+	return left, max(1-float64(left)/valueCount(s, limit), 0)
+}
+
+// valueCount returns the number of values between the start of s and limit.
+func valueCount(s *pginspect.Sequence, limit int64) float64 {
+	from := s.Min
+	if !s.Ascending() {
+		from = s.Max
+	}
+	if s.Ascending() == (s.Start > from) && s.Ascending() == (limit > s.Start) {
+		from = s.Start
+	}
+	return max((float64(limit)-float64(from))/float64(s.Increment)+1, 1)
+}
+
+// callsPerSecond estimates the rate of nextval calls from the insert rates of the tables. It returns 0 if they are
+// unknown. If the application fills the column itself, an increment of minPool or more is taken to be pooled.
+func callsPerSecond(s *pginspect.Sequence) (rate float64) {
+	for _, c := range s.Columns {
+		switch {
+		case !c.UsesSequence() && c.HoldsValues() && step(s) >= minPool:
+			rate += c.Table.PerSecond / float64(step(s))
+		case c.UsesSequence() || c.HoldsValues():
+			rate += c.Table.PerSecond
+		}
+	}
+	return rate
+}
+
+// checkExhaustion returns a finding if a sequence is exhausted or nearly so. The limit is the tightest of the
+// sequence's own bound and the types of the columns that hold its values. The block of a fed sequence does not count.
+func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
+	s := fed.Unfed()
+	limit, by := s.Capacity()
+	if !s.Read || s.Cycle && by == nil {
+		return nil
+	}
+	left, used := usage(s, limit)
+	seconds := float64(left) / callsPerSecond(s) // infinite if the rate is unknown
+	if left > 0 && used < warningUsed && seconds >= soon.Seconds() {
+		return nil
+	}
+	f := newFinding(Ends, Warning, fed, by)
+	if by == nil && len(s.Columns) > 0 {
+		f.Column = s.Columns[0].SQL()
+	}
+	if f.used = used; left == 0 || used >= criticalUsed || seconds < criticalTime.Seconds() {
+		f.Level = Critical
+	}
+	f.Text = fmt.Sprintf("%s has %d of %.0f values left", s.SQL(), left, valueCount(s, limit))
+	if left == 0 {
+		f.Text = fmt.Sprintf("%s is exhausted: inserts fail", s.SQL())
+	} else if seconds < soon.Seconds() {
+		f.Text += ": at the current rate it will be exhausted on " + time.Now().Add(time.Duration(seconds*float64(time.Second))).Format(time.DateOnly)
+	}
+	if by != nil {
+		f.Text += fmt.Sprintf(". The last value that fits in %s is %d", by.SQL(), limit)
+	}
+	f.extend(s, by, limit)
+	return []Finding{f}
+}
+
+const (
+	rewriteRisk = "this rewrites each table and blocks reads and writes until it finishes. Applications must be able to store the larger values."
+	largerRisk  = "the sequence will return larger values. They overflow in applications, and in columns without a foreign key, that have the old type."
+)
+
+// extend gives f the SQL that extends the range of s. The column by imposes limit, or is nil if the sequence does.
+func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int64) {
+	narrow := widen.Columns(s)
+	switch {
+	case by != nil && !slices.Contains(narrow, by):
+		f.Text += ". Change the type or the default of that column"
+		return
+	case by == nil && limit != typeLimit(s, s.Type) && !slices.ContainsFunc(narrow, func(c *pginspect.Column) bool { return typeLimit(s, c.Type) == limit }):
+		if f.sequence.Note != nil { // The SQL would remove the bound of the block.
+			f.Text += ". The sequence is managed by seqd feed: run seqd return before you change its limit"
+			return
+		}
+		f.SQL = []string{fmt.Sprintf("ALTER SEQUENCE %s NO %s", s.SQL(), boundName(s))}
+		f.Risk = "this limit was set explicitly. It may be intentional, for example to keep the IDs of several databases apart."
+		return
+	case s.Type != pginspect.BigInt:
+		f.SQL, f.Risk = []string{fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())}, largerRisk
+	}
+	if by == nil && limit != typeLimit(s, s.Type) && f.sequence.Note == nil {
+		f.SQL = append(f.SQL, fmt.Sprintf("ALTER SEQUENCE %s NO %s", s.SQL(), boundName(s)))
+	}
+	f.widens = len(narrow) > 0
+	for _, c := range narrow {
+		if c.Domain != "" { // The column would lose its default together with its domain.
+			f.SQL, f.Risk, f.exclusive = nil, "", nil
+			return
+		}
+		f.changeType(c, pginspect.BigInt)
+	}
+}
+
+// changeType adds the statement that changes the type of c to the SQL of f.
+func (f *Finding) changeType(c *pginspect.Column, to pginspect.Type) {
+	f.SQL = append(f.SQL, fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s TYPE %s", c.Table.SQL(), pginspect.Identifier(c.Name), to))
+	f.Risk, f.exclusive = rewriteRisk, append(f.exclusive, c.Table.OID)
+}
+
+// typeLimit returns the last value of type t in the direction of s.
+func typeLimit(s *pginspect.Sequence, t pginspect.Type) int64 {
+	lowest, highest := t.Bounds()
+	if s.Ascending() {
+		return highest
+	}
+	return lowest
+}
+
+func boundName(s *pginspect.Sequence) string {
+	if s.Ascending() {
+		return "MAXVALUE"
+	}
+	return "MINVALUE"
+}
+
+// blockUsage is like usage for the block of a fed sequence.
+func blockUsage(s *pginspect.Sequence) (left uint64, used float64) {
+	left = s.Left(s.Limit(nil))
+	return left, max(1-float64(left)/(float64(distance(s.Min, s.Max)/step(s))+1), 0)
+}
+
+// checkBlock returns a finding if s is fed and its block is exhausted or nearly so.
+func checkBlock(s *pginspect.Sequence) []Finding {
+	if s.Note == nil || !s.Read {
+		return nil
+	}
+	left, used := blockUsage(s)
+	few := uint64(blockLeft)
+	if limit, _ := s.Unfed().Capacity(); distance(0, limit) <= 1<<31 {
+		few = blockLeftInteger
+	}
+	if left > 0 && (used < blockUsed || left > few) {
+		return nil
+	}
+	f := newFinding(Block, Warning, s, nil)
+	f.used, f.Text = used, fmt.Sprintf("%s has %s left in the block that seqd feed has assigned", s.SQL(), count(left, "value"))
+	if left == 0 {
+		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the block that seqd feed has assigned: inserts fail", s.SQL())
+	}
+	f.Text += ". Check that seqd feed is running and read its log, or run seqd return to detach the database"
+	return []Finding{f}
+}
+
+// checkReferences returns a finding for each foreign key column that holds fewer values than the column that it
+// references.
+func checkReferences(fed *pginspect.Sequence) (found []Finding) {
+	s := fed.Unfed()
+	unbounded := *s
+	unbounded.Min, unbounded.Max = pginspect.BigInt.Bounds()
+	for _, c := range s.References {
+		key, limit := c.Referenced, unbounded.Limit(c)
+		if !s.Later(unbounded.Limit(key), limit) {
+			continue
+		}
+		f := newFinding(Reference, Warning, fed, c)
+		f.Text = fmt.Sprintf("%s is narrower than %s, which it references: it cannot store IDs after %d", c.SQL(), key.SQL(), limit)
+		if s.Read {
+			_, f.used = usage(s, limit)
+			f.Text += fmt.Sprintf(" (%.0f%% used)", 100*f.used)
+		}
+		if c.Formula.Plain() && c.Type < key.Type && c.Type != pginspect.Other {
+			f.changeType(c, min(key.Type, pginspect.BigInt))
+			f.Risk += " For an online change, run seqd doctor with --widen and the name of the sequence, " + s.SQL() + "."
+		}
+		found = append(found, f)
+	}
+	return found
+}

@@ -1,0 +1,249 @@
+// Package widen writes a psql script that changes the columns that hold a sequence's values to bigint, while the
+// application keeps running. It only reads the database.
+package widen
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// Plan holds the catalog information from which the script is written.
+type Plan struct {
+	sequence    *pginspect.Sequence
+	tables      []*table
+	indexes     []index
+	constraints []constraint
+	grants      []string // Statements that restore the privileges on the sequence, if it is replaced.
+
+	// Unsupported lists the reasons why no script can be written.
+	Unsupported []string
+	// Obstacles lists the objects that the user must handle by editing the script, each with an instruction.
+	Obstacles []string
+	cautions  []string // Side effects of the script that are specific to this database.
+}
+
+// table is a table that has columns to change.
+type table struct {
+	*pginspect.Table
+	columns []*column
+}
+
+// column is a column to change.
+type column struct {
+	*pginspect.Column
+	notNull    bool
+	identity   string // "ALWAYS", "BY DEFAULT", or "" if it is not an identity column.
+	expression string // Default expression, whether or not it uses the sequence.
+	comment    string
+}
+
+// index is an index that includes a column to change.
+type index struct {
+	oid, table                        uint32
+	name, definition, predicate       string
+	tablespace, comment               string
+	constraint                        string // "PRIMARY KEY", "UNIQUE", or "" if the index backs no constraint.
+	constraintComment                 string
+	unique, replicaIdentity, clusters bool
+}
+
+// constraint is a CHECK or FOREIGN KEY constraint that involves a column to change.
+type constraint struct {
+	table, referenced         string // Qualified names, quoted for SQL. A CHECK references no table.
+	name, definition, comment string
+	valid                     bool
+}
+
+// Columns returns the smallint and integer columns that hold the values of s unchanged.
+func Columns(s *pginspect.Sequence) (narrow []*pginspect.Column) {
+	for _, c := range slices.Concat(s.Columns, s.References) {
+		same := func(o *pginspect.Column) bool { return o.Table.OID == c.Table.OID && o.Number == c.Number }
+		if c.Formula.Plain() && (c.Type == pginspect.SmallInt || c.Type == pginspect.Integer) &&
+			(c.HoldsValues() || slices.Contains(s.References, c)) && !slices.ContainsFunc(narrow, same) {
+			narrow = append(narrow, c)
+		}
+	}
+	return narrow
+}
+
+// Read reads everything that depends on the columns that Columns returns for s.
+func Read(ctx context.Context, conn *pginspect.Conn, s *pginspect.Sequence) (*Plan, error) {
+	p := &Plan{sequence: s}
+	for _, c := range Columns(s) {
+		i := slices.IndexFunc(p.tables, func(t *table) bool { return t.OID == c.Table.OID })
+		if i < 0 {
+			i, p.tables = len(p.tables), append(p.tables, &table{Table: c.Table})
+		}
+		p.tables[i].columns = append(p.tables[i].columns, &column{Column: c})
+	}
+	for _, t := range p.tables {
+		for _, c := range t.columns {
+			if err := p.readColumn(ctx, conn, c); err != nil {
+				return nil, err
+			}
+		}
+		if err := p.readTable(ctx, conn, t); err != nil {
+			return nil, err
+		}
+	}
+	if p.replacesSequence() {
+		return p, p.readGrants(ctx, conn)
+	}
+	return p, nil
+}
+
+func (p *Plan) readGrants(ctx context.Context, conn *pginspect.Conn) error {
+	var privilege, role string
+	var public, grantable bool
+	return each(ctx, conn, fmt.Sprintf(`
+SELECT g.privilege_type, pg_get_userbyid(g.grantee), g.grantee = 0, g.is_grantable FROM pg_class c, aclexplode(c.relacl) g
+WHERE c.oid = %d AND g.grantee <> c.relowner ORDER BY 2, 1`, p.sequence.OID), []any{&privilege, &role, &public, &grantable}, func() {
+		to := pginspect.Identifier(role)
+		if public {
+			to = "PUBLIC"
+		}
+		if grantable {
+			to += " WITH GRANT OPTION"
+		}
+		p.grants = append(p.grants, fmt.Sprintf("GRANT %s ON SEQUENCE %s TO %s", privilege, p.sequence.SQL(), to))
+	})
+}
+
+// each runs a query and calls row after it has scanned each result row.
+func each(ctx context.Context, conn *pginspect.Conn, sql string, into []any, row func()) error {
+	rows, err := conn.Query(ctx, sql)
+	if err != nil {
+		return err
+	}
+	_, err = pgx.ForEachRow(rows, into, func() error { row(); return nil })
+	return err
+}
+
+// add appends a sentence to list if applies is true and the list does not contain the sentence yet.
+func add(list *[]string, applies bool, format string, args ...any) {
+	if text := pginspect.Printable(fmt.Sprintf(format, args...)); applies && !slices.Contains(*list, text) {
+		*list = append(*list, text)
+	}
+}
+
+func (p *Plan) readTable(ctx context.Context, conn *pginspect.Conn, t *table) error {
+	var ordinary, published, forcesPolicies bool
+	var triggers []string
+	err := conn.QueryRow(ctx, fmt.Sprintf(`
+SELECT c.relkind = 'r' AND c.reloftype = 0 AND NOT EXISTS (SELECT FROM pg_inherits WHERE c.oid IN (inhrelid, inhparent)),
+  EXISTS (SELECT FROM pg_publication_tables p WHERE p.schemaname = n.nspname AND p.tablename = c.relname),
+  c.relrowsecurity AND c.relforcerowsecurity,
+  ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal AND tgtype & 16 <> 0 AND tgenabled <> 'D' ORDER BY 1)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`, t.OID)).
+		Scan(&ordinary, &published, &forcesPolicies, &triggers)
+	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
+	add(&p.Obstacles, published, "%s is published for logical replication. Add the new columns on the subscribers before step 1, and swap them there too.", t.SQL())
+	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, which can hide rows from step 2. Run the script as a role with BYPASSRLS.", t.SQL())
+	for _, name := range triggers {
+		add(&p.cautions, true, "Step 2 updates every row of %s, which can fire the trigger %s.", t.SQL(), pginspect.Identifier(name))
+	}
+	return err
+}
+
+func (p *Plan) readColumn(ctx context.Context, conn *pginspect.Conn, c *column) error {
+	var plain, hasPrivileges, hasOptions, started bool
+	err := conn.QueryRow(ctx, fmt.Sprintf(`
+SELECT a.attnotnull, CASE a.attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' ELSE '' END,
+  coalesce(pg_get_expr(d.adbin, d.adrelid), ''), coalesce(col_description(a.attrelid, a.attnum), ''),
+  a.atttypid IN (21, 23) AND a.attgenerated = '', coalesce(cardinality(a.attacl), 0) > 0,
+  EXISTS (SELECT FROM unnest(a.attoptions) o WHERE starts_with(o, 'n_distinct')) OR coalesce(a.attstattarget, -1) >= 0,
+  EXISTS (SELECT FROM pg_attribute WHERE attrelid = a.attrelid AND attname = $1)
+FROM pg_attribute a LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+WHERE a.attrelid = %d AND a.attnum = %d`, c.Table.OID, c.Number), c.newName()).
+		Scan(&c.notNull, &c.identity, &c.expression, &c.comment, &plain, &hasPrivileges, &hasOptions, &started)
+	if err != nil {
+		return err
+	}
+	s := p.sequence
+	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
+	add(&p.Unsupported, started, "%s already has a column %s. If you have started the change, continue with the script that you saved.", c.Table.SQL(), c.new())
+	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column with a sequence of its own.", c.SQL())
+	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column whose sequence seqd feed manages. Run seqd return first.", c.SQL())
+	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column whose sequence other columns also use.", c.SQL())
+	add(&p.Obstacles, hasPrivileges, "%s has column privileges. Grant them again at the end of step 4.", c.SQL())
+	add(&p.cautions, hasOptions, "The new column does not inherit the statistics settings of %s.", c.SQL())
+	add(&p.cautions, c.Identity, "Step 4 replaces the sequence %s. A direct call of nextval during that step can fail.", s.SQL())
+	for _, read := range []func(context.Context, *pginspect.Conn, *column) error{p.readIndexes, p.readConstraints, p.readDependents} {
+		if err := read(ctx, conn, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dependsOn returns the condition for the rows of pg_depend d that record a dependency on c.
+func dependsOn(c *column) string {
+	return fmt.Sprintf("d.refclassid = 'pg_class'::regclass AND d.refobjid = %d AND d.refobjsubid = %d", c.Table.OID, c.Number)
+}
+
+func (p *Plan) readIndexes(ctx context.Context, conn *pginspect.Conn, c *column) error {
+	i := index{table: c.Table.OID}
+	var supported bool
+	return each(ctx, conn, fmt.Sprintf(`
+SELECT x.oid, x.relname, pg_get_indexdef(x.oid), coalesce(pg_get_expr(i.indpred, i.indrelid), ''), coalesce(t.spcname, ''),
+  coalesce(obj_description(x.oid, 'pg_class'), ''), CASE k.contype WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' ELSE '' END,
+  coalesce(obj_description(k.oid, 'pg_constraint'), ''), i.indisunique, i.indisreplident, i.indisclustered, i.indimmediate AND NOT i.indisexclusion
+FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid LEFT JOIN pg_tablespace t ON t.oid = x.reltablespace
+LEFT JOIN pg_constraint k ON k.conindid = x.oid AND k.contype IN ('p', 'u', 'x')
+WHERE i.indrelid = %d AND i.indisvalid AND (%d = ANY (i.indkey::int2[])
+  OR EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = x.oid AND %s)
+  OR EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_constraint'::regclass AND d.objid = k.oid AND %[3]s))
+ORDER BY x.relname`, c.Table.OID, c.Number, dependsOn(c)),
+		[]any{&i.oid, &i.name, &i.definition, &i.predicate, &i.tablespace, &i.comment, &i.constraint, &i.constraintComment,
+			&i.unique, &i.replicaIdentity, &i.clusters, &supported}, func() {
+			add(&p.Unsupported, !supported, "%s has the deferrable or exclusion constraint %s.", c.SQL(), pginspect.Identifier(i.name))
+			if !slices.Contains(p.indexes, i) {
+				p.indexes = append(p.indexes, i)
+			}
+		})
+}
+
+func (p *Plan) readConstraints(ctx context.Context, conn *pginspect.Conn, c *column) error {
+	var k constraint
+	var schema, name, referencedSchema, referenced string
+	var partitioned bool
+	return each(ctx, conn, fmt.Sprintf(`
+SELECT n.nspname, t.relname, t.relkind = 'p', coalesce(rn.nspname, ''), coalesce(r.relname, ''),
+  k.conname, pg_get_constraintdef(k.oid), coalesce(obj_description(k.oid, 'pg_constraint'), ''), k.convalidated
+FROM pg_constraint k JOIN pg_class t ON t.oid = k.conrelid JOIN pg_namespace n ON n.oid = t.relnamespace
+LEFT JOIN pg_class r ON r.oid = k.confrelid LEFT JOIN pg_namespace rn ON rn.oid = r.relnamespace
+WHERE k.contype IN ('c', 'f') AND k.conparentid = 0
+AND (k.conrelid = %d AND %d = ANY (k.conkey) OR k.confrelid = %[1]d AND %[2]d = ANY (k.confkey))
+ORDER BY n.nspname, t.relname, k.conname`, c.Table.OID, c.Number),
+		[]any{&schema, &name, &partitioned, &referencedSchema, &referenced, &k.name, &k.definition, &k.comment, &k.valid}, func() {
+			k.table, k.referenced = pginspect.Name(schema, name), ""
+			if referenced != "" {
+				k.referenced = pginspect.Name(referencedSchema, referenced)
+			}
+			add(&p.Unsupported, partitioned, "%s is a partitioned, inherited, typed or foreign table.", k.table)
+			if !slices.Contains(p.constraints, k) {
+				p.constraints = append(p.constraints, k)
+			}
+		})
+}
+
+// readDependents records every other object that depends on c as an obstacle. Such an object would either prevent
+// the script from dropping the old column, or be dropped with it.
+func (p *Plan) readDependents(ctx context.Context, conn *pginspect.Conn, c *column) error {
+	var object string
+	return each(ctx, conn, fmt.Sprintf(`
+SELECT DISTINCT CASE WHEN r.rulename = '_RETURN' THEN pg_describe_object('pg_class'::regclass, r.ev_class, 0)
+  ELSE pg_describe_object(d.classid, d.objid, d.objsubid) END
+FROM pg_depend d LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
+WHERE %s AND d.classid <> 'pg_constraint'::regclass
+AND NOT (d.classid = 'pg_class'::regclass AND (d.objid = %d OR d.objid IN (SELECT indexrelid FROM pg_index WHERE indrelid = d.refobjid)))
+AND NOT (d.classid = 'pg_attrdef'::regclass AND d.objid IN (SELECT oid FROM pg_attrdef WHERE adrelid = d.refobjid AND adnum = d.refobjsubid))
+ORDER BY 1`, dependsOn(c), p.sequence.OID), []any{&object}, func() {
+		add(&p.Obstacles, true, "The %s depends on %s. In step 4, drop it after the tables are locked, and create it again before COMMIT.", object, c.SQL())
+	})
+}

@@ -1,0 +1,307 @@
+package widen
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"seqd/cmd/seqd/tools/doctor/sqltext"
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+const (
+	// trigger is the name of the trigger that fills the new columns. Triggers fire in the order of their names, and
+	// this one must see the changes that the others make.
+	trigger = "zz_seqd_widen"
+	// lockMilliseconds is how long one attempt waits for all of its locks together. It is less than the default
+	// deadlock_timeout, so that in a deadlock the script gives up before PostgreSQL aborts an application's transaction.
+	lockMilliseconds = 500
+	// batchPages is the number of table pages that one transaction of the backfill updates.
+	batchPages = 50
+	// maxName is the maximum length of an identifier in bytes.
+	maxName = 63
+)
+
+// newName returns the name that the bigint column has until it replaces c.
+func (c *column) newName() string {
+	if name := c.Name + "_bigint"; len(name) <= maxName {
+		return name
+	}
+	return fmt.Sprintf("column%d_bigint", c.Number)
+}
+
+func (c *column) old() string { return pginspect.Identifier(c.Name) }
+func (c *column) new() string { return pginspect.Identifier(c.newName()) }
+
+// check returns the name of the constraint that proves that both columns are equal.
+func (c *column) check() string { return fmt.Sprintf("seqd_widen_%d", c.Number) }
+
+func (t *table) function() string {
+	return pginspect.Name(t.Schema, fmt.Sprintf("seqd_widen_%d", t.OID))
+}
+
+func (i index) newName() string { return fmt.Sprintf("seqd_widen_%d", i.oid) }
+
+// join formats each column of t, with the new name as argument 1 and the old name as argument 2.
+func (t *table) join(format, separator string) string {
+	var parts []string
+	for _, c := range t.columns {
+		parts = append(parts, fmt.Sprintf(format, c.new(), c.old()))
+	}
+	return strings.Join(parts, separator)
+}
+
+// script collects lines. Names and expressions never contain a line break, because they are escaped.
+type script []string
+
+func (w *script) add(format string, args ...any) {
+	*w = append(*w, strings.Split(fmt.Sprintf(format, args...), "\n")...)
+}
+
+// Script returns the lines of the psql script. It returns nil if the change is unsupported.
+func (p *Plan) Script() []string {
+	if len(p.Unsupported) > 0 {
+		return nil
+	}
+	w := &script{}
+	w.add("-- Save this script and try it on a copy of the database. Run it with psql as the owner of the tables, without a statement_timeout.")
+	w.add("-- If a step fails, correct the cause and continue with the transaction or statement that failed.")
+	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
+	w.add("-- Make sure that every INSERT and COPY has a column list. Without one, it would store its values in the wrong columns.")
+	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
+	for _, caution := range p.cautions {
+		w.add("-- %s", caution)
+	}
+	w.add(`\set ON_ERROR_STOP on`)
+	for _, obstacle := range p.Obstacles {
+		w.add("-- Obstacle: %s", obstacle)
+	}
+	if len(p.Obstacles) > 0 {
+		w.add("DO $$ BEGIN RAISE 'edit the script to handle the obstacles that it lists, then delete this statement'; END $$;")
+	}
+	p.addColumns(w)
+	p.backfill(w)
+	p.buildIndexes(w)
+	p.swap(w)
+	if slices.ContainsFunc(p.constraints, func(k constraint) bool { return k.valid }) {
+		w.add("-- Step 5: Validate the constraints that step 4 created again. This does not block reads or writes.")
+	}
+	for _, k := range p.constraints {
+		if k.valid {
+			w.add("ALTER TABLE %s VALIDATE CONSTRAINT %s;", k.table, pginspect.Identifier(k.name))
+		}
+	}
+	return *w
+}
+
+// begin starts a transaction that has exclusive locks on the tables, and on the objects that the statement also
+// locks. The first LOCK blocks no reads or writes, so it can wait long enough to make autovacuum yield.
+func begin(w *script, tables []string, also string) {
+	list := strings.Join(tables, ", ")
+	w.add("BEGIN;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;", list)
+	w.add("SET LOCAL lock_timeout = '%dms';", max(lockMilliseconds/(len(tables)+1), 1))
+	w.add("DO %s;", sqltext.DollarQuote(fmt.Sprintf(`BEGIN FOR attempt IN 1..60 LOOP
+  BEGIN LOCK TABLE %s IN ACCESS EXCLUSIVE MODE; %sRETURN;
+  EXCEPTION WHEN lock_not_available THEN PERFORM pg_sleep(1); END;
+END LOOP; RAISE 'cannot lock the tables; look for long transactions in pg_stat_activity'; END`, list, also)))
+}
+
+func (p *Plan) tableNames() (names []string) {
+	for _, t := range p.tables {
+		names = append(names, t.SQL())
+	}
+	return names
+}
+
+func (p *Plan) addColumns(w *script) {
+	w.add("-- Step 1: Add the bigint columns, and triggers that keep them up to date. This blocks the tables briefly.")
+	begin(w, p.tableNames(), "")
+	for _, t := range p.tables {
+		for _, c := range t.columns {
+			equal := fmt.Sprintf("%s IS NOT DISTINCT FROM %s", c.new(), c.old())
+			if c.notNull { // This form lets SET NOT NULL skip its table scan.
+				equal = fmt.Sprintf("%s IS NOT NULL AND %[1]s = %s", c.new(), c.old())
+			}
+			w.add("ALTER TABLE %s ADD COLUMN %s bigint, ADD CONSTRAINT %s CHECK (%s) NOT VALID;", t.SQL(), c.new(), c.check(), equal)
+		}
+		w.add("CREATE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql AS %s;", t.function(),
+			sqltext.DollarQuote("BEGIN "+t.join("NEW.%s := NEW.%s;", " ")+" RETURN NEW; END"))
+		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();", trigger, t.SQL(), t.function())
+		w.add("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s;", t.SQL(), trigger)
+	}
+	w.add("COMMIT;")
+}
+
+// backfill goes through each table by page, so it needs no index. The trigger has filled every row that is in a
+// later page. The UPDATE never waits for a row lock, so it cannot deadlock with the application. A tuple takes at
+// least 28 bytes of a page. Wrapping the array in a subquery hides its size, which makes the planner choose a TID scan.
+func (p *Plan) backfill(w *script) {
+	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.", batchPages)
+	for _, t := range p.tables {
+		pending := fmt.Sprintf("FROM %s WHERE ctid = ANY (ARRAY(SELECT unnest(seqd_rows))) AND (%s)", t.SQL(), t.join("%s IS DISTINCT FROM %s", " OR "))
+		name := sqltext.Regclass(t.Schema, t.Name)
+		w.add("DO %s;", sqltext.DollarQuote(fmt.Sprintf(`DECLARE
+  seqd_size int := current_setting('block_size'); seqd_pages bigint := pg_relation_size(%s) / seqd_size; seqd_page bigint := 0; seqd_rows tid[];
+BEGIN WHILE seqd_page < seqd_pages LOOP
+  seqd_rows := ARRAY(SELECT format('(%%s,%%s)', p, i)::tid FROM generate_series(seqd_page, seqd_page + %d) p, generate_series(1, seqd_size / 28) i);
+  UPDATE %s SET %s WHERE ctid = ANY (ARRAY(
+    SELECT ctid %s FOR NO KEY UPDATE SKIP LOCKED));
+  COMMIT;
+  IF EXISTS (SELECT %[5]s)
+  THEN PERFORM pg_sleep(0.1); ELSE seqd_page := seqd_page + %d; END IF;
+END LOOP; END`, name, batchPages-1, t.SQL(), t.join("%s = %s", ", "), pending, batchPages)))
+	}
+}
+
+func (p *Plan) buildIndexes(w *script) {
+	w.add("-- Step 3: Verify the copies and build their indexes. This does not block reads or writes. If CREATE INDEX fails, drop that index before you retry.")
+	for _, t := range p.tables {
+		renamed := map[string]string{}
+		for _, c := range t.columns {
+			renamed[c.Name] = c.newName()
+			w.add("ALTER TABLE %s VALIDATE CONSTRAINT %s;", t.SQL(), c.check())
+		}
+		for _, i := range p.indexes {
+			if i.table == t.OID {
+				w.add("%s;", i.createSQL(t, renamed))
+			}
+		}
+		w.add("ANALYZE %s (%s);", t.SQL(), t.join("%[1]s", ", "))
+	}
+}
+
+// createSQL returns the statement that builds a copy of i on the renamed columns.
+func (i index) createSQL(t *table, renamed map[string]string) string {
+	method, columns := sqltext.IndexMethod(strings.TrimSuffix(i.definition, " WHERE "+i.predicate))
+	sql := "CREATE INDEX"
+	if i.unique {
+		sql = "CREATE UNIQUE INDEX"
+	}
+	sql += fmt.Sprintf(" CONCURRENTLY %s ON %s USING %s%s", i.newName(), t.SQL(), method, sqltext.Rename(columns, renamed))
+	if i.tablespace != "" {
+		sql += " TABLESPACE " + pginspect.Identifier(i.tablespace)
+	}
+	if i.predicate != "" {
+		sql += " WHERE " + sqltext.Rename(i.predicate, renamed)
+	}
+	return sql
+}
+
+func (p *Plan) swap(w *script) {
+	w.add("-- Step 4: Replace the old columns. This blocks the tables briefly, and scans none of them.")
+	tables := p.tableNames()
+	for _, k := range p.constraints {
+		for _, name := range []string{k.table, k.referenced} {
+			if name != "" && !slices.Contains(tables, name) {
+				tables = append(tables, name)
+			}
+		}
+	}
+	begin(w, tables, p.lockSequenceSQL()+"; ")
+	for _, k := range p.constraints {
+		w.add("ALTER TABLE %s DROP CONSTRAINT %s;", k.table, pginspect.Identifier(k.name))
+	}
+	for _, t := range p.tables {
+		w.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", trigger, t.SQL(), t.function())
+		for _, c := range t.columns {
+			p.swapColumn(w, c)
+		}
+		for _, i := range p.indexes {
+			if i.table == t.OID {
+				i.attach(w, t)
+			}
+		}
+	}
+	for _, k := range p.constraints {
+		name := pginspect.Identifier(k.name)
+		w.add("ALTER TABLE %s ADD CONSTRAINT %s %s NOT VALID;", k.table, name, sqltext.OneLine(strings.TrimSuffix(k.definition, " NOT VALID")))
+		comment(w, "CONSTRAINT "+name+" ON "+k.table, k.comment)
+	}
+	w.add("COMMIT;")
+}
+
+// replacesSequence reports whether an identity column is changed. Its sequence cannot move to another column.
+func (p *Plan) replacesSequence() bool {
+	return slices.ContainsFunc(Columns(p.sequence), func(c *pginspect.Column) bool { return c.Identity })
+}
+
+// oldSequence returns the name that the sequence of an identity column has until it is dropped.
+func (p *Plan) oldSequence() string { return fmt.Sprintf("seqd_widen_%d", p.sequence.OID) }
+
+// lockSequenceSQL returns the first statement that changes the sequence, which also locks it.
+func (p *Plan) lockSequenceSQL() string {
+	s := p.sequence
+	switch {
+	case p.replacesSequence():
+		return fmt.Sprintf("ALTER SEQUENCE %s RENAME TO %s", s.SQL(), p.oldSequence())
+	case s.Note != nil: // The bounds are those of a block of seqd feed.
+		return fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())
+	}
+	sql := fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())
+	if lowest, highest := widenedBounds(s); lowest != s.Min {
+		sql += " NO MINVALUE"
+	} else if highest != s.Max {
+		sql += " NO MAXVALUE"
+	}
+	return sql
+}
+
+// widenedBounds returns the bounds of s after the change. The final bound is removed if it is the limit of a type.
+func widenedBounds(s *pginspect.Sequence) (lowest, highest int64) {
+	switch {
+	case s.Ascending() && (s.Max == math.MaxInt16 || s.Max == math.MaxInt32):
+		return s.Min, math.MaxInt64
+	case !s.Ascending() && (s.Min == math.MinInt16 || s.Min == math.MinInt32):
+		return math.MinInt64, s.Max
+	}
+	return s.Min, s.Max
+}
+
+func (p *Plan) swapColumn(w *script, c *column) {
+	s, alter := p.sequence, "ALTER TABLE "+c.Table.SQL()
+	if c.notNull {
+		w.add("%s ALTER COLUMN %s SET NOT NULL;", alter, c.new())
+	}
+	if c.expression != "" {
+		w.add("%s ALTER COLUMN %s SET DEFAULT %s;", alter, c.new(), sqltext.WithoutIntegerCast(sqltext.OneLine(c.expression)))
+	}
+	if c.Identity {
+		lowest, highest := widenedBounds(s)
+		cycle := map[bool]string{true: " CYCLE"}[s.Cycle]
+		w.add("%s ALTER COLUMN %s ADD GENERATED %s AS IDENTITY (SEQUENCE NAME %s START %d INCREMENT %d MINVALUE %d MAXVALUE %d CACHE %d%s);",
+			alter, c.new(), c.identity, s.SQL(), s.Start, s.Increment, lowest, highest, s.Cache, cycle)
+		w.add("SELECT setval(%s, last_value, is_called) FROM %s;", s.Literal(), pginspect.Name(s.Schema, p.oldSequence()))
+		for _, grant := range p.grants {
+			w.add("%s;", grant)
+		}
+		comment(w, "SEQUENCE "+s.SQL(), s.Comment)
+	} else if c.Owner {
+		w.add("ALTER SEQUENCE %s OWNED BY %s.%s;", s.SQL(), c.Table.SQL(), c.new())
+	}
+	w.add("%s DROP COLUMN %s;\n%[1]s RENAME COLUMN %[3]s TO %[2]s;", alter, c.old(), c.new())
+	comment(w, "COLUMN "+c.SQL(), c.comment)
+}
+
+// attach gives the copy of i the name and the roles of i, which was dropped with the old column.
+func (i index) attach(w *script, t *table) {
+	name := pginspect.Identifier(i.name)
+	w.add("ALTER INDEX %s RENAME TO %s;", pginspect.Name(t.Schema, i.newName()), name)
+	if i.constraint != "" {
+		w.add("ALTER TABLE %s ADD CONSTRAINT %s %s USING INDEX %[2]s;", t.SQL(), name, i.constraint)
+		comment(w, "CONSTRAINT "+name+" ON "+t.SQL(), i.constraintComment)
+	}
+	if i.replicaIdentity {
+		w.add("ALTER TABLE %s REPLICA IDENTITY USING INDEX %s;", t.SQL(), name)
+	}
+	if i.clusters {
+		w.add("ALTER TABLE %s CLUSTER ON %s;", t.SQL(), name)
+	}
+	comment(w, "INDEX "+pginspect.Name(t.Schema, i.name), i.comment)
+}
+
+func comment(w *script, object, text string) {
+	if text != "" {
+		w.add("COMMENT ON %s IS %s;", object, pginspect.Literal(text))
+	}
+}
