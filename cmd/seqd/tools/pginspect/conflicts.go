@@ -54,6 +54,15 @@ func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int
 //   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value. That is healthy if the
 //     application uses the pool v..v+49, but causes duplicates if it uses v-49..v.
 func (db *Database) ReadValuesAhead(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
+	return db.readAhead(ctx, conn, unindexed, true)
+}
+
+// ReadFurthest is like ReadValuesAhead, but it saves one query per column by not determining Conflict.First.
+func (db *Database) ReadFurthest(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
+	return db.readAhead(ctx, conn, unindexed, false)
+}
+
+func (db *Database) readAhead(ctx context.Context, conn *Conn, unindexed int64, withFirst bool) ([]Conflict, error) {
 	checks := db.planChecks(unindexed)
 	all := slices.Clone(checks)
 	checks, err := findFurthest(ctx, conn, checks)
@@ -66,8 +75,10 @@ func (db *Database) ReadValuesAhead(ctx context.Context, conn *Conn, unindexed i
 	if checks, err = db.confirm(ctx, conn, checks); err != nil {
 		return nil, err
 	}
-	if err := findFirst(ctx, conn, checks); err != nil {
-		return nil, err
+	if withFirst {
+		if err := findFirst(ctx, conn, checks); err != nil {
+			return nil, err
+		}
 	}
 	for _, c := range all {
 		if c.unread != "" {
