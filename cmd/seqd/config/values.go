@@ -226,6 +226,16 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		return err
 	}
 	texts, list := token.Value.([]string)
+	if slices.Contains(sqlNameLists, ctx.Value.Tag.PlaceHolder) {
+		if !list {
+			texts = splitSQLNames(fmt.Sprint(token.Value))
+		}
+		if slices.Contains(texts, "") { // Ignoring an empty --only would select every sequence.
+			return errors.New("a name in the list is empty")
+		}
+		target.Set(reflect.AppendSlice(target, reflect.ValueOf(texts)))
+		return nil
+	}
 	if !list {
 		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
@@ -241,4 +251,20 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		target.Set(reflect.Append(target, element))
 	}
 	return nil
+}
+
+// sqlNameLists holds the placeholders of the flags that take SQL names, in which double quotes are significant.
+var sqlNameLists = []string{"PATTERN", "SOURCE=TARGET"}
+
+// splitSQLNames splits text at the commas that are outside of double quotes. It keeps the quotes.
+func splitSQLNames(text string) (names []string) {
+	start, quoted := 0, false
+	for i, c := range text {
+		if c == '"' {
+			quoted = !quoted
+		} else if c == ',' && !quoted {
+			names, start = append(names, strings.TrimSpace(text[start:i])), i+1
+		}
+	}
+	return append(names, strings.TrimSpace(text[start:]))
 }
