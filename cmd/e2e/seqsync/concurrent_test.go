@@ -1,0 +1,137 @@
+package seqsync
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/proc"
+)
+
+var targetKinds = map[string]func(testing.TB, string) *database{"PostgreSQL": inPostgres, "seqd": inSeqd}
+
+// TestConcurrentWriters keeps the source slightly ahead of a target that is being written to, so that the writers
+// often pass the goal while the command runs. Moving the target backward would violate the primary key.
+func TestConcurrentWriters(t *testing.T) {
+	for name, create := range targetKinds {
+		t.Run(name, func(t *testing.T) {
+			from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
+			for range 2 {
+				to.write("INSERT INTO t SELECT FROM generate_series(1, 5)")
+			}
+			for lead := int64(50); lead < 1e4; lead *= 4 {
+				position := from.number("SELECT setval('t_id_seq', $1)", to.number("SELECT last_value FROM t_id_seq")+lead)
+				runSync(from, to, 0)
+				if next := to.number("SELECT nextval('t_id_seq')"); next <= position {
+					t.Fatalf("the target returned %d, but the source is at %d", next, position)
+				}
+			}
+			runSync(from, to, 0, "--check")
+		})
+	}
+}
+
+// TestPositionIsReadUnderLock advances the target past the goal after the command has planned the move. An event
+// trigger does this immediately before the lock is taken.
+func TestPositionIsReadUnderLock(t *testing.T) {
+	from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), inPostgres(t, `
+CREATE SEQUENCE s;
+CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM setval('s', 500); END $$;
+CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
+	runSync(from, to, 0)
+	to.wantNext(map[string]int64{"s": 501})
+}
+
+// TestRowsAreVerifiedAfterTheMove inserts a row after the command has planned the move, as replication can.
+func TestRowsAreVerifiedAfterTheMove(t *testing.T) {
+	from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), inPostgres(t, `
+CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE arrivals AS SELECT 1 AS remaining;
+CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+  INSERT INTO t SELECT (SELECT max(id) + 500 FROM t) FROM arrivals WHERE remaining > 0;
+  UPDATE arrivals SET remaining = remaining - 1;
+END $$;
+CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
+	runSync(from, to, 0)
+	to.wantNext(map[string]int64{"t_id_seq": 502})
+	to.exec("UPDATE arrivals SET remaining = 100")
+	wantLine(t, runSync(from, to, 1, "--margin", "500"), "failed", "new rows keep overtaking")
+}
+
+// TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.
+func TestCachedValuesAreDiscarded(t *testing.T) {
+	for name, create := range targetKinds {
+		t.Run(name, func(t *testing.T) {
+			from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
+			to.wantNext(map[string]int64{"s": 1})
+			runSync(from, to, 0)
+			to.wantNext(map[string]int64{"s": 101})
+		})
+	}
+}
+
+func TestBlockedSequence(t *testing.T) {
+	const schema = "CREATE SEQUENCE a; CREATE SEQUENCE blocked; CREATE SEQUENCE c;"
+	from, to := inSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), inPostgres(t, schema)
+	to.exec("BEGIN; SELECT nextval('blocked')")
+	wantLine(t, runSync(from, to, 1, "--wait", "0"), "failed", "public.blocked", fmt.Sprint(to.conn.PgConn().PID()))
+	to.exec("COMMIT")
+	to.wantNext(map[string]int64{"a": 11, "blocked": 2, "c": 11})
+	runSync(from, to, 0)
+	to.wantNext(map[string]int64{"blocked": 11})
+}
+
+// TestCutover runs the commands that the manual shows, with a writer on the old server and then on the new one.
+func TestCutover(t *testing.T) {
+	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; SELECT pg_sleep(0.005)`
+	before := inPostgres(t, `CREATE TABLE orders (id bigserial PRIMARY KEY);
+CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREMENT -1) PRIMARY KEY)`)
+	after := newDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
+		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
+	}}).Port, "SELECT")
+	bin, err := seqdserver.Binary()
+	if err == nil {
+		bin, err = filepath.Abs(bin)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.dsn(), "host=new dbname=shop user=postgres", after.dsn(), "seqd sync", bin+" sync")
+	stop := before.write(insert)
+	section := manual.Section(t, "docs/sync.md", "Cutover with logical replication")
+	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
+		if strings.Contains(m[1], "pg_replication_slots") {
+			stop()
+		}
+		enter(t, here.Replace(m[1]))
+	}
+	rows := before.number("SELECT count(*) FROM orders")
+	after.exec(strings.Repeat(insert+";", 3))
+	if got := after.number(`SELECT count(*) FROM "Order Items"`); rows == 0 || got != rows+3 {
+		t.Errorf("the new server has %d rows, want %d", got, rows+3)
+	}
+}
+
+// enter runs a shell command. It repeats a query (psql -Atc) until the result is 0.
+func enter(t *testing.T, line string) {
+	t.Helper()
+	var out []byte
+	for range seqdserver.Attempts() {
+		cmd := exec.Command("bash", "-o", "pipefail", "-c", line)
+		cmd.Env = append(proc.Environment(), "PATH="+os.Getenv("PATH"))
+		var err error
+		if out, err = cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s\n%v\n%s", line, err, out)
+		}
+		if !strings.Contains(line, "-Atc") || strings.TrimSpace(string(out)) == "0" {
+			return
+		}
+	}
+	t.Fatalf("%s\n%s", line, out)
+}

@@ -1,0 +1,199 @@
+package seqsync
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+const oddName = `"Größe; --"."a'b""c\d` + "\n\x1b[2J" + `"`
+
+const bothSides = `
+CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);
+CREATE TABLE imported (id serial PRIMARY KEY);
+CREATE TABLE local (id serial PRIMARY KEY);
+CREATE SCHEMA "Größe; --"; CREATE SEQUENCE ` + oddName + `;
+CREATE SEQUENCE down INCREMENT -1; CREATE SEQUENCE unused; CREATE SEQUENCE once; CREATE SEQUENCE restarted;
+CREATE SEQUENCE ahead; CREATE SEQUENCE cached CACHE 20; CREATE SEQUENCE pooled INCREMENT 50; CREATE SEQUENCE ring MAXVALUE 9 CYCLE;`
+
+const onSource = bothSides + `
+CREATE SEQUENCE parity INCREMENT 2;
+INSERT INTO orders SELECT FROM generate_series(1, 100);
+INSERT INTO imported VALUES (5000);
+ALTER SEQUENCE restarted RESTART 70;
+SELECT setval('down', -500), nextval('once'), setval('ahead', 10), nextval('cached'), setval('pooled', 1001),
+  setval('parity', 101), setval('ring', 9), setval('"Größe; --"."a''b""c\d` + "\n\x1b[2J" + `"', 41)`
+
+const onTarget = bothSides + `
+CREATE SEQUENCE parity INCREMENT 2 START 2;
+INSERT INTO local VALUES (300);
+SELECT setval('ahead', 900)`
+
+// copyPositions checks --check, --dry-run and the copy itself on the sequences of onSource and onTarget.
+func copyPositions(t *testing.T, from, to *database) {
+	t.Helper()
+	wantLine(t, runSync(from, to, 1, "--check"), "behind", "public.orders_id_seq", "from 1 to 101")
+	wantLine(t, runSync(from, to, 0, "--dry-run"), "2 up to date, 11 behind")
+	out := runSync(from, to, 0)
+	wantLine(t, out, "2 up to date, 11 moved")
+	wantLine(t, out, "note", "public.ring", "CYCLE")
+	if strings.Contains(out, "\x1b") {
+		t.Errorf("the output contains an escape character: %q", out)
+	}
+	wantLine(t, runSync(from, to, 0, "--check"), "13 up to date")
+	to.wantNext(map[string]int64{
+		"orders_id_seq": 101, "imported_id_seq": 5001, "local_id_seq": 301, oddName: 42, "down": -501, "unused": 1, "once": 2,
+		"restarted": 70, "ahead": 901, "cached": 21, "pooled": 1051, "parity": 104, "ring": 1,
+	})
+	from.wantNext(map[string]int64{"orders_id_seq": 101, "imported_id_seq": 1})
+}
+
+func TestPositions(t *testing.T) {
+	t.Run("PostgreSQL to seqd", func(t *testing.T) { copyPositions(t, inPostgres(t, onSource), inSeqd(t, onTarget)) })
+	t.Run("seqd to PostgreSQL", func(t *testing.T) { copyPositions(t, inSeqd(t, onSource), inPostgres(t, onTarget)) })
+}
+
+func TestThroughPgBouncer(t *testing.T) {
+	if _, err := exec.LookPath("pgbouncer"); err != nil {
+		testskip.Missing(t, testskip.Clients, err)
+	}
+	from, to := inPostgres(t, onSource), inPostgres(t, onTarget)
+	b, err := bouncer.Start(shared.postgres.Port, "transaction", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	from.port, to.port = fmt.Sprint(b.Port), fmt.Sprint(b.Port)
+	copyPositions(t, from, to)
+	to.conn = pgserver.Connect(t, to.dsn()+" default_query_exec_mode=simple_protocol")
+	if n := to.number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')"); n != 0 {
+		t.Errorf("%d settings were left on the pooled connection", n)
+	}
+}
+
+// TestOtherVersions copies in both directions between the oldest and the newest PostgreSQL.
+func TestOtherVersions(t *testing.T) {
+	others := pgserver.Others(filepath.Join("..", "..", ".."))
+	if len(others) == 0 {
+		testskip.Missing(t, testskip.Clients, errors.New("PostgreSQL 15 is the only version; to install others, run: "+pgserver.Install))
+	}
+	t.Parallel()
+	versions := slices.Sorted(maps.Keys(others))
+	oldest := pgserver.ForTest(t, pgserver.Options{Bin: others[versions[0]]}).Port
+	newest := pgserver.ForTest(t, pgserver.Options{Bin: others[versions[len(versions)-1]]}).Port
+	copyPositions(t, newDatabase(t, oldest, onSource), newDatabase(t, newest, onTarget))
+	copyPositions(t, newDatabase(t, newest, onSource), newDatabase(t, oldest, onTarget))
+}
+
+func TestProblemsAreReported(t *testing.T) {
+	from := inSeqd(t, `
+CREATE SEQUENCE fine; CREATE SEQUENCE missing; CREATE SEQUENCE opposite; CREATE SEQUENCE bounded; CREATE SEQUENCE narrow;
+CREATE SEQUENCE sites_id_seq; CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; CREATE SEQUENCE unindexed_id_seq;
+SELECT setval(oid, 40000) FROM pg_class WHERE relkind = 'S' AND relname <> 'wrapped'`)
+	to := inPostgres(t, `
+CREATE SEQUENCE fine; CREATE SEQUENCE extra; CREATE SEQUENCE opposite INCREMENT -1; CREATE SEQUENCE bounded MAXVALUE 40000;
+CREATE SEQUENCE narrow; CREATE TABLE small (id smallint DEFAULT nextval('narrow'));
+CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; SELECT setval('wrapped', 5);
+CREATE TABLE sites (id serial PRIMARY KEY); INSERT INTO sites VALUES (900000), (1800000), (1000000000);
+CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
+	wantLine(t, runSync(from, to, 2, "--only", "fine,typo"), `--only "typo" matches no sequence`, "nothing was changed")
+	wantLine(t, runSync(inSeqd(t, "SELECT"), to, 2), "has none of the target's sequences")
+	wantLine(t, runSync(from, to, 2, "--only", "un*", "--scan", "1kB"), "unchecked", "public.unindexed.id", "--scan")
+	out := runSync(from, to, 1)
+	wantLine(t, out, "failed", "public.missing", "the target has no sequence")
+	wantLine(t, out, "note", "public.extra", "the source has no such sequence")
+	wantLine(t, out, "failed", "public.opposite", "opposite directions")
+	wantLine(t, out, "failed", "public.bounded", "MAXVALUE 40000")
+	wantLine(t, out, "failed", "public.narrow", "public.small.id", "32767")
+	wantLine(t, out, "failed", "public.sites_id_seq", "1000000000", "--max-gap")
+	wantLine(t, out, "note", "public.wrapped", "CYCLE")
+	to.wantNext(map[string]int64{
+		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 1800001, "wrapped": 6, "unindexed_id_seq": 50001,
+	})
+	runSync(from, to, 0, "--except", `"public"."missing",opposite,bounded,narrow`, "--max-gap", "1000000000", "--margin", "100")
+	to.wantNext(map[string]int64{"fine": 40101, "sites_id_seq": 1000000001})
+}
+
+func TestPrivileges(t *testing.T) {
+	const schema = "SET ROLE owner; CREATE TABLE a (id serial PRIMARY KEY); RESET ROLE; CREATE SEQUENCE b; ALTER SEQUENCE b OWNER TO mover;"
+	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
+	from := inPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
+	to := inPostgres(t, setup+"GRANT UPDATE ON a_id_seq TO mover")
+	t.Cleanup(func() { from.exec("DROP OWNED BY owner, mover"); to.exec("DROP OWNED BY owner, mover") })
+	args := []string{"sync", "--from", from.dsn() + " user=mover", "--to", to.dsn() + " user=mover"}
+	wantLine(t, seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...), "unchecked", "public.a_id_seq", "permission denied")
+
+	to.exec(runSync(from, to, 0, "--print-grants", "mover", "--check"))
+	seqd(t, 1, append(args, "--check")...)
+	wantLine(t, seqd(t, 2, args...), "public.a_id_seq belongs to owner", "nothing was changed")
+	to.wantNext(map[string]int64{"a_id_seq": 1, "b": 1})
+
+	to.exec(runSync(from, to, 0, "--print-grants", "mover"))
+	wantLine(t, seqd(t, 2, "sync", "--from", from.dsn(), "--to", to.dsn()+" options='-c default_transaction_read_only=on'"), "read-only")
+	seqd(t, 0, args...)
+	to.wantNext(map[string]int64{"a_id_seq": 8, "b": 8})
+}
+
+// TestRestoredSeqd uses a second database in seqd as the restored copy of the first.
+func TestRestoredSeqd(t *testing.T) {
+	shop := inPostgres(t, "CREATE TABLE fed (id bigserial PRIMARY KEY)")
+	seqd(t, 0, "feed", "--once", "--from", inSeqd(t, "SELECT").dsn(), "--to", shop.dsn())
+	blockEnd := shop.number("SELECT max_value FROM pg_sequences")
+	shop.exec(`
+CREATE TABLE orders (id bigint PRIMARY KEY); CREATE SEQUENCE orders_id_seq OWNED BY orders.id;
+INSERT INTO orders VALUES (5000000), (5000700)`)
+	restored := inSeqd(t, "CREATE SEQUENCE fed_id_seq; CREATE SEQUENCE orders START 5000000")
+	runSync(shop, restored, 0, "--map", "orders_id_seq=orders", "--margin", "10")
+	restored.wantNext(map[string]int64{"fed_id_seq": blockEnd + 11, "orders": 5000711})
+
+	// In the other direction, the fed sequence must stay in its block.
+	wantLine(t, runSync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "block from seqd feed")
+	if next := shop.number("SELECT nextval('fed_id_seq')"); next > 2 {
+		t.Errorf("the fed sequence was moved to %d", next)
+	}
+}
+
+// BenchmarkSync measures a copy of 10,000 sequences. Each belongs to a table that has a primary key and one row.
+func BenchmarkSync(b *testing.B) {
+	pg := pgserver.ForTest(b, pgserver.Options{Fsync: true})
+	const tables, perTransaction = 10000, 250
+	create := func(db *database, rows bool) *database {
+		for first := 0; first < tables; first += perTransaction {
+			sql := &strings.Builder{}
+			for i := first; i < first+perTransaction; i++ {
+				if fmt.Fprintf(sql, "CREATE TABLE t%d (id serial PRIMARY KEY);", i); rows {
+					fmt.Fprintf(sql, "INSERT INTO t%d VALUES (100);", i)
+				}
+			}
+			db.exec(sql.String())
+		}
+		return db
+	}
+	from := create(newDatabase(b, pg.Port, "SELECT"), true)
+	targets := map[string]*database{"PostgreSQL": create(newDatabase(b, pg.Port, "SELECT"), true), "seqd": create(inSeqd(b, "SELECT"), false)}
+	from.exec("CHECKPOINT")
+	margin := 0
+	for _, name := range []string{"PostgreSQL", "seqd"} {
+		for _, mode := range []string{"copy", "check"} {
+			b.Run(name+"/"+mode, func(b *testing.B) {
+				for b.Loop() {
+					if mode == "check" {
+						runSync(from, targets[name], 0, "--check")
+						continue
+					}
+					margin += 1000
+					wantLine(b, runSync(from, targets[name], 0, "--margin", fmt.Sprint(margin)), fmt.Sprint(tables, " moved"))
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Sync holds the arguments of seqd sync.
+type Sync struct {
+	From string `placeholder:"DSN" help:"Connection string of the source database, in PostgreSQL or seqd. The command only reads it."`
+	To   string `placeholder:"DSN" help:"Connection string of the target database, in PostgreSQL or seqd. The role must be allowed to alter the database's sequences."`
+
+	Margin uint64 `placeholder:"N" help:"Skip this many additional values of each sequence (default: 0). Use it if the source is still allocating values."`
+	DryRun bool   `help:"Show what the command would do, and change nothing."`
+	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence of the target is behind the source or behind the rows of its table."`
+
+	Only   []string `placeholder:"PATTERN" help:"Synchronize only the sequences that match one of these patterns. A pattern is name or schema.name, and * matches any text."`
+	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
+	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
+
+	MaxGap uint64        `default:"1000000" placeholder:"N" help:"Largest number of unused values to skip in order to move a sequence past a row (default: ${default}). A row after a larger gap is reported instead, because it may belong to another server's range of IDs."`
+	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
+	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry the sequences that open transactions are using on the target (default: ${default})."`
+
+	PrintGrants string `name:"print-grants" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL. With --check, the SQL grants only the privileges to read."`
+}
+
+// Help returns the detailed description of the command.
+func (*Sync) Help() string {
+	return `The command moves each sequence of the target past the position of the source's sequence of the same name, and past the values in its table. It never moves a sequence backward, and it is safe while applications write to the target. It needs no seqd server.
+
+It exits with status 0 if all sequences are synchronized, 1 if some are not, and 2 if it could not run or something could not be checked.`
+}
+
+func (s *Sync) validate() error {
+	switch {
+	case s.PrintGrants != "" && s.To == "":
+		return requireDatabase(s.From, nil)
+	case s.PrintGrants != "":
+		return nil
+	case s.From == "" || s.To == "":
+		return errors.New("both --from (the source database) and --to (the target database) are required")
+	case s.DryRun && s.Check:
+		return errors.New("--dry-run and --check cannot be combined")
+	case s.Wait < 0:
+		return fmt.Errorf("--wait %v: must not be negative", s.Wait)
+	}
+	for _, entry := range s.Map {
+		if from, to, _ := strings.Cut(entry, "="); from == "" || to == "" {
+			return fmt.Errorf("--map %q: expected SOURCE=TARGET, such as orders_id_seq=orders", entry)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package seqsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+const (
+	// batchSize is the number of sequences that one transaction locks.
+	batchSize = 50
+	// batchLockTimeout is how long a batch waits for each lock. The sum of its waits stays below the default
+	// deadlock_timeout, so a batch gives up before the server would cancel an application's transaction.
+	batchLockTimeout = 10 * time.Millisecond
+	// The lock timeout for a single sequence doubles from minLockTimeout to maxLockTimeout. Calls of nextval queue
+	// behind the lock request, so this is also the longest time for which an attempt delays them.
+	minLockTimeout = 50 * time.Millisecond
+	maxLockTimeout = 800 * time.Millisecond
+	// retryPause is the time between two rounds of attempts.
+	retryPause = 100 * time.Millisecond
+)
+
+// errAltered means that another session altered or replaced a sequence after it was checked.
+var errAltered = errors.New("another session has altered the sequence on the target; run the command again")
+
+// move moves the target of each pair to its goal. It first moves the sequences that are not in use, in batches, and
+// then retries the others one by one for the time wait. It records failures in the pairs, and returns an error only
+// if it cannot continue.
+func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration) error {
+	if len(pairs) == 0 {
+		return nil
+	}
+	blockers, err := db.conn.Blockers(ctx)
+	if err != nil {
+		return db.wrap(err)
+	}
+	var idle, busy []*pair
+	for _, p := range pairs {
+		if len(blockers[p.target.OID]) > 0 {
+			busy = append(busy, p)
+		} else {
+			idle = append(idle, p)
+		}
+	}
+	for batch := range slices.Chunk(idle, batchSize) {
+		if err := db.moveBatch(ctx, batch, batchLockTimeout); db.isFatal(ctx, err) {
+			return db.wrap(err)
+		} else if err != nil {
+			busy = append(busy, batch...)
+		}
+	}
+	return db.wrap(db.retry(ctx, busy, time.Now().Add(wait)))
+}
+
+// retry moves each sequence in a transaction of its own, and repeats that until the deadline for those that are
+// locked. It does not request a lock that a long transaction holds, because the request would only delay the
+// application's inserts.
+func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time) error {
+	firstSeen := map[string]time.Time{} // by transaction
+	isLong := func(b pginspect.Blocker) bool {
+		if firstSeen[b.Transaction].IsZero() {
+			firstSeen[b.Transaction] = time.Now()
+		}
+		return max(b.Age, time.Since(firstSeen[b.Transaction])) > maxLockTimeout
+	}
+	for round := 0; len(pairs) > 0; round++ {
+		blockers, err := db.conn.Blockers(ctx)
+		if err != nil {
+			return err
+		}
+		late := func() bool { return round > 0 && time.Now().After(deadline) }
+		if late() {
+			for _, p := range pairs {
+				p.failure = p.lockFailure(blockers[p.target.OID])
+			}
+			break
+		}
+		var locked []*pair
+		for _, p := range pairs {
+			if late() || slices.ContainsFunc(blockers[p.target.OID], isLong) {
+				locked = append(locked, p)
+				continue
+			}
+			switch err := db.moveBatch(ctx, []*pair{p}, min(minLockTimeout<<min(round, 8), maxLockTimeout)); {
+			case db.isFatal(ctx, err):
+				return err
+			case pginspect.IsLockTimeout(err):
+				locked = append(locked, p)
+			case err != nil:
+				p.failure = "cannot move the sequence: " + pginspect.Reason(err)
+			}
+		}
+		if pairs = locked; len(pairs) > 0 {
+			time.Sleep(retryPause)
+		}
+	}
+	return nil
+}
+
+// lockFailure explains that the target could not be locked, and names the oldest of the blockers.
+func (p *pair) lockFailure(blockers []pginspect.Blocker) string {
+	action, holder := "move the sequence", "another transaction"
+	if !p.behind() {
+		action = "discard the sequence's cached values"
+	}
+	if len(blockers) > 0 {
+		holder = blockers[0].String()
+	}
+	return fmt.Sprintf("cannot %s, because %s holds a lock on the sequence; end that transaction or raise --wait, and run the command again", action, holder)
+}
+
+// moveBatch moves sequences in one transaction.
+//
+// A plain setval could move a sequence backward, because other sessions can call nextval after the position was
+// read. An ALTER SEQUENCE that changes nothing prevents this: it blocks nextval until COMMIT. It also discards the
+// values that sessions have cached, and makes setval part of the transaction.
+func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout time.Duration) error {
+	var locks []string
+	for _, p := range batch {
+		locks = append(locks, fmt.Sprintf("ALTER SEQUENCE %s CACHE %d", p.target.SQL(), p.target.Cache))
+	}
+	goals := map[*pginspect.Sequence]point{} // Several pairs can have the same target.
+	err := db.conn.Transact(ctx, lockTimeout, func(tx pginspect.Tx) error {
+		if err := tx.DDL(ctx, strings.Join(locks, ";\n")); err != nil {
+			return err
+		}
+		if err := readLocked(ctx, tx, batch); err != nil {
+			return err
+		}
+		var calls []string
+		for _, p := range batch {
+			if goal, _ := p.goal(); goal > max(next(p.target), goals[p.target]) {
+				goals[p.target] = goal
+				calls = append(calls, fmt.Sprintf("SELECT pg_catalog.setval(%s, %d)", p.target.Literal(), goal.minus(step(p.target)).value(p.target)))
+			}
+		}
+		if len(calls) == 0 {
+			return nil
+		}
+		_, err := tx.Exec(ctx, strings.Join(calls, ";\n"))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range batch {
+		if p.flushed = true; p.behind() {
+			if !p.moved {
+				p.was, p.moved = next(p.target), true
+			}
+			_, p.cause = p.goal()
+		}
+	}
+	for t, goal := range goals {
+		t.Last, t.Called = goal.minus(step(t)).value(t), true
+	}
+	return nil
+}
+
+// readLocked updates the positions of locked sequences. It returns errAltered if a definition has changed.
+func readLocked(ctx context.Context, tx pginspect.Tx, batch []*pair) error {
+	var queries []string
+	for i, p := range batch {
+		queries = append(queries, fmt.Sprintf(`SELECT %d, last_value, is_called, seqincrement, seqmin, seqmax
+FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`, i, p.target.SQL(), p.target.Literal(), p.target.OID))
+	}
+	results, err := tx.Query(ctx, strings.Join(queries, "\nUNION ALL "))
+	if err != nil {
+		return err
+	}
+	var i, unchanged int
+	var now pginspect.Sequence
+	_, err = pgx.ForEachRow(results, []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() error {
+		if t := batch[i].target; now.Increment == t.Increment && now.Min == t.Min && now.Max == t.Max {
+			t.Last, t.Called = now.Last, now.Called
+			unchanged++
+		}
+		return nil
+	})
+	if err == nil && unchanged < len(batch) {
+		return errAltered
+	}
+	return err
+}

@@ -1,0 +1,238 @@
+package seqsync
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// pair is a sequence of the target, together with everything that determines where it must continue.
+type pair struct {
+	source *pginspect.Sequence // nil if the sequence exists only on the target
+	target *pginspect.Sequence
+	margin uint64 // number of additional values to skip after the source
+	// nodeCache is set if the target is in seqd and has the label order=node, so that followers cache its values.
+	nodeCache bool
+
+	sourceRows, targetRows rows
+
+	was     point  // next value of the target before it was first moved
+	moved   bool   // whether the target was moved
+	cause   string // why the target was last moved
+	flushed bool   // whether the values that sessions of the target had cached were discarded
+	failure string // why the target cannot be moved; "" if it can
+}
+
+// match pairs the selected sequences of the two databases. It adds a line to the report for each sequence that
+// exists on only one side.
+func match(source, target *database, o Options, r *Report) (pairs []*pair, err error) {
+	all := slices.Concat(source.Sequences, target.Sequences)
+	if unmatched := o.Only.Unmatched(all); len(unmatched) > 0 {
+		return nil, fmt.Errorf("--only %q matches no sequence on either side", unmatched[0])
+	}
+	for _, pattern := range o.Except.Unmatched(all) {
+		r.add(Note, fmt.Sprintf("--except %q", pattern), "the pattern matches no sequence on either side")
+	}
+	mapped, err := resolveMap(o.Map, source, target)
+	if err != nil {
+		return nil, err
+	}
+	byName, matched := map[string]*pginspect.Sequence{}, map[*pginspect.Sequence]bool{}
+	for _, t := range target.Sequences {
+		byName[t.SQL()] = t
+	}
+	selected := 0
+	for _, s := range source.Sequences {
+		name := s.SQL()
+		if target.isSeqd && s.Note != nil { // seqd feed does not rename its sequence in seqd.
+			name = cmp.Or(s.Note.Key, name)
+		}
+		t := cmp.Or(mapped[s], byName[name])
+		matched[t] = true
+		if !o.selects(s, t) {
+			continue
+		}
+		if selected++; t == nil {
+			r.add(Failed, s.SQL(), "the target has no sequence "+name+"; create it, or use --map or --except")
+			continue
+		}
+		pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
+	}
+	for _, t := range target.Sequences {
+		if !matched[t] && o.selects(t, nil) {
+			r.add(Note, t.SQL(), "the source has no such sequence, so it is compared only with the rows of the target")
+			pairs = append(pairs, &pair{target: t})
+		}
+	}
+	if selected == 0 && len(pairs) > 0 {
+		return nil, fmt.Errorf("%s has none of the target's sequences; check the database name in --from", r.Source)
+	}
+	return pairs, nil
+}
+
+// selects reports whether --only and --except select a pair by either of its names. other can be nil.
+func (o Options) selects(s, other *pginspect.Sequence) bool {
+	matches := func(p pginspect.Patterns) bool { return p.Match(s) || other != nil && p.Match(other) }
+	return (len(o.Only) == 0 || matches(o.Only)) && !matches(o.Except)
+}
+
+// resolveMap returns the target sequence that --map assigns to each source sequence.
+func resolveMap(entries []string, source, target *database) (map[*pginspect.Sequence]*pginspect.Sequence, error) {
+	mapped := map[*pginspect.Sequence]*pginspect.Sequence{}
+	for _, entry := range entries {
+		from, to, _ := strings.Cut(entry, "=")
+		s, t := source.matching(from), target.matching(to)
+		if len(s) != 1 || len(t) != 1 {
+			return nil, fmt.Errorf("--map %q: each name must match exactly one sequence, but %q matches %d on the source and %q matches %d on the target",
+				entry, from, len(s), to, len(t))
+		}
+		if mapped[s[0]] != nil {
+			return nil, fmt.Errorf("--map %q: %s is already mapped", entry, s[0].SQL())
+		}
+		mapped[s[0]] = t[0]
+	}
+	return mapped, nil
+}
+
+// comparable reports whether the source's position says anything about the target's. It does not if seqd feed has
+// assigned separate blocks to the two.
+func (p *pair) comparable() bool {
+	s, t := p.source, p.target
+	if s == nil {
+		return false
+	}
+	return s.Note == nil || t.Note == nil || s.Note.Server == t.Note.Server || s.Min <= t.Max && t.Min <= s.Max
+}
+
+// cycles reports whether either sequence has CYCLE.
+func (p *pair) cycles() bool { return p.target.Cycle || p.source != nil && p.source.Cycle }
+
+// afterSource returns the first point that the target may return, given the position of the source.
+//
+// Applications such as Hibernate treat a value as a pool of INCREMENT IDs, which either starts or ends at that
+// value. The larger of the two increments keeps the pools apart under both conventions. last_value includes the
+// values that sessions have cached.
+func (p *pair) afterSource() (goal point, cause string) {
+	if !p.comparable() {
+		return 0, ""
+	}
+	s, t := p.source, p.target
+	distance := max(step(s), step(t))
+	switch {
+	case s.Note != nil && t.Note == nil: // The source can use its whole block without asking seqd.
+		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("the source's block from seqd feed ends at %d", s.Limit(nil))
+	case s.Called:
+		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source is at %d", s.Last)
+	case s.Last == s.Start: // The source has returned nothing.
+		distance = step(s)
+	}
+	return next(s).plus(distance - step(s)), fmt.Sprintf("the source returns %d next", s.Last)
+}
+
+// sourceRowsStart returns the first point at which a row of the source requires a further move.
+func (p *pair) sourceRowsStart() point {
+	goal, _ := p.afterSource()
+	return max(goal, next(p.target).minus(steps(p.target, p.margin)))
+}
+
+// targetRowsStart returns the first point at which a row of the target requires a further move.
+func (p *pair) targetRowsStart() point {
+	goal, _ := p.sourceGoal()
+	return max(goal, next(p.target))
+}
+
+// sourceGoal returns the first point that the target may return, given the source's position and rows, and the
+// margin.
+func (p *pair) sourceGoal() (goal point, cause string) {
+	goal, cause = p.afterSource()
+	if row := p.sourceRows.near; row != nil && row.at >= p.sourceRowsStart() {
+		goal, cause = row.at.plus(step(p.target)), row.describe(p.target, "source")
+	}
+	switch {
+	case cause == "":
+	case p.cycles(): // If the source wraps around next, the target must do so too.
+		goal = min(goal, max(p.lastPoint().plus(step(p.target)), pointOf(p.source, p.source.Last)))
+	case p.margin > 0:
+		goal, cause = goal.plus(steps(p.target, p.margin)), fmt.Sprintf("%s, plus a margin of %d", cause, p.margin)
+	}
+	return goal, cause
+}
+
+// goal returns the point that the target must return next, and why. The target is behind if that is greater than
+// next(p.target).
+//
+// A row between the last and the next value does not make a sequence behind, because it can belong to the pool that
+// starts at the last value. If the sequence has to move anyway, it moves a whole INCREMENT past the row.
+func (p *pair) goal() (goal point, cause string) {
+	t := p.target
+	goal, cause = p.sourceGoal()
+	if row := p.targetRows.near; row != nil && (row.at >= next(t) || goal > next(t)) && row.at.plus(step(t)) > goal {
+		goal, cause = row.at.plus(step(t)), row.describe(t, "target")
+	}
+	return align(t, goal), cause
+}
+
+// behind reports whether the target must be moved and nothing prevents that.
+func (p *pair) behind() bool {
+	if p.failure != "" {
+		return false
+	}
+	goal, _ := p.goal()
+	return goal > next(p.target)
+}
+
+// limit returns the last value that fits the target and the columns that it fills. by is nil if the limit is the
+// bound of the sequence. Foreign keys do not count: leaving the sequence behind would break its own table as well.
+func (p *pair) limit() (limit int64, by *pginspect.Column) {
+	own := *p.target
+	own.References = nil
+	return own.Capacity()
+}
+
+// lastPoint returns the last point that the target reaches before its own bound.
+func (p *pair) lastPoint() point {
+	t := p.target
+	from := pointOf(t, t.Last)
+	return from.plus(steps(t, uint64(pointOf(t, t.Limit(nil))-from)/step(t)))
+}
+
+// checkDefinitions sets failure if the positions of the two sequences cannot be compared.
+func (p *pair) checkDefinitions() {
+	if s, t := p.source, p.target; s != nil && s.Ascending() != t.Ascending() {
+		p.failure = fmt.Sprintf("the sequences count in opposite directions (INCREMENT %d on the source, %d on the target); change one of them, or use --except",
+			s.Increment, t.Increment)
+	}
+}
+
+// checkLimit sets failure if the target would have no value left after the move.
+func (p *pair) checkLimit() {
+	if !p.behind() {
+		return
+	}
+	t := p.target
+	goal, cause := p.goal()
+	limit, by := p.limit()
+	if t.Cycle && goal != end { // A sequence with CYCLE may be at its last value.
+		goal = goal.minus(step(t))
+	}
+	switch {
+	case goal != end && goal <= pointOf(t, limit):
+	case by != nil:
+		p.failure = fmt.Sprintf("%s, but column %s on the target holds values only as far as %d; change the column's type", cause, by.SQL(), limit)
+	case t.Note != nil:
+		p.failure = fmt.Sprintf("%s, but the target's block from seqd feed ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
+	case t.Ascending():
+		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE", cause, limit)
+	default:
+		p.failure = fmt.Sprintf("%s, but the target has MINVALUE %d; lower it with ALTER SEQUENCE", cause, limit)
+	}
+}
+
+// mayHaveCachedValues reports whether a session of the target can hold cached values that the source has used. Such
+// values precede the target's position, so the position does not reveal them.
+func (p *pair) mayHaveCachedValues() bool {
+	return p.failure == "" && !p.flushed && p.target.Called && (p.target.Cache > 1 || p.nodeCache) && p.comparable()
+}

@@ -1,0 +1,204 @@
+package seqsync
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// Kind classifies a line of a Report.
+type Kind int
+
+// The kinds are in the order of printing, so that the most important lines are next to the summary.
+const (
+	Moved     Kind = iota // The sequence was moved.
+	Behind                // The sequence must be moved, but was not.
+	Note                  // The user should know something that does not affect the exit status.
+	Unchecked             // A sequence or column could not be read.
+	Failed                // The sequence cannot be synchronized.
+)
+
+// String returns the word with which a line of this kind starts.
+func (k Kind) String() string {
+	return [...]string{"moved", "behind", "note", "unchecked", "failed"}[k]
+}
+
+// line is one statement about a sequence, a column or a database.
+type line struct {
+	kind          Kind
+	subject, text string
+}
+
+// Report is the result of Run.
+type Report struct {
+	Source, Target string // display names of the databases
+
+	preview  bool // whether the run was not meant to change anything
+	upToDate int  // number of sequences that needed no move
+	lines    []line
+}
+
+func (r *Report) add(kind Kind, subject, text string) {
+	r.lines = append(r.lines, line{kind, subject, text})
+}
+
+// Count returns the number of different subjects that have a line of the given kind.
+func (r *Report) Count(kind Kind) int {
+	subjects := map[string]bool{}
+	for _, l := range r.lines {
+		if l.kind == kind {
+			subjects[l.subject] = true
+		}
+	}
+	return len(subjects)
+}
+
+// Print writes the lines of the report and a summary.
+func (r *Report) Print(out io.Writer) error {
+	slices.SortStableFunc(r.lines, func(a, b line) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.subject, b.subject)) })
+	b := &strings.Builder{}
+	for _, l := range slices.Compact(slices.Clone(r.lines)) {
+		fmt.Fprintf(b, "%-10s%s\n", l.kind, pginspect.Printable(l.subject+": "+l.text))
+	}
+	if len(r.lines) > 0 {
+		b.WriteString("\n")
+	}
+	fmt.Fprintf(b, "%s: %d up to date", pginspect.Printable("From "+r.Source+" to "+r.Target), r.upToDate)
+	for _, kind := range []Kind{Moved, Behind, Unchecked, Failed} {
+		if n := r.Count(kind); n > 0 {
+			fmt.Fprintf(b, ", %d %s", n, kind)
+		}
+	}
+	if r.preview {
+		b.WriteString(". Nothing was changed")
+	}
+	_, err := io.WriteString(out, b.String()+".\n")
+	return err
+}
+
+// dropUnread reports the pairs whose positions could not be read, and returns the others.
+func (r *Report) dropUnread(source, target *database, pairs []*pair) []*pair {
+	sourceReasons, targetReasons := source.reasons(), target.reasons()
+	return filter(pairs, func(p *pair) bool {
+		switch {
+		case p.source != nil && !p.source.Read:
+			r.add(Unchecked, p.target.SQL(), "not moved, because its position on the source cannot be read: "+sourceReasons[p.source.SQL()])
+		case !p.target.Read:
+			r.add(Unchecked, p.target.SQL(), "not moved, because its position on the target cannot be read: "+targetReasons[p.target.SQL()])
+		default:
+			return true
+		}
+		return false
+	})
+}
+
+// reasons returns why objects could not be read, by name.
+func (db *database) reasons() map[string]string {
+	reasons := map[string]string{}
+	for _, u := range db.Unread {
+		reasons[u.What] = u.Why
+	}
+	return reasons
+}
+
+// describe adds the outcome of each pair to the report.
+func (r *Report) describe(source, target *database, pairs []*pair) {
+	var sources, targets []*pginspect.Sequence
+	for _, p := range pairs {
+		before := len(r.lines)
+		r.describeMove(p)
+		if len(r.lines) == before {
+			r.upToDate++
+		}
+		r.addNotes(p, target.isSeqd)
+		if targets = append(targets, p.target); p.source != nil {
+			sources = append(sources, p.source)
+		}
+	}
+	r.describeUnread(source, "source", sources)
+	r.describeUnread(target, "target", targets)
+	if source.Standby && !source.isSeqd { // A seqd follower gets the positions from the leader.
+		r.add(Note, r.Source, "the source is a standby, so it does not show values that the primary has returned but not yet replicated")
+	}
+}
+
+func (r *Report) describeMove(p *pair) {
+	t := p.target
+	if p.moved {
+		r.add(Moved, t.SQL(), fmt.Sprintf("next value changed from %s to %s, because %s", nextValue(t, p.was), nextValue(t, next(t)), p.cause))
+	}
+	if p.behind() {
+		goal, cause := p.goal()
+		r.add(Behind, t.SQL(), fmt.Sprintf("next value must change from %s to %s, because %s", nextValue(t, next(t)), nextValue(t, goal), cause))
+	}
+	if p.failure != "" {
+		r.add(Failed, t.SQL(), p.failure)
+		return
+	}
+	far, side := p.targetRows.far, "target"
+	if far == nil {
+		far, side = p.sourceRows.far, "source"
+	}
+	if far != nil {
+		r.add(Failed, t.SQL(), far.describe(t, side)+", which follows a large gap, so the sequence does not skip it. "+
+			"To skip it, raise --max-gap. If the value belongs to another range of IDs, set the sequence's MAXVALUE or MINVALUE to exclude that range")
+	}
+}
+
+// nextValue formats the next value of s. Only a sequence with CYCLE is moved to a point after its bound.
+func nextValue(s *pginspect.Sequence, p point) string {
+	if s.Cycle && p > pointOf(s, s.Limit(nil)) {
+		return "the start of the next cycle"
+	}
+	return fmt.Sprint(p.value(s))
+}
+
+func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
+	s, t := p.source, p.target
+	if p.failure != "" {
+		return
+	}
+	if p.cycles() && s != nil {
+		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the source is at %d, the target at %d); "+
+			"it is only moved forward, and it can return values again", s.Last, t.Last))
+	}
+	switch {
+	case s == nil || s.Note == nil:
+	case t.Note == nil && !targetIsSeqd:
+		r.add(Note, t.SQL(), "seqd feed manages the source but not the target, so the target can return values from the blocks of other databases")
+	case t.Note != nil && p.comparable():
+		r.add(Note, t.SQL(), "the target has a copy of a block that seqd feed assigned to the source; run seqd feed for the target before you write to both")
+	}
+	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
+		r.add(Note, t.SQL(), "sessions on the target may have cached earlier values, which only the sequence's owner can discard; reconnect the applications")
+	}
+	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
+		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to these values but holds them only as far as %d; change the column's type", by.SQL(), limit))
+	}
+}
+
+// describeUnread reports what could not be read in db, unless it concerns only sequences other than the given ones.
+func (r *Report) describeUnread(db *database, side string, sequences []*pginspect.Sequence) {
+	ignored := map[string]bool{"insert statistics": true}
+	for _, s := range db.Sequences {
+		ignored[s.SQL()] = true
+		for _, c := range slices.Concat(s.Columns, s.References) {
+			ignored[c.SQL()] = true
+		}
+	}
+	for _, s := range sequences {
+		ignored[s.SQL()] = false
+		for _, c := range s.Columns {
+			ignored[c.SQL()] = false
+		}
+	}
+	for _, u := range db.Unread {
+		if !ignored[u.What] {
+			r.add(Unchecked, u.What, "cannot be read on the "+side+": "+u.Why)
+		}
+	}
+}
