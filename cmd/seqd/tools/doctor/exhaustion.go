@@ -192,6 +192,7 @@ func checkReferences(fed *pginspect.Sequence) (found []Finding) {
 		}
 		if c.Formula.Plain() && c.Type < key.Type && c.Type != pginspect.Other {
 			f.changeType(c, min(key.Type, pginspect.BigInt))
+			f.exclusive = append(f.exclusive, key.Table.OID) // PostgreSQL drops the foreign key and creates it again.
 			f.Risk += " For an online change, run seqd doctor with --widen and the name of the sequence, " + s.SQL() + "."
 		}
 		found = append(found, f)
