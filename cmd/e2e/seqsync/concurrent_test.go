@@ -41,6 +41,7 @@ func TestConcurrentWriters(t *testing.T) {
 // TestPositionIsReadUnderLock advances the target past the goal after the command has planned the move. An event
 // trigger does this immediately before the lock is taken.
 func TestPositionIsReadUnderLock(t *testing.T) {
+	t.Parallel()
 	from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), inPostgres(t, `
 CREATE SEQUENCE s;
 CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM setval('s', 500); END $$;
@@ -51,6 +52,7 @@ CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
 
 // TestRowsAreVerifiedAfterTheMove inserts a row after the command has planned the move, as replication can.
 func TestRowsAreVerifiedAfterTheMove(t *testing.T) {
+	t.Parallel()
 	from, to := inSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), inPostgres(t, `
 CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE arrivals AS SELECT 1 AS remaining;
 CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -66,6 +68,7 @@ CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
 
 // TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.
 func TestCachedValuesAreDiscarded(t *testing.T) {
+	t.Parallel()
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
 			from, to := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
@@ -76,7 +79,26 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 	}
 }
 
+// TestNodeCacheIsDiscarded uses a follower of a seqd cluster as the target. It caches values although CACHE is 1.
+func TestNodeCacheIsDiscarded(t *testing.T) {
+	t.Parallel()
+	cluster, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	_, port := cluster.Nodes[1].HostPort()
+	from := inSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
+	to := newDatabase(t, port, "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
+	to.number("SELECT nextval('s')")
+	runSync(from, to, 0)
+	if next := to.number("SELECT nextval('s')"); next <= 20 {
+		t.Errorf("the follower returned %d, which the source has used", next)
+	}
+}
+
 func TestBlockedSequence(t *testing.T) {
+	t.Parallel()
 	const schema = "CREATE SEQUENCE a; CREATE SEQUENCE blocked; CREATE SEQUENCE c;"
 	from, to := inSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), inPostgres(t, schema)
 	to.exec("BEGIN; SELECT nextval('blocked')")
@@ -87,7 +109,8 @@ func TestBlockedSequence(t *testing.T) {
 	to.wantNext(map[string]int64{"blocked": 11})
 }
 
-// TestCutover runs the commands that the manual shows, with a writer on the old server and then on the new one.
+// TestCutover runs the commands that the manual shows, with a writer on the old server and then on the new one. It
+// does not run in parallel, because it waits until the shared server has no WAL left to replicate.
 func TestCutover(t *testing.T) {
 	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; SELECT pg_sleep(0.005)`
 	before := inPostgres(t, `CREATE TABLE orders (id bigserial PRIMARY KEY);

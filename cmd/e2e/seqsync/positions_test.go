@@ -58,11 +58,13 @@ func copyPositions(t *testing.T, from, to *database) {
 }
 
 func TestPositions(t *testing.T) {
+	t.Parallel()
 	t.Run("PostgreSQL to seqd", func(t *testing.T) { copyPositions(t, inPostgres(t, onSource), inSeqd(t, onTarget)) })
 	t.Run("seqd to PostgreSQL", func(t *testing.T) { copyPositions(t, inSeqd(t, onSource), inPostgres(t, onTarget)) })
 }
 
 func TestThroughPgBouncer(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("pgbouncer"); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}
@@ -95,6 +97,7 @@ func TestOtherVersions(t *testing.T) {
 }
 
 func TestProblemsAreReported(t *testing.T) {
+	t.Parallel()
 	from := inSeqd(t, `
 CREATE SEQUENCE fine; CREATE SEQUENCE missing; CREATE SEQUENCE opposite; CREATE SEQUENCE bounded; CREATE SEQUENCE narrow;
 CREATE SEQUENCE sites_id_seq; CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; CREATE SEQUENCE unindexed_id_seq;
@@ -124,6 +127,7 @@ CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 }
 
 func TestPrivileges(t *testing.T) {
+	t.Parallel()
 	const schema = "SET ROLE owner; CREATE TABLE a (id serial PRIMARY KEY); RESET ROLE; CREATE SEQUENCE b; ALTER SEQUENCE b OWNER TO mover;"
 	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
 	from := inPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
@@ -145,6 +149,7 @@ func TestPrivileges(t *testing.T) {
 
 // TestRestoredSeqd uses a second database in seqd as the restored copy of the first.
 func TestRestoredSeqd(t *testing.T) {
+	t.Parallel()
 	shop := inPostgres(t, "CREATE TABLE fed (id bigserial PRIMARY KEY)")
 	seqd(t, 0, "feed", "--once", "--from", inSeqd(t, "SELECT").dsn(), "--to", shop.dsn())
 	blockEnd := shop.number("SELECT max_value FROM pg_sequences")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -91,7 +92,7 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 			switch err := db.moveBatch(ctx, []*pair{p}, min(minLockTimeout<<min(round, 8), maxLockTimeout)); {
 			case db.isFatal(ctx, err):
 				return err
-			case pginspect.IsLockTimeout(err):
+			case isRetryable(err):
 				locked = append(locked, p)
 			case err != nil:
 				p.failure = "cannot move the sequence: " + pginspect.Reason(err)
@@ -102,6 +103,13 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 		}
 	}
 	return nil
+}
+
+// isRetryable reports whether err is a lock timeout, 40P01 (deadlock_detected) or 40001 (serialization_failure).
+// seqd returns the last one if a transaction loses its locks in a failover.
+func isRetryable(err error) bool {
+	pg := (*pgconn.PgError)(nil)
+	return pginspect.IsLockTimeout(err) || errors.As(err, &pg) && (pg.Code == "40P01" || pg.Code == "40001")
 }
 
 // lockFailure explains that the target could not be locked, and names the oldest of the blockers.
