@@ -3,83 +3,57 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
-// Feed holds the arguments of seqd feed.
-type Feed struct {
-	From string   `placeholder:"DSN" help:"Connection string of the seqd server. For a cluster, list all nodes as hosts."`
-	To   []string `sep:"none" placeholder:"DSN" help:"Connection string of a PostgreSQL database to feed. The role must be allowed to alter the database's sequences. Repeat the flag for each database."`
+// Doctor holds the arguments of seqd doctor.
+type Doctor struct {
+	Databases []string `arg:"" optional:"" name:"database" help:"Databases to check, as psql connection strings. Without any, the command uses PGHOST, PGDATABASE and the other libpq environment variables. Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
-	Block       uint64        `placeholder:"N" help:"Minimum number of values in a block (default: 1000000, or 20000 for the type integer). It must cover the peak demand between two checks and exceed the largest batch insert."`
-	Ahead       time.Duration `default:"24h" placeholder:"TIME" help:"How long a block should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while seqd or this command is down."`
-	Every       time.Duration `default:"10s" placeholder:"TIME" help:"Interval between checks of the databases (default: ${default})."`
-	Metrics     string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show how long each block will last."`
-	Once        bool          `help:"Check the databases once, assign blocks where needed, and exit."`
-	Scan        Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when a sequence is first fed and no index provides the column's maximum value (default: ${default})."`
-	PrintGrants string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
+	Notes  bool          `help:"List every finding. Without this flag, notes and repeated warnings are summarized."`
+	FailOn string        `name:"fail-on" enum:"critical,warning,note" default:"note" placeholder:"LEVEL" help:"Lowest level of finding that causes exit status 1: critical, warning or note (default: ${default})."`
+	Skip   []string      `enum:"behind,ends,block,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (nearly exhausted), block (the block from seqd feed is nearly exhausted), denied (missing privilege), pooled (the table has values of the next pool), unlogged (unlogged sequence of a logged table), cycles (CYCLE on a unique column), reference (a foreign key is narrower than its key), narrower or wider (the sequence's type differs from the column's), shared (used by several columns) and unowned (not dropped with its table)."`
+	Soon   time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). Whatever its rate, a sequence is reported when 80% of its values are used."`
+	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
+
+	Fix     bool     `help:"Run the fixes that are safe, asking for confirmation of each. They move a sequence forward when a collision is near, or grant USAGE on a sequence."`
+	Include []string `enum:"behind,ends,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"With --fix, also run the fixes of these kinds that have a risk. See --skip for the kinds."`
+	Yes     bool     `help:"With --fix, do not ask for confirmation."`
+
+	JSON           bool   `name:"json" help:"Print all findings as JSON."`
+	Prometheus     bool   `help:"Print metrics in the text format of Prometheus: the number of findings, and the used fraction of each sequence."`
+	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"Write the same metrics to this file instead, replacing it atomically. Use this flag with the textfile collector of node_exporter."`
+	Widen          string `placeholder:"SEQUENCE" help:"Print a psql script that changes the columns of this sequence, and their foreign keys, to bigint online. The command does not run the script."`
+
+	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
 }
 
-func (f *Feed) validate() error {
+func (d *Doctor) validate() error {
+	var modes []string
+	for i, set := range []bool{d.Fix, d.JSON, d.Prometheus && d.PrometheusFile == "", d.PrometheusFile != "", d.Widen != ""} {
+		if set {
+			modes = append(modes, []string{"--fix", "--json", "--prometheus", "--prometheus-file", "--widen"}[i])
+		}
+	}
 	switch {
-	case f.PrintGrants != "":
-		return requireDatabase(f.From, f.To)
-	case f.From == "" || len(f.To) == 0:
-		return errors.New("both --from (the seqd server) and --to (a database to feed) are required")
-	case f.Block != 0 && f.Block < 10 || f.Block > 1<<40:
-		return fmt.Errorf("--block %d: must be between 10 and %d", f.Block, uint64(1)<<40)
-	case f.Every < 10*time.Millisecond || f.Every > time.Hour:
-		return fmt.Errorf("--every %v: must be between 10ms and 1h", f.Every)
-	case f.Ahead < 0:
-		return fmt.Errorf("--ahead %v: must not be negative", f.Ahead)
+	case d.Yes && !d.Fix:
+		return errors.New("--yes: requires --fix")
+	case len(d.Include) > 0 && !d.Fix:
+		return errors.New("--include: requires --fix")
+	case len(modes) > 1:
+		return fmt.Errorf("%s and %s cannot be combined", modes[0], modes[1])
+	case d.PrintGrants != "" && len(modes) > 0 && !d.Fix && !d.JSON:
+		return fmt.Errorf("--print-grants and %s cannot be combined", modes[0])
+	case d.Widen != "" && len(d.Databases) > 1:
+		return errors.New("--widen: accepts only one database, because the script differs between databases")
+	case d.Soon < 0:
+		return fmt.Errorf("--soon %v: must not be negative", d.Soon)
+	}
+	for _, kind := range d.Include {
+		if slices.Contains(d.Skip, kind) {
+			return fmt.Errorf("--include %s and --skip %[1]s cannot be combined", kind)
+		}
 	}
 	return nil
-}
-
-// Return holds the arguments of seqd return.
-type Return struct {
-	From  string `placeholder:"DSN" help:"Connection string of the seqd server. It is required only with --shard."`
-	To    string `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach."`
-	Scan  Bytes  `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
-	Shard string `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Do not take further values of these sequences from seqd."`
-
-	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
-
-	Number int64 `kong:"-"` // K in --shard K/N.
-	Of     int64 `kong:"-"` // N in --shard K/N.
-}
-
-// requireDatabase checks that --print-grants was given at least one database.
-func requireDatabase(from string, to []string) error {
-	if from == "" && len(to) == 0 {
-		return errors.New("--print-grants: requires --to or --from")
-	}
-	return nil
-}
-
-func (r *Return) validate() error {
-	if r.PrintGrants != "" {
-		return requireDatabase(r.From, r.Databases())
-	}
-	if r.To == "" {
-		return errors.New("--to (the database to detach) is required")
-	}
-	if r.Shard == "" {
-		return nil
-	}
-	if n, err := fmt.Sscanf(r.Shard+" ", "%d/%d ", &r.Number, &r.Of); err != nil || n != 2 || r.Number < 1 || r.Number > r.Of || r.Of < 2 || r.Of > 1000 {
-		return fmt.Errorf("--shard %s: expected K/N with N between 2 and 1000, such as 1/2 for the first of two databases", r.Shard)
-	}
-	if r.From == "" {
-		return errors.New("--shard: requires --from, because the first value depends on what seqd has already allocated")
-	}
-	return nil
-}
-
-// Databases returns --to as a list of zero or one connection strings.
-func (r *Return) Databases() []string {
-	if r.To == "" {
-		return nil
-	}
-	return []string{r.To}
 }

@@ -3,9 +3,9 @@ package feed
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
@@ -32,102 +32,134 @@ func mod(a, by int64) int64 {
 	return (a%by + by) % by
 }
 
-// Return detaches the sequences of the database to from seqd feed and restores their original bounds.
+// ReturnOptions configures Return.
+type ReturnOptions struct {
+	From  string             // Connection string of seqd. It is needed only with shards.
+	To    string             // Connection string of the database to detach.
+	Only  pginspect.Patterns // The sequences to detach; empty means all.
+	Shard Shard
+	Scan  int64 // Size limit for full table scans, in bytes.
+	Log   *slog.Logger
+}
+
+// Return detaches the sequences of a database from seqd feed and restores their original bounds.
 //
 // Without shards, each sequence continues from its current position, or after the last value in its columns if rows
 // from other servers' blocks are further along. With shards, it continues after the last value that seqd has
-// allocated. In that case seqd must be reachable at from, and it allocates no more values from that sequence.
-//
-// If no index can be used, tables of up to scan bytes are read with a full scan.
-func Return(ctx context.Context, from, to string, shard Shard, scan int64, log *slog.Logger) error {
-	t := &target{dsn: to}
-	if err := t.connect(ctx); err != nil {
+// allocated, and seqd allocates no more values from that counter.
+func Return(ctx context.Context, o ReturnOptions) error {
+	t := &target{dsn: o.To}
+	defer t.close()
+	seqd := &source{dsn: o.From}
+	defer seqd.close()
+	members, err := o.check(ctx, t, seqd)
+	if err != nil {
 		return err
 	}
-	defer func() { t.conn.Close() }()
-	alone := false
-	if err := t.conn.QueryRow(ctx, tryExclusiveFeedLock).Scan(&alone); err != nil || !alone {
-		return cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", pginspect.Where(t.conn)))
-	}
-	if err := t.read(ctx); err != nil {
-		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
-	}
-	all, err := t.readExtents(ctx, scan)
-	if err != nil {
-		return fmt.Errorf("%s: %s", pginspect.Where(t.conn), pginspect.Reason(err))
-	}
-	seqd := source{dsn: from}
-	if shard.Of > 1 {
-		if err := seqd.connect(ctx); err != nil {
-			return err
+	detached := 0
+	for _, m := range members {
+		err := o.detach(ctx, m, seqd)
+		switch {
+		case err == nil:
+			o.Log.Info("detached sequence", "database", t.name, "sequence", m.s.SQL())
+			detached++
+		case t.conn.IsClosed() || ctx.Err() != nil:
+			return fmt.Errorf("%s: %s; %d sequences were detached, run the command again to detach the rest", m.s.SQL(), pginspect.Reason(err), detached)
+		default:
+			o.Log.Warn("cannot detach sequence", "database", t.name, "sequence", m.s.SQL(), "error", pginspect.Reason(err))
 		}
-		defer func() { seqd.conn.Close() }()
 	}
-	returned, kept := 0, 0
-	for _, s := range t.db.Sequences {
-		n, fed := t.notes[s.SQL()]
-		if !fed {
-			continue
-		}
-		r := all[s.SQL()]
-		if r.unread != "" {
-			return fmt.Errorf("%s: %s", s.SQL(), r.unread)
-		}
-		if shard.Of > 1 {
-			at, err := seqd.freeze(ctx, s.SQL())
-			if err != nil {
-				return fmt.Errorf("%s: %s", s.SQL(), pginspect.Reason(err))
-			}
-			if s.Later(at, r.far) {
-				r.far = at
-			}
-		}
-		if err := t.detach(ctx, s, n, shard, r.far); t.conn.IsClosed() || ctx.Err() != nil {
-			return fmt.Errorf("%s: %s; %d sequences were detached, run the command again to detach the rest", s.SQL(), pginspect.Reason(err), returned)
-		} else if err != nil {
-			log.Warn("cannot detach sequence", "database", t.db.Server, "sequence", s.SQL(), "error", pginspect.Reason(err))
-			kept++
-			continue
-		}
-		log.Info("detached sequence", "database", t.db.Server, "sequence", s.SQL())
-		returned++
-	}
-	if kept > 0 {
-		return fmt.Errorf("%s: detached %d sequences and failed to detach %d; see the warnings above", t.db.Server, returned, kept)
-	}
-	if returned == 0 {
-		return fmt.Errorf("%s: no sequence in this database is managed by seqd feed", t.db.Server)
+	if failed := len(members) - detached; failed > 0 {
+		return fmt.Errorf("%s: detached %d sequences and failed to detach %d; see the warnings above", t.name, detached, failed)
 	}
 	return nil
 }
 
-// detach restores the original definition of one sequence and removes its note, in one transaction. The sequence
-// continues after far. Lock timeouts are retried.
-func (t *target) detach(ctx context.Context, s *pginspect.Sequence, n note, shard Shard, far int64) error {
-	for try := 1; ; try++ {
-		err := t.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
-			now, err := lockSequence(ctx, tx, s, "1s")
-			if err != nil {
-				return err
-			}
-			words, _, err := split(now.Comment)
-			if err != nil {
-				return err
-			}
-			change := fmt.Sprintf("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d START %d", s.SQL(), n.Min, n.Max, n.Start)
-			if shard.Of > 1 {
-				change += fmt.Sprintf(" INCREMENT %d RESTART %d", s.Increment*shard.Of, shard.first(far, s.Increment))
-			} else if s.Later(far, now.Last) {
-				change += fmt.Sprintf("; SELECT setval(%s, %d)", s.Literal(), far)
-			}
-			_, err = tx.Exec(ctx, change+"; "+comment(s, words, nil))
-			return err
-		})
-		if err == nil || try == 20 || !pginspect.IsLockTimeout(err) {
-			return err
-		}
-		if ctx.Err() != nil {
-			return errors.New("canceled")
+// feederIsRunning detects a feeder that is connected directly. Release 0.3.0 and earlier hold an advisory lock instead
+// of setting application_name. A feeder behind a pooler cannot be detected, but it leaves detached sequences alone.
+const feederIsRunning = `SELECT NOT pg_try_advisory_xact_lock(hashtext('seqd_feed'))
+  OR EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = '` + runningName + `')`
+
+// check returns the members to detach, with the furthest values in their columns. It returns an error, and changes
+// nothing, if any of them cannot be detached.
+func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*member, error) {
+	db, err := t.read(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	var running bool
+	if err := t.conn.QueryRow(ctx, feederIsRunning).Scan(&running); err != nil || running {
+		return nil, cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", t.name))
+	}
+	src := newSourceState()
+	if o.Shard.Of > 1 {
+		if src, err = seqd.read(ctx); err != nil {
+			return nil, err
 		}
 	}
+	members := slices.DeleteFunc(recognize(db, src, t.histories), func(m *member) bool {
+		return m.s.Note == nil || len(o.Only) > 0 && !o.Only.Match(m.s)
+	})
+	if len(members) == 0 {
+		return nil, fmt.Errorf("%s: no matching sequence in this database is managed by seqd feed", t.name)
+	}
+	in := inspect(ctx, t.conn, members)
+	in.readRows(ctx, t.conn, members, o.Scan)
+	for _, m := range members {
+		if err := in.unread(m); err != nil {
+			return nil, fmt.Errorf("%s: %w", m, err)
+		}
+		if !m.s.Alterable {
+			return nil, fmt.Errorf("%s: %w", m, errNotOwner)
+		}
+	}
+	if o.Shard.Of > 1 && !src.complete {
+		return members, seqd.prepare(ctx)
+	}
+	return members, nil
+}
+
+// detachAttempts is the number of times that Return waits a second for the lock on a sequence.
+const detachAttempts = 5
+
+// detach restores the original definition of one sequence and removes its note, in one transaction.
+func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (err error) {
+	after := m.rows
+	if o.Shard.Of > 1 {
+		if after, err = seqd.freeze(ctx, m); err != nil {
+			return err
+		}
+		after = max(after, m.rows)
+	}
+	for attempt := 1; ; attempt++ {
+		err := m.db.target.conn.Transact(ctx, time.Second, func(tx pginspect.Tx) error {
+			if err := m.lock(ctx, tx); err != nil {
+				return err
+			}
+			return tx.DDL(ctx, detachSQL(m.s, o.Shard, after))
+		})
+		if !pginspect.IsLockTimeout(err) {
+			return err
+		}
+		if age, blocked := (blockers{}).oldest(ctx, job{m}); attempt == detachAttempts || age > detachAttempts*time.Second {
+			return blocked
+		}
+		time.Sleep(200 * time.Millisecond) // Let the inserts that have queued behind the lock request finish.
+	}
+}
+
+// detachSQL returns the statements that restore the original bounds of s, and make it continue after the forward
+// coordinate after if it has not passed that yet.
+func detachSQL(s *pginspect.Sequence, shard Shard, after int64) string {
+	original, d := s.Unfed(), directionOf(s)
+	sql := fmt.Sprintf("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d START %d", s.SQL(), original.Min, original.Max, original.Start)
+	switch {
+	case shard.Of > 1:
+		sql += fmt.Sprintf(" INCREMENT %d RESTART %d", s.Increment*shard.Of, shard.first(d.convert(max(after, position(s))), s.Increment))
+	case after > position(s): // The new position keeps the sequence's offset within its increment.
+		past := pginspect.Conflict{Sequence: original, Furthest: d.convert(after)}.PastFurthest()
+		sql += fmt.Sprintf("; SELECT pg_catalog.setval(%s, %d)", s.Literal(), past)
+	}
+	text, _, _ := pginspect.SplitComment(s.Comment) // The sequence has a note, so the comment is valid.
+	return sql + ";\n" + pginspect.CommentSQL(s, text, nil)
 }

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -46,10 +47,12 @@ func SourcePrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Ro
 	}
 	each("SELECT quote_ident(nspname) FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'seqd') ORDER BY 1",
 		"GRANT USAGE, CREATE ON SCHEMA %s TO %s")
-	var existing *string
-	if failed := conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&existing); failed != nil || existing == nil {
-		return sql, nil, failed
+	each("SELECT 'seqd_feed.' || relname FROM pg_class WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases')) ORDER BY 1",
+		"GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %s")
+	var exists bool
+	if failed := conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks') IS NOT NULL").Scan(&exists); failed != nil || !exists {
+		return sql, nil, cmp.Or(err, failed)
 	}
 	each("SELECT DISTINCT sequence FROM seqd_feed.blocks ORDER BY 1", "ALTER SEQUENCE %s OWNER TO %s")
-	return append(sql, "GRANT SELECT, INSERT, UPDATE, DELETE ON seqd_feed.blocks TO "+r.Name), nil, err
+	return sql, nil, err
 }

@@ -2,13 +2,9 @@ package feed
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"text/tabwriter"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // Table formats up to rows lines as a table. Options.Show receives the lines sorted by time left, so the table
@@ -18,6 +14,10 @@ func Table(lines []Line, rows int) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "database\tsequence\tblock\tvalues left\ttime left\t")
 	for _, l := range lines[:min(rows, len(lines))] {
+		if !l.Fed {
+			fmt.Fprintf(w, "%s\t%s\tnot fed\t\t\t%s\n", l.Database, l.Sequence, l.Problem+l.LeftAlone)
+			continue
+		}
 		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
 	}
 	_ = w.Flush() // writing to a strings.Builder cannot fail
@@ -37,28 +37,34 @@ func formatTimeLeft(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// gauges holds the Prometheus metrics.
-type gauges struct{ seconds, values *prometheus.GaugeVec }
-
-// Metrics enables the Prometheus metrics and returns the handler that serves them.
-func (f *Feeder) Metrics() http.Handler {
-	labels := []string{"database", "sequence"}
-	f.gauges = &gauges{
-		seconds: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_block_lasts_seconds",
-			Help: "Estimated time until the sequence's block is exhausted at the current rate, in seconds."}, labels),
-		values: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_block_left_values",
-			Help: "Number of values left in the sequence's block."}, labels),
+// planTable formats the outcome of a dry run.
+func planTable(members []*member) string {
+	b := strings.Builder{}
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "database\tsequence\taction")
+	for _, m := range members {
+		fmt.Fprintf(w, "%s\t%s\t%s\n", m.db.name, m.s.SQL(), m.action())
 	}
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(f.gauges.seconds, f.gauges.values)
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+	_ = w.Flush() // writing to a strings.Builder cannot fail
+	return b.String()
 }
 
-func (g *gauges) set(lines []Line) {
-	g.seconds.Reset()
-	g.values.Reset()
-	for _, l := range lines {
-		g.seconds.WithLabelValues(l.Database, l.Sequence).Set(l.Lasts.Seconds())
-		g.values.WithLabelValues(l.Database, l.Sequence).Set(float64(l.Left))
+// action describes what a poll would do with the member.
+func (m *member) action() string {
+	a, d := m.assigned, m.direction()
+	switch {
+	case m.problem != nil:
+		return "fail: " + m.problem.Error()
+	case m.leftAlone != "":
+		return "leave alone: " + m.leftAlone
+	case a == nil:
+		return "keep the block " + d.format(bounds(m.s))
+	case a.extended:
+		return "extend the block to " + d.format(a.block)
 	}
+	text := "assign the block " + d.format(a.block)
+	if next, more := m.s.Next(); more && next != d.convert(a.next) {
+		text += fmt.Sprintf("; the next value jumps from %d to %d", next, d.convert(a.next))
+	}
+	return text
 }

@@ -11,238 +11,276 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// source is the connection to seqd, which stores the shared sequences and the table of assigned blocks.
+// source is a connection to seqd, which stores the counters, their aliases and the records of the blocks.
 type source struct {
 	dsn  string
 	conn *pginspect.Conn
 }
 
-// queryTimeout limits each operation on a server, so that one hung server does not stall the feeding of the others.
-const queryTimeout = time.Minute
-
-// createBlocksTable creates the table in seqd that records the current block of each sequence and server. A row is
-// written in the transaction that allocates its block.
-const createBlocksTable = `
+// createTables creates the tables in seqd.
+//
+// The table blocks has a record of the latest block of each member. The column sequence is the counter, and server
+// is the member's holder (see member.holder). In version 1 of the format, server lacked the sequence's OID. The table
+// aliases maps the new name of a renamed sequence to its counter. A counter is never itself an alias.
+const createTables = `
 CREATE SCHEMA IF NOT EXISTS seqd_feed;
 CREATE TABLE IF NOT EXISTS seqd_feed.blocks (
   sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
-  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server))`
+  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
+CREATE TABLE IF NOT EXISTS seqd_feed.aliases (name text PRIMARY KEY, sequence text NOT NULL)`
 
-func (s *source) connect(ctx context.Context) error {
-	if s.conn != nil && !s.conn.IsClosed() {
-		return nil
+// record is a row of seqd_feed.blocks.
+type record struct {
+	counter, holder string
+	block           pginspect.Block
+	floor           int64 // A value, not a forward coordinate.
+	aging           bool  // Whether the record must be renewed so that it does not expire.
+}
+
+// sourceState is what one poll has read from seqd.
+type sourceState struct {
+	counters map[string]*pginspect.Sequence // By quoted, qualified name.
+	aliases  map[string]string
+	records  []record
+	byHolder map[string]record // The most recent record of each holder.
+	byBlock  map[pginspect.Block][]record
+	complete bool // Whether both tables exist.
+	expired  bool // Whether any record has expired.
+}
+
+func newSourceState() *sourceState {
+	return &sourceState{
+		counters: map[string]*pginspect.Sequence{}, aliases: map[string]string{},
+		byHolder: map[string]record{}, byBlock: map[pginspect.Block][]record{},
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+}
+
+func (k *sourceState) add(r record) {
+	k.records, k.byHolder[r.holder] = append(k.records, r), r
+	k.byBlock[r.block] = append(k.byBlock[r.block], r)
+}
+
+// resolve returns the name of the counter for a key or a sequence name.
+func (k *sourceState) resolve(name string) string {
+	if counter, ok := k.aliases[name]; ok {
+		return counter
+	}
+	return name
+}
+
+func (s *source) connect(ctx context.Context) (err error) {
+	if s.conn == nil || s.conn.IsClosed() {
+		s.conn, err = pginspect.Connect(ctx, s.dsn)
+	}
+	return err
+}
+
+func (s *source) close() {
+	if s.conn != nil {
+		s.conn.Close()
+	}
+}
+
+// Every restart of a PostgreSQL server leaves obsolete records, so records expire. A poll renews those that are
+// still in use long before that.
+const (
+	isAging   = "taken < now() - interval '7 days'"
+	isExpired = "taken < now() - interval '30 days'"
+)
+
+// read returns the state in seqd. It creates nothing, and treats a missing table as empty.
+func (s *source) read(ctx context.Context) (*sourceState, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	conn, err := pginspect.Connect(ctx, s.dsn)
+	if err := s.connect(ctx); err != nil {
+		return nil, err
+	}
+	k := newSourceState()
+	if err := s.readInto(ctx, k); err != nil {
+		return nil, fmt.Errorf("%s: %s", pginspect.Where(s.conn), pginspect.Reason(err))
+	}
+	return k, nil
+}
+
+func (s *source) readInto(ctx context.Context, k *sourceState) error {
+	var isSeqd, hasBlocks, hasAliases bool
+	if err := s.conn.QueryRow(ctx, `SELECT version() LIKE '%(seqd%', to_regclass('seqd_feed.blocks') IS NOT NULL,
+  to_regclass('seqd_feed.aliases') IS NOT NULL`).Scan(&isSeqd, &hasBlocks, &hasAliases); err != nil {
+		return err
+	}
+	if !isSeqd {
+		return errors.New("--from must be a seqd server, but this server is not")
+	}
+	k.complete = hasBlocks && hasAliases
+	each := func(exists bool, query string, into []any, row func()) error {
+		if !exists {
+			return nil
+		}
+		rows, err := s.conn.Query(ctx, query)
+		if err == nil {
+			_, err = pgx.ForEachRow(rows, into, func() error { row(); return nil })
+		}
+		return err
+	}
+	var r record
+	var expired bool
+	if err := each(hasBlocks, "SELECT sequence, server, first, last, floor, "+isAging+", "+isExpired+" FROM seqd_feed.blocks ORDER BY taken",
+		[]any{&r.counter, &r.holder, &r.block.First, &r.block.Last, &r.floor, &r.aging, &expired},
+		func() { k.add(r); k.expired = k.expired || expired }); err != nil {
+		return err
+	}
+	var name, counter string
+	if err := each(hasAliases, "SELECT name, sequence FROM seqd_feed.aliases", []any{&name, &counter}, func() { k.aliases[name] = counter }); err != nil {
+		return err
+	}
+	db, err := pginspect.ReadSequences(ctx, s.conn)
 	if err != nil {
 		return err
 	}
-	var existing *string
-	err = conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks')::text").Scan(&existing)
-	// Lock only if the table is missing: after a node fails, a feeder's lock can linger for several seconds.
-	if err == nil && existing == nil {
-		err = conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
-			_, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+createBlocksTable)
-			return err
-		})
+	for _, c := range db.Sequences {
+		if c.Read { // An unreadable counter causes an error when it is used.
+			k.counters[c.SQL()] = c
+		}
 	}
-	if err != nil {
-		conn.Close()
-		return fmt.Errorf("%s: %s", pginspect.Where(conn), pginspect.Reason(err))
-	}
-	s.conn = conn
 	return nil
 }
 
-// sourceState is a snapshot of the state stored in seqd.
-type sourceState struct {
-	blocks map[[2]string]Block // current block, by sequence name and server identity
-	floors map[string]int64    // by sequence name: the furthest value that any database had used when it was taken over
-	at     map[string]int64    // last_value in seqd, by sequence name
-}
+// sourceTimeout limits a transaction in seqd. A target's sequence may be locked meanwhile, which delays inserts.
+const sourceTimeout = 3 * time.Second
 
-func (s *source) read(ctx context.Context) (*sourceState, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+// prepare creates the tables if they are missing.
+func (s *source) prepare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	k := &sourceState{blocks: map[[2]string]Block{}, floors: map[string]int64{}, at: map[string]int64{}}
-	db, err := pginspect.ReadSequences(ctx, s.conn)
-	if err != nil {
-		return nil, err
-	}
-	up := map[string]bool{}
-	for _, q := range db.Sequences {
-		k.at[q.SQL()], up[q.SQL()] = q.Last, q.Ascending()
-	}
-	rows, err := s.conn.Query(ctx, "SELECT sequence, server, first, last, floor FROM seqd_feed.blocks")
-	if err != nil {
-		return nil, err
-	}
-	var name, server string
-	var b Block
-	var floor int64
-	_, err = pgx.ForEachRow(rows, []any{&name, &server, &b.First, &b.Last, &floor}, func() error {
-		k.blocks[[2]string{name, server}] = b
-		if have, ok := k.floors[name]; !ok || up[name] == (floor > have) {
-			k.floors[name] = floor
-		}
-		return nil
+	return s.conn.Transact(ctx, readTimeout, func(tx pginspect.Tx) error {
+		_, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('seqd_feed'));"+createTables)
+		return err
 	})
-	return k, err
 }
 
-// lockBlocksTable prevents other feeders from allocating blocks until COMMIT. It is a table lock because a newly
-// elected leader grants no advisory locks for several seconds.
-const lockBlocksTable = "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"
+// sourceError is a failure of seqd or of the connection to it, rather than a problem with one sequence.
+type sourceError struct{ reason string }
 
-// errTaken means that another feeder allocated a block first.
-var errTaken = errors.New("another seqd feed process has already allocated a block for the sequence")
+func (e *sourceError) Error() string { return "seqd is unavailable: " + e.reason }
 
-// startPoint specifies where a server's first block starts.
-type startPoint struct {
-	after int64 // furthest value used by the databases; the block starts after it
-	floor int64 // furthest value that did not come from seqd
-}
-
-// allocate allocates up to n values for a server and records them as its block. It returns errTaken if the recorded
-// block is no longer seen. For a first block, from specifies the start. If from is nil and the new values directly
-// follow the current block, they extend that block.
-func (s *source) allocate(ctx context.Context, name, server string, seen *Block, n uint64, from *startPoint, of *pginspect.Sequence) (b Block, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+// update runs f in a transaction that excludes all other feeders. It uses a table lock, because a newly elected
+// leader grants no advisory locks for several seconds.
+func (s *source) update(ctx context.Context, f func(context.Context, pginspect.Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	err = s.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
-		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
+	err := s.conn.Transact(ctx, sourceTimeout*2/3, func(tx pginspect.Tx) error {
+		if _, err := tx.Exec(ctx, "LOCK TABLE seqd_feed.blocks IN SHARE ROW EXCLUSIVE MODE"); err != nil {
 			return err
 		}
-		var now *Block
-		row := Block{}
-		switch err := tx.QueryRow(ctx, "SELECT first, last FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", name, server).
-			Scan(&row.First, &row.Last); {
-		case err == nil:
-			now = &row
-		case !errors.Is(err, pgx.ErrNoRows):
+		return f(ctx, tx)
+	})
+	switch {
+	case err == nil:
+		return nil
+	case s.conn.IsClosed() || pginspect.IsLockTimeout(err):
+		return &sourceError{pginspect.Reason(err)}
+	}
+	return errors.New("in seqd: " + pginspect.Reason(err))
+}
+
+// link stores an alias. If the name has a counter of its own, the shared counter continues after both.
+func (s *source) link(ctx context.Context, l link) error {
+	return s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
+		from, err := openCounter(ctx, tx, l.from, l.direction)
+		if err != nil {
 			return err
 		}
-		if (now == nil) != (seen == nil) || now != nil && *now != *seen {
-			return errTaken
+		into, err := openCounter(ctx, tx, l.into, l.direction)
+		if err != nil || from.name == into.name { // Another feeder has already linked them.
+			return err
 		}
-		floor := int64(0)
-		if from != nil {
-			floor = from.floor
-			if err := s.advancePast(ctx, tx, name, from.after, of); err != nil {
+		if from.exists {
+			if err := into.advance(ctx, from.at); err != nil {
 				return err
 			}
 		}
-		room, err := s.remaining(ctx, tx, name, of)
-		if err != nil {
+		if _, err := tx.Exec(ctx, "UPDATE seqd_feed.aliases SET sequence = $2 WHERE sequence = $1", from.name, into.name); err != nil {
 			return err
 		}
-		if err := tx.QueryRow(ctx, "SELECT first, last FROM seqd.nextval_range($1::text::regclass, $2)", name, int64(min(n, room))).Scan(&b.First, &b.Last); err != nil {
-			return err
-		}
-		if from == nil && now != nil && b.follows(*now, of.Increment) {
-			b.First = now.First
-		}
-		_, err = tx.Exec(ctx, `
-INSERT INTO seqd_feed.blocks (sequence, server, first, last, floor) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, taken = now(),
-  floor = CASE WHEN $6 THEN $5 ELSE blocks.floor END`, name, server, b.First, b.Last, floor, from != nil)
-		if err != nil {
-			return err
-		}
-		// Every restart of a server leaves an obsolete row, so delete old rows. A live server whose row is deleted
-		// gets a new block.
-		_, err = tx.Exec(ctx, "DELETE FROM seqd_feed.blocks WHERE sequence = $1 AND taken < now() - interval '30 days'", name)
+		_, err = tx.Exec(ctx, "INSERT INTO seqd_feed.aliases VALUES ($1, $2)", from.name, into.name)
 		return err
 	})
-	return b, err
 }
 
-// remaining returns the number of values between the position of seqd's sequence and the limit of the target
-// sequence of. seqd's own limit does not apply, because the databases can use different types.
-func (s *source) remaining(ctx context.Context, tx pgx.Tx, name string, of *pginspect.Sequence) (uint64, error) {
-	at := *of
-	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&at.Last, &at.Called); err != nil {
-		return 0, err
-	}
-	left := at.Left(of.Limit(nil))
-	if left == 0 {
-		return 0, fmt.Errorf("no values left: the sequence in seqd is at %d, and the limit in this database is %d", at.Last, of.Limit(nil))
-	}
-	return left, nil
+// restore records the block that m already has, and moves the counter past it.
+func (s *source) restore(ctx context.Context, m *member, floor int64) error {
+	return s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
+		c, err := openCounter(ctx, tx, m.group.counter, m.direction())
+		if err != nil {
+			return err
+		}
+		block, recordedFloor, err := c.recorded(ctx, m.holder())
+		if err != nil {
+			return err
+		}
+		if own := bounds(m.s); block.last < own.last { // Otherwise another feeder has recorded a later block.
+			block = own
+		}
+		if err := c.advance(ctx, block.last); err != nil {
+			return err
+		}
+		return c.record(ctx, m.holder(), block, max(floor, recordedFloor))
+	})
 }
 
-// freeze caps a sequence in seqd at its current position, so that it allocates no more values, and returns that
-// position.
-func (s *source) freeze(ctx context.Context, name string) (last int64, err error) {
-	err = s.conn.Transact(ctx, 20*time.Second, func(tx pginspect.Tx) error {
-		if _, err := tx.Exec(ctx, lockBlocksTable); err != nil {
-			return err
-		}
-		var increment int64
-		if err := tx.QueryRow(ctx, "SELECT last_value, seqincrement FROM "+name+", pg_sequence WHERE seqrelid = $1::text::regclass", name).
-			Scan(&last, &increment); err != nil {
-			return err
-		}
-		bound := "MAXVALUE"
-		if increment < 0 {
-			bound = "MINVALUE"
-		}
-		_, err := tx.Exec(ctx, fmt.Sprintf("ALTER SEQUENCE %s %s %d", name, bound, last))
+func (s *source) deleteExpired(ctx context.Context) error {
+	return s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
+		_, err := tx.Exec(ctx, "DELETE FROM seqd_feed.blocks WHERE "+isExpired)
 		return err
+	})
+}
+
+// allocate returns a new block for each member of the job, in one transaction.
+func (s *source) allocate(ctx context.Context, j job) (blocks []span, err error) {
+	err = s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
+		g := j[0].group
+		c, err := openCounter(ctx, tx, g.counter, g.direction)
+		if err != nil {
+			return err
+		}
+		if j[0].need == needFirst {
+			if err := c.unfreeze(ctx); err != nil {
+				return err
+			}
+		}
+		if err := c.advance(ctx, max(j.after(), g.reached)); err != nil {
+			return err
+		}
+		for _, m := range j {
+			block, err := c.blockFor(ctx, m, j.after())
+			if err != nil {
+				return err
+			}
+			blocks = append(blocks, block)
+		}
+		return nil
+	})
+	return blocks, err
+}
+
+// freeze makes the member's counter allocate no more values, and returns the forward coordinate of the last one.
+//
+// Shards are disjoint only if they have the same increment. The first freeze therefore stores the member's increment
+// in the counter, and later ones check it.
+func (s *source) freeze(ctx context.Context, m *member) (last int64, err error) {
+	err = s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
+		c, err := openCounter(ctx, tx, m.key, m.direction())
+		if err != nil {
+			return err
+		}
+		if c.frozen() && c.stride != stride(m.s) {
+			return fmt.Errorf("another shard counts in steps of %d, but this sequence has INCREMENT %d; give them the same increment first", c.stride, m.s.Increment)
+		}
+		if err := c.advance(ctx, m.direction().span(m.s.Note.Block).last); err != nil {
+			return err
+		}
+		last = c.at
+		return c.setEnd(ctx, c.at, m.s.Increment)
 	})
 	return last, err
-}
-
-// advancePast makes the sequence in seqd continue after from, creating it if necessary. of is the corresponding
-// target sequence.
-func (s *source) advancePast(ctx context.Context, tx pgx.Tx, name string, from int64, of *pginspect.Sequence) error {
-	var last, increment, lowest, highest int64
-	var called bool
-	var existing *string
-	if err := tx.QueryRow(ctx, "SELECT to_regclass($1)::text", name).Scan(&existing); err != nil {
-		return err
-	}
-	if existing == nil {
-		start := nextAfter(from, of)
-		bound := "MINVALUE"
-		if !of.Ascending() {
-			bound = "MAXVALUE"
-		}
-		_, err := tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d %s %d START %d",
-			pginspect.Identifier(of.Schema), name, of.Increment, bound, start, start))
-		return err
-	}
-	if err := tx.QueryRow(ctx, "SELECT last_value, is_called FROM "+name).Scan(&last, &called); err != nil {
-		return err
-	}
-	if err := tx.QueryRow(ctx, "SELECT seqincrement, seqmin, seqmax FROM pg_sequence WHERE seqrelid = $1::text::regclass", name).
-		Scan(&increment, &lowest, &highest); err != nil {
-		return err
-	}
-	// Undo freeze: the databases were detached as shards earlier.
-	if increment > 0 && last == highest || increment < 0 && last == lowest {
-		bound := "NO MAXVALUE"
-		if increment < 0 {
-			bound = "NO MINVALUE"
-		}
-		if _, err := tx.Exec(ctx, fmt.Sprintf("ALTER SEQUENCE %s INCREMENT %d %s", name, of.Increment, bound)); err != nil {
-			return err
-		}
-		increment = of.Increment
-	}
-	if increment != of.Increment {
-		return fmt.Errorf("the sequence has INCREMENT %d, but the sequence of the same name in seqd has INCREMENT %d; if the two are unrelated, use a separate database in seqd", of.Increment, increment)
-	}
-	if lag := (from - last) / increment; lag > 0 || lag == 0 && from == last && !called {
-		_, err := tx.Exec(ctx, "SELECT seqd.nextval_range($1::text::regclass, $2)", name, lag+1)
-		return err
-	}
-	return nil
-}
-
-// nextAfter returns the first value after from that s would reach with its INCREMENT.
-func nextAfter(from int64, s *pginspect.Sequence) int64 {
-	steps := (from - s.Last) / s.Increment
-	return s.Last + (steps+1)*s.Increment
 }

@@ -1,0 +1,234 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func startSource(t *testing.T) *seqdserver.Server {
+	t.Helper()
+	source, err := seqdserver.Start(seqdserver.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = source.Close() })
+	return source
+}
+
+func emptyBase(t *testing.T, s *server, name string) base {
+	t.Helper()
+	run(t, s.DSN("postgres"), "CREATE DATABASE "+name)
+	t.Cleanup(func() { run(t, s.DSN("postgres"), "DROP DATABASE "+name+" WITH (FORCE)") })
+	return base{s, name}
+}
+
+func startFeeder(t *testing.T, args []string) *feeder {
+	t.Helper()
+	f := &feeder{args: args}
+	if err := f.start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.kill9() })
+	return f
+}
+
+// await polls until a query returns true.
+func await(t *testing.T, b base, query string) {
+	t.Helper()
+	for range seqdserver.Attempts() {
+		if run(t, b.dsn(), query) == "t" {
+			return
+		}
+	}
+	t.Fatalf("%s: never true: %s", b.name, query)
+}
+
+// awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
+func awaitNoFeeder(t *testing.T, b base) {
+	t.Helper()
+	await(t, b, "SELECT count(*) = 0 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd feed'")
+}
+
+// definitions returns the bounds and comments of all sequences.
+func definitions(t *testing.T, bases ...base) (all string) {
+	t.Helper()
+	for _, b := range bases {
+		all += run(t, b.dsn(), `SELECT string_agg(concat_ws(' ', seqrelid::regclass, seqmin, seqmax, obj_description(seqrelid)), E'\n' ORDER BY seqrelid) FROM pg_sequence`) + "\n"
+	}
+	return all
+}
+
+func fedSequences(t *testing.T, b base) string {
+	t.Helper()
+	return run(t, b.dsn(), `SELECT string_agg(seqrelid::regclass::text, ' ' ORDER BY seqrelid) FROM pg_sequence WHERE obj_description(seqrelid) LIKE '%seqd feed%'`)
+}
+
+// fails runs seqd feed --once, and checks that it fails with a message that contains want.
+func fails(t *testing.T, args []string, want string) {
+	t.Helper()
+	if _, err := seqdserver.Run(slices.Concat(args, []string{"--once"})...); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("want a failure with %q, got: %v", want, err)
+	}
+}
+
+func twoBases(t *testing.T, name, schema string) (a, b base, args []string) {
+	a, b = emptyBase(t, servers(t)[0], name), emptyBase(t, servers(t)[1], name)
+	run(t, a.dsn(), schema)
+	run(t, b.dsn(), schema)
+	return a, b, feedArgs(startSource(t).DSN(), a, b)
+}
+
+func TestFailedFirstRunChangesNothing(t *testing.T) {
+	a, b, args := twoBases(t, "unchanged", "CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
+	before := definitions(t, a, b)
+	fails(t, slices.Concat(args, []string{"--except", "misspelled"}), `"misspelled"`)
+
+	run(t, b.dsn(), "CREATE ROLE feeder LOGIN; GRANT pg_read_all_data TO feeder; ALTER TABLE one OWNER TO feeder")
+	restricted := slices.Clone(args)
+	restricted[len(args)-1] = strings.Replace(b.dsn(), "postgres@", "feeder@", 1)
+	fails(t, restricted, "cannot alter the sequence")
+
+	run(t, b.dsn(), `CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'comments are frozen'; END $$;
+		CREATE EVENT TRIGGER refuse ON ddl_command_end WHEN TAG IN ('COMMENT') EXECUTE FUNCTION refuse()`)
+	fails(t, args, "comments are frozen")
+	if after := definitions(t, a, b); after != before {
+		t.Errorf("before:\n%safter:\n%s", before, after)
+	}
+}
+
+func TestSelection(t *testing.T) {
+	a, b, args := twoBases(t, "selection", `CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
+		CREATE TABLE kinds (id smallserial PRIMARY KEY); CREATE SEQUENCE short MAXVALUE 400;
+		CREATE TABLE customers (id serial PRIMARY KEY); CREATE TABLE rentals (customer smallint REFERENCES customers);
+		CREATE SEQUENCE extended; ALTER EXTENSION plpgsql ADD SEQUENCE extended; SELECT setval('plain_id_seq', 41)`)
+	args = append(args, "--except", "invoices_*")
+	before := definitions(t, a, b)
+	plan, err := seqdserver.Run(slices.Concat(args, []string{"--dry-run"})...)
+	for _, want := range []string{"assign the block 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "must fit in a smallint",
+		"public.rentals.customer (smallint) is narrower", "belongs to an extension", "a block of 300 values does not fit"} {
+		if err != nil || !strings.Contains(plan, want) {
+			t.Errorf("the plan lacks %q: %v\n%s", want, err, plan)
+		}
+	}
+	if after := definitions(t, a, b); after != before {
+		t.Errorf("--dry-run changed the sequences:\n%s", after)
+	}
+	once(t, args)
+	if got := fedSequences(t, a) + " " + run(t, b.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq 342" {
+		t.Errorf("by default: %s", got)
+	}
+	run(t, a.dsn(), "SELECT setval('plain_id_seq', 340)")
+	once(t, append(args, "--only", "kinds_id_seq"))
+	if got := fedSequences(t, a) + " " + run(t, a.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq kinds_id_seq 642" {
+		t.Errorf("with --only: %s", got)
+	}
+}
+
+// TestBlockedSequence checks that a forgotten transaction delays only its own sequence, and that the failure shows.
+func TestBlockedSequence(t *testing.T) {
+	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
+	once(t, args)
+	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer forgotten.Close(context.Background())
+	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
+		t.Fatal(err)
+	}
+	address, err := seqdserver.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := startFeeder(t, append(args, "--metrics", address))
+	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
+	awaitMetric(t, address, "seqd_feed_healthy 0")
+	run(t, a.dsn(), "SELECT setval('free', 280)")
+	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
+	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PID())) || !strings.Contains(log, "importer") {
+		t.Errorf("the log does not name the blocker:\n%s", log)
+	}
+	if _, err := seqdserver.Run("return", "--to", b.dsn()); err == nil || !strings.Contains(err.Error(), "seqd feed is running") {
+		t.Errorf("seqd return beside a running feeder: %v", err)
+	}
+	if _, err := forgotten.Exec(t.Context(), "COMMIT").ReadAll(); err != nil {
+		t.Fatal(err)
+	}
+	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'held'::regclass")
+	awaitMetric(t, address, "seqd_feed_healthy 1")
+}
+
+func awaitMetric(t *testing.T, address, line string) {
+	t.Helper()
+	var body []byte
+	for range seqdserver.Attempts() {
+		if r, err := http.Get("http://" + address + "/metrics"); err == nil {
+			body, _ = io.ReadAll(r.Body)
+			_ = r.Body.Close()
+		}
+		if strings.Contains(string(body), line+"\n") {
+			return
+		}
+	}
+	t.Fatalf("no metric %s in\n%s", line, body)
+}
+
+func TestTableWrittenBeforeItIsFed(t *testing.T) {
+	a, b, args := twoBases(t, "early", "CREATE SEQUENCE old")
+	once(t, args)
+	run(t, a.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 500)")
+	run(t, b.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 200)")
+	fails(t, args, "may both have returned the values 1 to 200")
+	once(t, args)
+}
+
+// TestOverlapIsRepaired feeds two databases from different seqd servers, which has the same effect as a restore of
+// seqd between their first blocks.
+func TestOverlapIsRepaired(t *testing.T) {
+	a, b, args := twoBases(t, "overlap", "CREATE SEQUENCE s")
+	for _, each := range []base{a, b} {
+		once(t, feedArgs(startSource(t).DSN(), each))
+		run(t, each.dsn(), "SELECT setval('s', 7)")
+	}
+	fails(t, args, "may both have returned the values 1 to 7")
+	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" {
+		t.Errorf("the next values are %s", got)
+	}
+}
+
+// TestFormatVersion1 takes over and detaches a sequence that release 0.3.0 has fed, and that was renamed and widened
+// since. The statements are those that the release runs.
+func TestFormatVersion1(t *testing.T) {
+	a, source := emptyBase(t, servers(t)[0], "released"), startSource(t)
+	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
+		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)
+	run(t, a.dsn(), `CREATE TABLE t (id serial PRIMARY KEY); ALTER SEQUENCE t_id_seq MINVALUE 2 MAXVALUE 301 START 2 RESTART 2;
+		COMMENT ON SEQUENCE t_id_seq IS E'mine\nseqd feed: {"first":2,"last":301,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"`+server+`"}';
+		ALTER SEQUENCE t_id_seq RENAME TO u; ALTER TABLE t ALTER id TYPE bigint; ALTER SEQUENCE u AS bigint`)
+	run(t, source.DSN(), `CREATE SEQUENCE t_id_seq INCREMENT 1 MINVALUE 2 START 2; SELECT setval('t_id_seq', 5000); CREATE SCHEMA seqd_feed;
+		CREATE TABLE seqd_feed.blocks (sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
+		  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
+		INSERT INTO seqd_feed.blocks VALUES ('public.t_id_seq', '`+server+`', 2, 301, 1), ('public.t_id_seq', 'other', 302, 5000, 1)`)
+	before, args := definitions(t, a), feedArgs(source.DSN(), a)
+	once(t, args)
+	if after := definitions(t, a); after != before {
+		t.Errorf("a valid block was replaced: %s", after)
+	}
+	run(t, a.dsn(), "SELECT setval('u', 300)")
+	once(t, args)
+	if _, err := seqdserver.Run("return", "--to", a.dsn()); err != nil {
+		t.Fatal(err)
+	}
+	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
+		t.Errorf("after seqd return: %s", got)
+	}
+}

@@ -1,0 +1,90 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Feed holds the arguments of seqd feed.
+type Feed struct {
+	From string   `placeholder:"DSN" help:"Connection string of the seqd server. For a cluster, list all nodes as hosts."`
+	To   []string `sep:"none" placeholder:"DSN" help:"Connection string of a PostgreSQL database to feed. The role must be allowed to alter the database's sequences. Repeat the flag for each database."`
+
+	Only   []string `placeholder:"PATTERN" help:"Start feeding only the sequences that match one of these patterns, even those that would be left alone by default. A pattern is \"name\" or \"schema.name\", and * matches any text. Sequences that are already fed stay fed."`
+	Except []string `placeholder:"PATTERN" help:"Do not start feeding the sequences that match one of these patterns. Sequences that are already fed stay fed."`
+	DryRun bool     `help:"Print what would be done to each sequence, and exit without changing anything."`
+
+	Block       uint64        `placeholder:"N" help:"Minimum number of values in a block (default: 1000000, or 20000 for the type integer). It must cover the peak demand between two checks and exceed the largest batch insert. A sequence that has no room for a block of this size is left alone."`
+	Ahead       time.Duration `default:"24h" placeholder:"TIME" help:"How long a block should last at the sequence's current rate (default: ${default}). The databases can keep inserting for this long while seqd or this command is down."`
+	Every       time.Duration `default:"10s" placeholder:"TIME" help:"Interval between checks of the databases (default: ${default})."`
+	Metrics     string        `placeholder:"HOST:PORT" help:"Address on which to serve Prometheus metrics, which show failures and how long each block will last."`
+	Once        bool          `help:"Check the databases once, assign blocks where needed, and exit. The exit status is 1 if anything failed."`
+	Scan        Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when a sequence is first fed and no index provides the column's maximum value (default: ${default})."`
+	PrintGrants string        `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in each --from and --to database, and exit. A superuser must run the SQL."`
+}
+
+func (f *Feed) validate() error {
+	switch {
+	case f.PrintGrants != "":
+		return requireDatabase(f.From, f.To)
+	case f.From == "" || len(f.To) == 0:
+		return errors.New("both --from (the seqd server) and --to (a database to feed) are required")
+	case f.Block != 0 && f.Block < 10 || f.Block > 1<<40:
+		return fmt.Errorf("--block %d: must be between 10 and %d", f.Block, uint64(1)<<40)
+	case f.Every < 10*time.Millisecond || f.Every > time.Hour:
+		return fmt.Errorf("--every %v: must be between 10ms and 1h", f.Every)
+	case f.Ahead < 0:
+		return fmt.Errorf("--ahead %v: must not be negative", f.Ahead)
+	}
+	return nil
+}
+
+// Return holds the arguments of seqd return.
+type Return struct {
+	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required only with --shard."`
+	To    string   `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach."`
+	Only  []string `placeholder:"PATTERN" help:"Detach only the sequences that match one of these patterns. A pattern is \"name\" or \"schema.name\", and * matches any text."`
+	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
+	Shard string   `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Do not take further values of these sequences from seqd."`
+
+	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
+
+	Number int64 `kong:"-"` // K in --shard K/N.
+	Of     int64 `kong:"-"` // N in --shard K/N.
+}
+
+// requireDatabase checks that --print-grants was given at least one database.
+func requireDatabase(from string, to []string) error {
+	if from == "" && len(to) == 0 {
+		return errors.New("--print-grants: requires --to or --from")
+	}
+	return nil
+}
+
+func (r *Return) validate() error {
+	if r.PrintGrants != "" {
+		return requireDatabase(r.From, r.Databases())
+	}
+	if r.To == "" {
+		return errors.New("--to (the database to detach) is required")
+	}
+	if r.Shard == "" {
+		return nil
+	}
+	if n, err := fmt.Sscanf(r.Shard+" ", "%d/%d ", &r.Number, &r.Of); err != nil || n != 2 || r.Number < 1 || r.Number > r.Of || r.Of < 2 || r.Of > 1000 {
+		return fmt.Errorf("--shard %s: expected K/N with N between 2 and 1000, such as 1/2 for the first of two databases", r.Shard)
+	}
+	if r.From == "" {
+		return errors.New("--shard: requires --from, because the first value depends on what seqd has already allocated")
+	}
+	return nil
+}
+
+// Databases returns --to as a list of zero or one connection strings.
+func (r *Return) Databases() []string {
+	if r.To == "" {
+		return nil
+	}
+	return []string{r.To}
+}

@@ -1,0 +1,223 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// inspection is the full catalog of a database: its sequences with their columns and foreign keys. Reading it is
+// expensive, so a poll does so only if a sequence needs a block.
+type inspection struct {
+	db        *pginspect.Database
+	sequences map[uint32]*pginspect.Sequence // By OID, with their original bounds.
+	err       error                          // Why the catalog or the rows could not be read.
+}
+
+// inspect reads the catalog for the given members, which all belong to the database of conn.
+func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *inspection {
+	in := &inspection{sequences: map[uint32]*pginspect.Sequence{}}
+	if in.db, in.err = pginspect.Read(ctx, conn); in.err != nil {
+		return in
+	}
+	notes := map[uint32]*pginspect.Note{}
+	for _, m := range members {
+		notes[m.s.OID] = m.s.Note
+	}
+	for _, s := range in.db.Sequences {
+		s.Note = notes[s.OID]
+		in.sequences[s.OID] = s.Unfed()
+	}
+	return in
+}
+
+// readRows sets the field rows of each member to the furthest value in its columns. It scans a table without a
+// suitable index only if it has at most scan bytes.
+func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, members []*member, scan int64) {
+	if in.err != nil {
+		return
+	}
+	byOID := map[uint32]*member{}
+	in.db.Sequences = nil
+	for _, m := range members {
+		if s := in.sequences[m.s.OID]; s != nil {
+			byOID[s.OID], in.db.Sequences = m, append(in.db.Sequences, s)
+		}
+	}
+	var conflicts []pginspect.Conflict
+	conflicts, in.err = in.db.ReadValuesAhead(ctx, conn, scan)
+	for _, c := range conflicts {
+		m := byOID[c.Sequence.OID]
+		m.rows = max(m.rows, m.direction().convert(c.Furthest))
+	}
+}
+
+// unread returns the reason why the columns of m are not completely known, or nil.
+func (in *inspection) unread(m *member) error {
+	if in.err != nil {
+		return fmt.Errorf("cannot inspect the database: %s", pginspect.Reason(in.err))
+	}
+	s := in.sequences[m.s.OID]
+	if s == nil {
+		return errChanged
+	}
+	for _, u := range in.db.Unread {
+		if u.What == s.SQL() || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.SQL() }) {
+			return fmt.Errorf("cannot check %s", u)
+		}
+	}
+	return nil
+}
+
+// check decides whether each member that needs a block can and should get one. It changes nothing in any database.
+// If failed is true, a check outside of this function has failed.
+func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
+	cached := f.reuseVerdicts(members)
+	shareVerdicts(members)
+	inspections := map[*database]*inspection{}
+	for db, candidates := range candidatesByDatabase(members) {
+		in := inspect(ctx, db.target.conn, candidates)
+		inspections[db] = in
+		for _, m := range candidates {
+			f.checkColumns(m, in)
+		}
+	}
+	holdBackFirstRun(members, failed)
+	for db, candidates := range candidatesByDatabase(members) {
+		// A member that merely continues its own blocks is ahead of the rows that it has written.
+		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need == needMore })
+		inspections[db].readRows(ctx, db.target.conn, candidates, f.Scan)
+		for _, m := range candidates {
+			if m.need == needFirst { // A fed sequence must get its block even if its table cannot be read.
+				m.problem = inspections[db].unread(m)
+			}
+		}
+	}
+	holdBackFirstRun(members, failed)
+	for _, j := range formJobs(members) {
+		f.checkRoom(j)
+	}
+	for _, m := range members {
+		if m.need == needFirst && !cached {
+			m.history.verdict, m.history.checked = m.verdict, time.Now()
+		}
+	}
+}
+
+// reuseVerdicts applies the recent verdicts on sequences that were not fed, and reports whether it did. Otherwise a
+// sequence that is left alone would cause an inspection in every poll. The verdicts depend on each other, so it
+// reuses either all of them or none.
+func (f *Feeder) reuseVerdicts(members []*member) bool {
+	maxAge := min(6*f.Every, time.Minute)
+	for _, m := range members {
+		if h := m.history; m.need == needFirst && (h.verdict.passed() || time.Since(h.checked) > maxAge) {
+			return false
+		}
+	}
+	for _, m := range members {
+		if m.need == needFirst {
+			m.verdict = m.history.verdict
+		}
+	}
+	return true
+}
+
+func candidatesByDatabase(members []*member) map[*database][]*member {
+	candidates := map[*database][]*member{}
+	for _, m := range members {
+		if m.need != needNothing && m.passed() {
+			candidates[m.db] = append(candidates[m.db], m)
+		}
+	}
+	return candidates
+}
+
+var errNotOwner = errors.New("the role cannot alter the sequence, because it is not a member of the owning role; see --print-grants")
+
+// checkColumns updates the member's limit and block size from its columns, and checks that it may be changed. The
+// limit is read again for every block, because the columns may have been widened.
+func (f *Feeder) checkColumns(m *member, in *inspection) {
+	unread := in.unread(m)
+	if s := in.sequences[m.s.OID]; unread == nil {
+		m.limit = columnLimit(s)
+		m.size = f.blockSize(m)
+		if m.need == needFirst && !f.Only.Match(m.s) {
+			m.leftAlone = damageFromJump(s)
+		}
+	}
+	switch {
+	case m.leftAlone != "":
+	case !m.s.Alterable:
+		m.problem = errNotOwner
+	case m.need != needFirst:
+	case unread != nil:
+		m.problem = unread
+	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
+		m.problem = errors.New("cannot assign the first block while another database is unavailable, because that database may have used later values")
+	}
+}
+
+// columnLimit returns the forward coordinate of the last value that fits s and the columns that it fills.
+func columnLimit(s *pginspect.Sequence) int64 {
+	limit := bounds(s).last
+	for _, c := range s.Columns {
+		if c.HoldsValues() {
+			limit = min(limit, directionOf(s).convert(s.Limit(c)))
+		}
+	}
+	return limit
+}
+
+// damageFromJump explains why s should not jump ahead by a block unless the user asks for it. It returns "" if a
+// jump is harmless.
+func damageFromJump(s *pginspect.Sequence) string {
+	const override = "; to feed it anyway, name it in --only"
+	if s.InExtension {
+		return "it belongs to an extension" + override
+	}
+	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.Type == pginspect.SmallInt }
+	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
+		return "its values must fit in a smallint, and blocks would soon use up that range" + override
+	}
+	for _, c := range s.References {
+		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
+			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key, so a block may not fit in it%s", c.SQL(), c.Type, override)
+		}
+	}
+	return ""
+}
+
+// checkRoom checks that the job's blocks fit below the limits of its members. A first block must have its full size.
+// A sequence that is already fed gets whatever is left, as long as that is more than it has.
+func (f *Feeder) checkRoom(j job) {
+	at := max(j.after(), j[0].group.reached)
+	for _, m := range j {
+		room, width, d := distance(at, m.limit), widthOf(m.s, m.size), m.direction()
+		usable := uint64(0) // What the member would lose by moving to another block.
+		if m.need == needMore && !m.extendable() {
+			usable = distance(position(m.s), bounds(m.s).last)
+		}
+		switch {
+		case m.need == needFirst && room < width:
+			reason := fmt.Sprintf("a block of %d values does not fit between %d and the limit of %d in %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
+			for _, each := range j {
+				each.leftAlone = reason
+			}
+			return
+		case room/2 < stride(m.s) || room <= usable:
+			m.problem = fmt.Errorf("no values are left for another block: values up to %d are allocated, and the limit of the sequence and its columns is %d; "+
+				"change them to bigint or raise MAXVALUE", d.convert(at), d.convert(m.limit))
+		}
+		at += int64(min(room, width))
+	}
+}
+
+// byUrgency sorts jobs so that the blocks that will run out first are replaced first.
+func byUrgency(jobs []job) {
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a[0].timeLeft(), b[0].timeLeft()) })
+}

@@ -1,0 +1,158 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/engine/sql/parser"
+)
+
+// counter is a sequence in seqd, as seen by one transaction that has locked seqd_feed.blocks.
+//
+// A counter allocates ranges of integers, whatever the increments of the members are. New counters count in steps of
+// one, but an existing sequence with a larger increment works too.
+type counter struct {
+	tx        pginspect.Tx
+	name      string
+	direction direction
+	exists    bool
+	stride    uint64
+	at        int64 // Forward coordinate of the last allocated integer.
+	end       int64 // Forward coordinate of the counter's own bound.
+}
+
+// openCounter reads the counter that name refers to, directly or as an alias. The counter need not exist.
+func openCounter(ctx context.Context, tx pginspect.Tx, name string, d direction) (*counter, error) {
+	c := &counter{tx: tx, direction: d, stride: 1, at: nowhere, end: math.MaxInt64}
+	err := tx.QueryRow(ctx, `SELECT n, to_regclass(n) IS NOT NULL
+FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), $1) AS n) AS resolved`, name).Scan(&c.name, &c.exists)
+	if err != nil || !c.exists {
+		return c, err
+	}
+	var s pginspect.Sequence
+	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax FROM "+c.name+
+		", pg_sequence WHERE seqrelid = $1::text::regclass", c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max); err != nil {
+		return nil, err
+	}
+	if directionOf(&s) != d {
+		return nil, fmt.Errorf("the sequence %s counts in the opposite direction", c.name)
+	}
+	c.stride, c.at, c.end = stride(&s), position(&s), bounds(&s).last
+	return c, nil
+}
+
+// advance makes sure that the counter has passed the forward coordinate to. It creates the counter if necessary.
+// It allocates the values in between instead of calling setval, so it never moves the counter backward, even if
+// applications call nextval on it concurrently.
+func (c *counter) advance(ctx context.Context, to int64) error {
+	if !c.exists {
+		return c.create(ctx, to)
+	}
+	for c.at < to {
+		if _, err := c.take(ctx, min(distance(c.at, to), math.MaxInt64)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *counter) create(ctx context.Context, at int64) error {
+	parts, err := parser.ParseNameList(c.name)
+	if err != nil || len(parts) != 2 {
+		return fmt.Errorf("%s is not a schema-qualified sequence name", c.name)
+	}
+	_, err = c.tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
+		pginspect.Identifier(parts[0]), c.name, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pginspect.Literal(c.name), c.direction.convert(at)))
+	c.exists, c.at = true, at
+	return err
+}
+
+// take allocates a range of at least width integers, or what is left of the counter.
+func (c *counter) take(ctx context.Context, width uint64) (span, error) {
+	var b pginspect.Block
+	if err := c.tx.QueryRow(ctx, "SELECT first, last FROM seqd.nextval_range($1::text::regclass, $2)",
+		c.name, int64((width-1)/c.stride+1)).Scan(&b.First, &b.Last); err != nil {
+		return span{}, err
+	}
+	s := c.direction.span(b)
+	// With a larger increment, each value also stands for the integers between it and the previous value.
+	s.first -= int64(min(c.stride-1, distance(c.at, s.first)-1))
+	c.at = s.last
+	return s, nil
+}
+
+// blockFor allocates and records the next block of m, which must begin after the forward coordinate after. If m is
+// only running out, and the new values directly follow its block, the result includes that block.
+func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, error) {
+	block, floor, err := c.recorded(ctx, m.holder())
+	if err != nil {
+		return span{}, err
+	}
+	own := bounds(m.s)
+	if m.ownsBlock() {
+		block.first = max(block.first, own.last+1)
+	}
+	// A recorded block that was never applied is reused, so that repeated failures do not use up the range.
+	width := widthOf(m.s, m.size)
+	if block.empty() || block.first <= after || block.last > m.limit || distance(block.first, block.last) < width-1 {
+		if c.at >= m.limit {
+			return span{}, errors.New("no values are left below the limit of the sequence and its columns")
+		}
+		if block, err = c.take(ctx, min(width, distance(c.at, m.limit))); err != nil {
+			return span{}, err
+		}
+		block.last = min(block.last, m.limit)
+	}
+	if m.need == needMore && block.first-1 == own.last {
+		block.first = own.first
+	}
+	return block, c.record(ctx, m.holder(), block, max(floor, m.floor()))
+}
+
+// recorded returns the block and the floor that are recorded for holder. Without a record, the block is empty.
+func (c *counter) recorded(ctx context.Context, holder string) (block span, floor int64, err error) {
+	var b pginspect.Block
+	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", c.name, holder).
+		Scan(&b.First, &b.Last, &floor)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return span{nowhere + 1, nowhere}, nowhere, nil
+	}
+	return c.direction.span(b), c.direction.convert(floor), err
+}
+
+func (c *counter) record(ctx context.Context, holder string, block span, floor int64) error {
+	b := c.direction.block(block)
+	_, err := c.tx.Exec(ctx, `
+INSERT INTO seqd_feed.blocks (sequence, server, first, last, floor) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, floor = $5, taken = now()`,
+		c.name, holder, b.First, b.Last, c.direction.convert(floor))
+	return err
+}
+
+// frozen reports whether the counter has reached its bound, as it has after source.freeze.
+func (c *counter) frozen() bool { return c.exists && c.at == c.end }
+
+// unfreeze undoes source.freeze, for databases that were detached as shards and are fed again.
+func (c *counter) unfreeze(ctx context.Context) error {
+	if !c.frozen() {
+		return nil
+	}
+	c.stride = 1
+	return c.setEnd(ctx, math.MaxInt64, c.direction.unit())
+}
+
+// setEnd sets the bound toward which the counter moves, and its increment.
+func (c *counter) setEnd(ctx context.Context, end, increment int64) error {
+	bound := "MAXVALUE"
+	if c.direction == descending {
+		bound = "MINVALUE"
+	}
+	_, err := c.tx.Exec(ctx, fmt.Sprintf("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d", c.name, increment, bound, c.direction.convert(end)))
+	c.end = end
+	return err
+}

@@ -1,0 +1,28 @@
+// Package feed implements seqd feed and seqd return. It keeps the IDs of several PostgreSQL databases (the targets)
+// unique, by assigning blocks of values from one seqd (the source) to the targets' own sequences.
+//
+// MINVALUE and MAXVALUE limit a fed sequence to its block. Inserts therefore do not depend on seqd while the block
+// lasts, and when the block is used up, nextval fails instead of returning duplicates.
+//
+// # Terms
+//
+//   - A member is one sequence of one target.
+//   - A counter is a sequence in seqd from which blocks are allocated.
+//   - A group is the set of members that share a counter. Their blocks must never overlap.
+//   - A member's key is its name at the time when it was first fed. The key selects the counter and never changes.
+//     After a rename, the new name becomes an alias of the same counter.
+//   - A group's floor is the furthest value that any member has used outside of its own blocks, for example before
+//     it was fed. A block is replaced if it still has values at or below the floor.
+//
+// # State
+//
+// The process stores nothing that matters for correctness, so several feeders can run at once. Each fed sequence has
+// a pginspect.Note in its comment, and seqd has a record of the latest block of every member. The notes are
+// authoritative: if seqd loses data, the next poll restores the records from them.
+//
+// # A poll
+//
+// A poll reads all targets (target.go) and then seqd (source.go). Without any I/O, it identifies the members
+// (member.go), groups them (group.go), and decides which ones need a block (plan.go). It checks those against their
+// tables (check.go). Only then does it change anything (assign.go, schedule.go).
+package feed

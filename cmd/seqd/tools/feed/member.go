@@ -1,0 +1,209 @@
+package feed
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// database is what one poll has read from a target. It does not change afterwards.
+type database struct {
+	target    *target
+	name      string // Display name, such as "shop on db1:5432".
+	server    string // Identity of the running server and the database; see identityQuery.
+	sequences []*pginspect.Sequence
+	identity  map[uint32]bool // OIDs of the sequences of identity columns. It is read only if a sequence has no note.
+	dumping   bool            // Whether pg_dump is connected.
+	fed       bool            // Whether any sequence has a note.
+}
+
+// history is what a running feeder remembers about a sequence between polls. Losing it is harmless.
+type history struct {
+	rate     usageRate
+	note     *pginspect.Note // The note at the previous poll.
+	detached bool            // Whether seqd return has detached the sequence while this process was running.
+
+	verdict verdict   // Result of the last check of a sequence that is not fed.
+	checked time.Time // Time of that check.
+
+	logged   string // The last problem that was logged, without its numbers.
+	loggedAt time.Time
+}
+
+// verdict says why a member does not get a block. At most one field is set.
+type verdict struct {
+	leftAlone string // The member is deliberately not fed, for this reason.
+	problem   error  // The member needs a block but cannot get one.
+}
+
+func (v verdict) passed() bool { return v.leftAlone == "" && v.problem == nil }
+
+// member is one sequence of one database during a poll.
+type member struct {
+	db *database
+	// s is the sequence. If it has the bounds of a block but no note, recognize has supplied a note.
+	s       *pginspect.Sequence
+	history *history
+	key     string
+	// copyOf lists the keys of the sequences from which s may have been copied, if there are several candidates.
+	copyOf []string
+	group  *group
+
+	verdict
+	need need
+	// foreign is true if the sequence may have used values outside of its own blocks.
+	foreign bool
+	size    uint64 // Number of values that its next block should have.
+	limit   int64  // Forward coordinate of the last value that fits the sequence and its columns.
+	rows    int64  // Forward coordinate of the furthest value in its columns, or nowhere.
+
+	assigned *assignment // The block that the member got in this poll, or nil.
+}
+
+func (m *member) String() string { return m.s.SQL() + " in " + m.db.name }
+
+func (m *member) direction() direction { return directionOf(m.s) }
+
+// holder identifies the member in seqd's records. It contains no name, so it survives a rename.
+func (m *member) holder() string { return holderOf(m.db.server, m.s) }
+
+func holderOf(server string, s *pginspect.Sequence) string { return fmt.Sprint(server, "/", s.OID) }
+
+// ownsBlock reports whether the sequence is limited to a block that was assigned to this very server.
+func (m *member) ownsBlock() bool {
+	n := m.s.Note
+	return n != nil && n.Server == m.db.server && n.Limits(m.s)
+}
+
+// left returns the number of values that the sequence can return before it reaches its current bound.
+func (m *member) left() uint64 { return m.s.Left(m.s.Limit(nil)) }
+
+func (m *member) timeLeft() time.Duration { return m.history.rate.lasts(m.left()) }
+
+// recognize returns a member for each sequence of db, with its key.
+func recognize(db *database, src *sourceState, histories map[uint32]*history) []*member {
+	members := make([]*member, len(db.sequences))
+	names := map[string]bool{}
+	for _, s := range db.sequences {
+		names[s.SQL()] = true
+	}
+	// Members are looked up by their current and their previous block, because a copy may predate the last change.
+	byBlock := map[pginspect.Block][]*member{}
+	for i, s := range db.sequences {
+		m := &member{db: db, s: s, history: histories[s.OID], key: s.SQL(), rows: nowhere}
+		members[i] = m
+		if n := s.Note; n != nil {
+			m.key = keyOf(s, src, names)
+			byBlock[n.Block] = append(byBlock[n.Block], m)
+			if n.Previous != nil {
+				byBlock[*n.Previous] = append(byBlock[*n.Previous], m)
+			}
+		}
+	}
+	for _, m := range members {
+		if m.s.Note == nil && !m.recoverNote(src) && db.identity[m.s.OID] {
+			m.inheritNote(byBlock[m.direction().block(bounds(m.s))])
+		}
+		if m.s.Note != nil {
+			m.history.note, m.history.detached = m.s.Note, false
+		}
+	}
+	return members
+}
+
+// keyOf returns the key of a fed sequence. A note of version 1 has no key, so the key is then the name under which
+// seqd has recorded the sequence's block. The argument names holds the names of all sequences in the same database.
+func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) string {
+	n := s.Note
+	if n.Key != "" {
+		return n.Key
+	}
+	if r, ok := src.byHolder[holderOf(n.Server, s)]; ok {
+		return r.counter
+	}
+	var renamed []string
+	for _, r := range src.byBlock[n.Block] {
+		switch {
+		case r.holder != n.Server:
+		case r.counter == s.SQL():
+			return r.counter
+		case !names[r.counter]:
+			renamed = append(renamed, r.counter)
+		}
+	}
+	if len(renamed) == 1 {
+		return renamed[0]
+	}
+	return s.SQL()
+}
+
+// recoverNote supplies a note for a sequence that is still limited to a block, but whose comment was replaced or was
+// omitted from a dump. Otherwise the block's bounds would be mistaken for limits that the user has chosen.
+func (m *member) recoverNote(src *sourceState) bool {
+	block := m.direction().block(bounds(m.s))
+	if n := m.history.note; n != nil && n.Server == m.db.server {
+		if n.Block == block {
+			m.adopt(*n, n.Key)
+			return true
+		}
+		m.history.detached = true
+	}
+	for _, r := range src.byBlock[block] {
+		if r.holder == m.holder() || src.resolve(r.counter) == src.resolve(m.s.SQL()) {
+			m.adopt(defaultNote(m.s), r.counter)
+			return true
+		}
+	}
+	return false
+}
+
+// inheritNote supplies a note for the sequence of an identity column that has the same bounds as the blocks of the
+// given fed sequences. CREATE TABLE … (LIKE … INCLUDING IDENTITY) copies a sequence's bounds, but not its comment.
+// The copy shares the original's counter if the original can be identified.
+func (m *member) inheritNote(originals []*member) {
+	originals = slices.DeleteFunc(slices.Clone(originals), func(o *member) bool { return o.s.Increment != m.s.Increment })
+	if len(originals) == 0 {
+		return
+	}
+	first := originals[0]
+	note := *first.s.Note
+	for _, o := range originals {
+		if n := o.s.Note; n.Min != note.Min || n.Max != note.Max || n.Start != note.Start {
+			note = defaultNote(m.s)
+		}
+		if !slices.Contains(m.copyOf, o.key) {
+			m.copyOf = append(m.copyOf, o.key)
+		}
+	}
+	key := m.s.SQL()
+	if len(m.copyOf) == 1 {
+		key, m.copyOf = first.key, nil
+	}
+	note.Since, note.Floor = &m.s.Start, nil
+	m.adopt(note, key)
+}
+
+// adopt makes n the member's note. The note names no server, so the member gets a new block, and with it a real note.
+func (m *member) adopt(n pginspect.Note, key string) {
+	if key != "" {
+		m.key = key
+	}
+	n.Block, n.Server, n.Key, n.Previous = m.direction().block(bounds(m.s)), "", m.key, nil
+	s := *m.s
+	s.Note = &n
+	m.s = &s
+}
+
+// defaultNote returns a note for a sequence whose original bounds are unknown. It assumes the defaults of CREATE
+// SEQUENCE.
+func defaultNote(s *pginspect.Sequence) pginspect.Note {
+	lowest, highest := s.Type.Bounds()
+	if s.Ascending() {
+		start := min(1, s.Min)
+		return pginspect.Note{Start: start, Min: start, Max: highest, Ends: highest, Type: s.Type.String()}
+	}
+	start := max(-1, s.Max)
+	return pginspect.Note{Start: start, Min: lowest, Max: start, Ends: lowest, Type: s.Type.String()}
+}

@@ -1,0 +1,78 @@
+package feed
+
+import (
+	"net/http"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// metrics holds the Prometheus metrics of a Feeder.
+type metrics struct {
+	// mu keeps a scrape from seeing the gauges while a poll replaces them.
+	mu                                sync.Mutex
+	seconds, values, failing, skipped *prometheus.GaugeVec
+	databaseUp                        *prometheus.GaugeVec
+	sourceUp, healthy, polled         prometheus.Gauge
+}
+
+// Metrics enables the Prometheus metrics and returns the handler that serves them.
+func (f *Feeder) Metrics() http.Handler {
+	registry := prometheus.NewRegistry()
+	gauges := func(name, help string, labels ...string) *prometheus.GaugeVec {
+		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "seqd_feed_" + name, Help: help}, labels)
+		registry.MustRegister(g)
+		return g
+	}
+	m := &metrics{
+		seconds: gauges("block_lasts_seconds", "Estimated time until the sequence's block is exhausted at the current rate, in seconds.", "database", "sequence"),
+		values:  gauges("block_left_values", "Number of values left in the sequence's block.", "database", "sequence"),
+		failing: gauges("sequence_failing", "1 if the last poll could not give the sequence a block that it needs.", "database", "sequence"),
+		skipped: gauges("sequence_left_alone", "1 for each sequence that is deliberately not fed.", "database", "sequence"),
+
+		databaseUp: gauges("database_up", "1 if the last poll could read the database.", "database"),
+		sourceUp:   gauges("source_up", "1 if the last poll could use seqd.").WithLabelValues(),
+		healthy:    gauges("healthy", "1 if nothing failed in the last poll.").WithLabelValues(),
+		polled:     gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
+	}
+	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "seqd_feed_possible_duplicates_total",
+		Help: "Number of times that two databases were found to have possibly returned the same values."},
+		func() float64 { return float64(f.duplicates.Load()) }))
+	f.metrics = m
+	return promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return registry.Gather()
+	}), promhttp.HandlerOpts{})
+}
+
+func (m *metrics) set(p *poll, lines []Line) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range []*prometheus.GaugeVec{m.seconds, m.values, m.failing, m.skipped, m.databaseUp} {
+		g.Reset()
+	}
+	for _, l := range lines {
+		m.seconds.WithLabelValues(l.Database, l.Sequence).Set(l.Lasts.Seconds())
+		m.values.WithLabelValues(l.Database, l.Sequence).Set(float64(l.Left))
+		m.failing.WithLabelValues(l.Database, l.Sequence).Set(oneIf(l.Problem != ""))
+		if l.LeftAlone != "" {
+			m.skipped.WithLabelValues(l.Database, l.Sequence).Set(1)
+		}
+	}
+	for _, t := range p.targets {
+		m.databaseUp.WithLabelValues(t.name).Set(oneIf(t.err == nil))
+	}
+	m.sourceUp.Set(oneIf(p.sourceErr == nil))
+	m.healthy.Set(oneIf(p.failure() == nil))
+	m.polled.SetToCurrentTime()
+}
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
+}

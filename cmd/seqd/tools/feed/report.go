@@ -1,0 +1,165 @@
+package feed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// Line is the status of one sequence.
+type Line struct {
+	Database  string
+	Sequence  string
+	Fed       bool
+	Block     pginspect.Block
+	Left      uint64        // Number of values before the sequence's current bound.
+	Lasts     time.Duration // Estimated time until then.
+	LeftAlone string        // Why the sequence is deliberately not fed, or "".
+	Problem   string        // Why the sequence did not get a block that it needs, or "".
+}
+
+func (m *member) line() Line {
+	l := Line{Database: m.db.name, Sequence: m.s.SQL(), Left: m.left(), LeftAlone: m.leftAlone}
+	if m.s.Note != nil {
+		l.Fed, l.Block = true, m.s.Note.Block
+	}
+	if a := m.assigned; a != nil {
+		l.Fed, l.Block = true, m.direction().block(a.block)
+		l.Left = distance(max(a.block.first-1, position(m.s)), a.block.last) / stride(m.s)
+	}
+	if m.problem != nil {
+		l.Problem = m.problem.Error()
+	}
+	l.Lasts = m.history.rate.lasts(l.Left)
+	return l
+}
+
+// failure returns an error that summarizes everything that went wrong in the poll, or nil.
+func (p *poll) failure() error {
+	errs := []error{p.sourceErr, p.unmatched}
+	unavailable, failed, fed := 0, 0, 0
+	for _, t := range p.targets {
+		if t.err != nil {
+			unavailable++
+		}
+	}
+	for _, m := range p.members {
+		if m.problem != nil {
+			failed++
+		}
+		if m.s.Note != nil || m.assigned != nil {
+			fed++
+		}
+	}
+	if unavailable > 0 {
+		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above", unavailable, len(p.targets)))
+	}
+	if failed > 0 {
+		errs = append(errs, fmt.Errorf("%d of %d sequences could not be fed; see the messages above", failed, len(p.members)))
+	}
+	if err := errors.Join(errs...); err != nil || fed > 0 || len(p.members) == 0 {
+		return err
+	}
+	return errors.New("no sequence is fed, because all of them are left alone; see the messages above")
+}
+
+// announce logs new blocks, and any duplicates that their sequences may have caused before. It is safe for
+// concurrent use.
+func (f *Feeder) announce(done []assignment) {
+	for _, a := range done {
+		m, b := a.member, a.member.direction().block(a.block)
+		f.Log.Info("assigned block to sequence", "database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
+		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
+			f.Log.Warn("block is smaller than required, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
+		}
+		if !m.foreign {
+			continue
+		}
+		for _, text := range m.group.duplicates(m) {
+			f.duplicates.Add(1)
+			f.Log.Error("possible duplicate values", "detail", text,
+				"hint", "Compare the rows in this range. To prevent this, run seqd feed --once after creating a table and before writing to it.")
+		}
+	}
+}
+
+// report logs what has changed since the previous poll, and updates the metrics and the terminal.
+func (f *Feeder) report(p *poll) {
+	f.reportServers(p)
+	lines := make([]Line, len(p.members))
+	for i, m := range p.members {
+		lines[i] = m.line()
+		f.logVerdict(m, lines[i])
+	}
+	if f.metrics != nil {
+		f.metrics.set(p, lines)
+	}
+	if f.Show != nil {
+		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.Lasts, b.Lasts) })
+		f.Show(lines)
+	}
+}
+
+// reportServers logs each failure that does not concern a single sequence once, and again when it has ended.
+func (f *Feeder) reportServers(p *poll) {
+	logChange := func(about string, err error, failed, recovered string) {
+		text := ""
+		if err != nil {
+			text = err.Error()
+		}
+		switch {
+		case f.logged[about] == withoutDigits(text):
+		case err != nil:
+			f.Log.Warn(failed, "error", text)
+		default:
+			f.Log.Info(recovered)
+		}
+		f.logged[about] = withoutDigits(text)
+	}
+	for i, t := range p.targets {
+		logChange(fmt.Sprint(i), t.err, "skipping database", "database is available again")
+	}
+	if f.running { // Otherwise the caller gets these as errors.
+		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks", "seqd is available again")
+		logChange("patterns", p.unmatched, "pattern matches no sequence", "all patterns match")
+	}
+}
+
+// logVerdict logs why a sequence is left alone, once. It logs a problem when it is new, and repeats the warning more
+// often as the block runs out.
+func (f *Feeder) logVerdict(m *member, l Line) {
+	h := m.history
+	text := withoutDigits(l.Problem + l.LeftAlone)
+	due := l.Problem != "" && time.Since(h.loggedAt) > min(max(l.Lasts/10, time.Minute), 24*time.Hour)
+	if text == h.logged && !due {
+		return
+	}
+	h.logged, h.loggedAt = text, time.Now()
+	switch {
+	case errors.Is(m.problem, errHeldBack):
+		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)
+	case l.Problem != "" && l.Fed:
+		f.Log.Warn("cannot assign a block to sequence", "database", l.Database, "sequence", l.Sequence,
+			"values_left", l.Left, "time_left", l.Lasts.Round(time.Second), "error", l.Problem)
+	case l.Problem != "":
+		f.Log.Warn("cannot start feeding sequence", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
+	case l.LeftAlone != "":
+		f.Log.Info("leaving sequence alone", "database", l.Database, "sequence", l.Sequence, "reason", l.LeftAlone)
+	}
+}
+
+// withoutDigits removes the numbers from a message, so that a growing age or position does not make it count as new.
+func withoutDigits(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) {
+			return -1
+		}
+		return r
+	}, text)
+}

@@ -1,0 +1,172 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"seqd/cmd/seqd/tools/pginspect"
+)
+
+// ALTER SEQUENCE waits for every open transaction that has called nextval, and while it waits, new nextval calls
+// queue behind it. These rules keep a busy or blocked sequence from harming its own inserts or other sequences:
+//   - The poll itself waits only for quickWait. A job that needs longer runs in the background, on its own connections.
+//   - No job waits for a transaction that has already been open for longer than the job is allowed to wait. Such a
+//     transaction would probably outlast the wait, so the job is postponed until a later poll.
+const (
+	quickWait         = 100 * time.Millisecond
+	maxBackgroundJobs = 8
+)
+
+// maxWait returns how long the job may wait for a lock. The wait grows as the block runs out, because delaying inserts
+// is better than failing them.
+func (j job) maxWait() time.Duration {
+	switch m := j[0]; {
+	case m.need == needFirst:
+		return time.Second
+	case m.timeLeft() < 30*time.Second:
+		return 20 * time.Second
+	case m.need != needMore || m.urgent():
+		return 3 * time.Second
+	}
+	return time.Second
+}
+
+// background tracks the jobs that are waiting for locks.
+type background struct {
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	jobs    int
+	holders map[string]bool // The members of those jobs; see member.holder.
+}
+
+// has reports whether a member of j belongs to a job that is running in the background.
+func (b *background) has(j job) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(j, func(m *member) bool { return b.holders[m.holder()] })
+}
+
+// start calls run in a goroutine, unless too many jobs are running. It reports whether it did.
+func (b *background) start(j job, run func()) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.jobs == maxBackgroundJobs {
+		return false
+	}
+	b.jobs++
+	for _, m := range j {
+		b.holders[m.holder()] = true
+	}
+	b.running.Go(func() {
+		run()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.jobs--
+		for _, m := range j {
+			delete(b.holders, m.holder())
+		}
+	})
+	return true
+}
+
+// blockers caches the result of target.readBlockers during one poll.
+type blockers map[*target]map[uint32][]pginspect.Blocker
+
+// oldest returns an error that names the oldest transaction that blocks the job, and that transaction's age. The age
+// is 0 if there is no such transaction.
+func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err error) {
+	err = errors.New("the sequence is locked by other transactions")
+	for _, m := range j {
+		t := m.db.target
+		if _, read := b[t]; !read {
+			b[t] = t.readBlockers(ctx)
+		}
+		for _, blocker := range b[t][m.s.OID] {
+			if blocker.Age >= age {
+				age, err = blocker.Age, fmt.Errorf("the sequence is locked in %s by %s", m.db.name, blocker)
+			}
+		}
+	}
+	return age, err
+}
+
+// runJobs runs the jobs, and sets the problem of every member that does not get its block. It reports whether another
+// poll could make further progress. An error means that seqd failed, which ends the poll early.
+func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool, err error) {
+	known := blockers{}
+	for _, j := range jobs {
+		if err != nil {
+			j.fail(err)
+			continue
+		}
+		progress, failure := f.runJob(ctx, j, known)
+		again = again || progress
+		if failure != nil {
+			j.fail(errors.New(pginspect.Reason(failure)))
+		}
+		if _, ok := errors.AsType[*sourceError](failure); ok {
+			err = failure
+		}
+	}
+	return again, err
+}
+
+func (f *Feeder) runJob(ctx context.Context, j job, known blockers) (progress bool, err error) {
+	age, blocked := known.oldest(ctx, j)
+	if f.background.has(j) || age > j.maxWait() {
+		return false, blocked
+	}
+	if age <= quickWait {
+		conns := make([]*pginspect.Conn, len(j))
+		for i, m := range j {
+			conns[i] = m.db.target.conn
+		}
+		done, err := assign(ctx, &f.source, j, conns, quickWait)
+		f.announce(done)
+		for i, a := range done {
+			j[i].assigned = &a
+		}
+		if !pginspect.IsLockTimeout(err) {
+			return err == nil || errors.Is(err, errChanged), err
+		}
+		clear(known)
+		_, blocked = known.oldest(ctx, j)
+	}
+	private, wait := j.snapshot(), j.maxWait()
+	return f.background.start(j, func() { f.assignInBackground(ctx, private, wait) }), blocked
+}
+
+// snapshot returns a copy of the job that the poll does not modify.
+func (j job) snapshot() job {
+	copies := make(job, len(j))
+	for i, m := range j {
+		copies[i] = new(*m)
+	}
+	return copies
+}
+
+// assignInBackground runs a job on connections of its own. It does not report a failure, because the next poll
+// finds that the members still need blocks, and reports that.
+func (f *Feeder) assignInBackground(ctx context.Context, j job, wait time.Duration) {
+	src := source{dsn: f.From}
+	if src.connect(ctx) != nil {
+		return
+	}
+	defer src.close()
+	conns := make([]*pginspect.Conn, len(j))
+	for i, m := range j {
+		conn, err := pginspect.Connect(ctx, m.db.target.dsn)
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		conns[i] = conn
+	}
+	done, _ := assign(ctx, &src, j, conns, wait)
+	f.announce(done)
+}
