@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -223,6 +224,10 @@ func (p *pair) loseSeqd() {
 		p.t.Fatal(err)
 	}
 	run(p.t, p.source.DSN(), "DROP SCHEMA seqd_feed, public CASCADE; CREATE SCHEMA public")
+	// The running feeder does not know the copies that dump has made, so nothing remembers their blocks.
+	p.mark.Lock()
+	maps.DeleteFunc(p.owner, func(_ string, database int) bool { return database == len(p.bases) })
+	p.mark.Unlock()
 	if err := p.feeder.start(); err != nil {
 		p.t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/seqd/tools/pginspect"
-	"seqd/engine/sql/parser"
 )
 
 // counter is a sequence in seqd, as seen by one transaction that has locked seqd_feed.blocks.
@@ -62,14 +61,24 @@ func (c *counter) advance(ctx context.Context, to int64) error {
 }
 
 func (c *counter) create(ctx context.Context, at int64) error {
-	parts, err := parser.ParseNameList(c.name)
-	if err != nil || len(parts) != 2 {
-		return fmt.Errorf("%s is not a schema-qualified sequence name", c.name)
-	}
-	_, err = c.tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
-		pginspect.Identifier(parts[0]), c.name, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pginspect.Literal(c.name), c.direction.convert(at)))
+	_, err := c.tx.Exec(ctx, fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
+		schemaOf(c.name), c.name, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pginspect.Literal(c.name), c.direction.convert(at)))
 	c.exists, c.at = true, at
 	return err
+}
+
+// schemaOf returns the first part of a quoted, qualified name.
+func schemaOf(name string) string {
+	quoted := false
+	for i, r := range name {
+		if r == '"' {
+			quoted = !quoted
+		}
+		if r == '.' && !quoted {
+			return name[:i]
+		}
+	}
+	return name
 }
 
 // take allocates a range of at least width integers, or what is left of the counter.
