@@ -73,6 +73,8 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 		text = expandUnlessExists(text)
 	case value.Flag == nil: // The shell has already unquoted a positional argument.
 	case value.Name == "node-id": // Keep any quotes, because release 0.1.0 stored them as part of the node ID.
+	case value.Name == "widen": // Double quotes are part of an SQL name.
+		text = strings.TrimSpace(text)
 	case value.Name == "data-dir":
 		text = expandDataDir(text)
 	case slices.Contains(dirFlags, value.Name):
