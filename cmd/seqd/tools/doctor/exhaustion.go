@@ -82,24 +82,38 @@ func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
 	}
 	if by != nil {
 		f.Text += fmt.Sprintf(". The last value that fits in %s is %d", by.SQL(), limit)
+		if by.HasNarrowingCast() {
+			f.Text += " (its default contains a cast to integer or smallint)"
+		}
 	}
 	f.extend(s, by, limit)
 	return []Finding{f}
 }
 
 const (
-	rewriteRisk = "this rewrites each table and blocks reads and writes until it finishes. Applications must be able to store the larger values."
-	largerRisk  = "the sequence will return larger values. They overflow in applications, and in columns without a foreign key, that have the old type."
+	rewriteRisk = "this rewrites each table and blocks reads and writes until it finishes. Applications must be able to store the larger values. " +
+		"If a view, a rule or a policy uses a column, the statement fails: drop that object first, and create it again afterward."
+	largerRisk = "the sequence will return larger values. They overflow in applications, and in columns without a foreign key, that have the old type."
 )
 
 // extend gives f the SQL that extends the range of s. The column by imposes limit, or is nil if the sequence does.
 func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int64) {
-	narrow := widen.Columns(s)
+	narrow, casts := widen.Columns(s), removableCasts(s)
+	changed := slices.Concat(narrow, casts)
+	unbounded := *s
+	unbounded.Min, unbounded.Max = pginspect.BigInt.Bounds()
+	atLimit := func(c *pginspect.Column) bool { return unbounded.Limit(c) == limit }
+	kept := slices.IndexFunc(s.Columns, func(c *pginspect.Column) bool {
+		return c.HasNarrowingCast() && atLimit(c) && !slices.Contains(casts, c)
+	})
 	switch {
-	case by != nil && !slices.Contains(narrow, by):
+	case by != nil && !slices.Contains(changed, by):
 		f.Text += ". Change the type or the default of that column"
 		return
-	case by == nil && limit != typeLimit(s, s.Type) && !slices.ContainsFunc(narrow, func(c *pginspect.Column) bool { return typeLimit(s, c.Type) == limit }):
+	case kept >= 0:
+		f.Text += fmt.Sprintf(". Remove the cast to integer or smallint from the default of %s, and then run this command again", s.Columns[kept].SQL())
+		return
+	case by == nil && limit != typeLimit(s, s.Type) && !slices.ContainsFunc(changed, atLimit):
 		if f.sequence.Note != nil { // The SQL would remove the bound of the block.
 			f.Text += ". The sequence is managed by seqd feed: run seqd return before you change its limit"
 			return
@@ -113,6 +127,10 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 	if by == nil && limit != typeLimit(s, s.Type) && f.sequence.Note == nil {
 		f.SQL = append(f.SQL, fmt.Sprintf("ALTER SEQUENCE %s NO %s", s.SQL(), boundName(s)))
 	}
+	for _, c := range casts {
+		f.SQL = append(f.SQL, fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s SET DEFAULT nextval(%s::regclass)", c.Table.SQL(), pginspect.Identifier(c.Name), s.Literal()))
+		f.Risk, f.exclusive = largerRisk, append(f.exclusive, c.Table.OID)
+	}
 	f.widens = len(narrow) > 0
 	for _, c := range narrow {
 		if c.Domain != "" { // The column would lose its default together with its domain.
@@ -121,6 +139,14 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 		}
 		f.changeType(c, pginspect.BigInt)
 	}
+}
+
+// removableCasts returns the columns whose default only casts the value of s to a narrower type. It omits numeric(p)
+// columns and domains, because removing the cast might not raise their limit.
+func removableCasts(s *pginspect.Sequence) []*pginspect.Column {
+	return slices.DeleteFunc(slices.Clone(s.Columns), func(c *pginspect.Column) bool {
+		return !c.HasNarrowingCast() || !c.Formula.Plain() || c.Domain != "" || c.Capacity > 0
+	})
 }
 
 // changeType adds the statement that changes the type of c to the SQL of f.

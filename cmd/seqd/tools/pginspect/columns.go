@@ -108,6 +108,7 @@ func (u *use) addTo(c *Column) {
 		if c.Type == Other && !u.text {
 			return
 		}
+		c.cast = castRange(c.Default)
 		if c.Formula = formulaOf(c.Default); c.Formula != nil && u.text {
 			c.Formula.Text = true
 		}

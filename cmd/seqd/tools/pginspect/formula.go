@@ -40,6 +40,29 @@ func formulaOf(expression string) *Formula {
 		f := plain
 		return &f
 	}
+	if p := parseDefault(expression); p != nil {
+		return &p.Formula
+	}
+	return nil
+}
+
+// castRange returns the sequence values for which a default expression does not overflow in a cast to smallint or
+// integer, or in arithmetic on the result of such a cast. It returns nil if the expression has no known limit.
+func castRange(expression string) *interval {
+	if !strings.Contains(expression, "::integer") && !strings.Contains(expression, "::smallint") {
+		return nil
+	}
+	if p := parseDefault(expression); p != nil {
+		return p.fits
+	}
+	return nil
+}
+
+// interval is a range of sequence values that includes both ends.
+type interval struct{ lowest, highest int64 }
+
+// parseDefault analyzes a default expression that calls nextval. It returns nil if the expression is unsupported.
+func parseDefault(expression string) *part {
 	parsed, err := parser.Parse("SELECT " + expression)
 	if err != nil || len(parsed.Stmts) != 1 {
 		return nil
@@ -52,7 +75,7 @@ func formulaOf(expression string) *Formula {
 	if p == nil || !p.hasNextval || p.Factor <= 0 {
 		return nil
 	}
-	return &p.Formula
+	return p
 }
 
 // plainNextval matches a default that consists of a nextval call and an optional cast.
@@ -66,7 +89,26 @@ type part struct {
 	sql        string
 	number     *int64 // value of an integer constant; nil otherwise
 	text       string // text of a constant
+
+	numberType Type      // type of the subexpression, if it is a number
+	fits       *interval // sequence values for which the subexpression does not overflow; nil if there is no limit
 }
+
+// setType records that p is a number of type t, which limits the sequence values if t is narrower than bigint.
+func (p *part) setType(t Type) {
+	p.numberType = t
+	if !p.hasNextval || p.Factor <= 0 || p.Prefix+p.Suffix != "" || t != SmallInt && t != Integer {
+		return
+	}
+	lowest, highest := p.valueRange(t.Bounds())
+	if p.fits != nil {
+		lowest, highest = max(lowest, p.fits.lowest), min(highest, p.fits.highest)
+	}
+	p.fits = &interval{lowest, highest}
+}
+
+// numberTypes maps the names that the parser gives to types.
+var numberTypes = map[string]Type{"int2": SmallInt, "int4": Integer, "int8": BigInt, "numeric": Numeric}
 
 // partOf analyzes an expression. It returns nil if the expression is unsupported.
 func partOf(e parser.Expr) *part {
@@ -105,7 +147,7 @@ func constant(c *parser.Const) *part {
 		if err != nil {
 			return nil
 		}
-		p.number = &n
+		p.number, p.numberType = &n, Integer
 	case parser.ConstString:
 	default:
 		return nil
@@ -126,6 +168,7 @@ func cast(p *part, to parser.TypeName) *part {
 			p.Text = true
 		}
 	case "int2", "int4", "int8", "numeric", "regclass":
+		p.setType(numberTypes[name])
 		if p.number == nil && !p.hasNextval {
 			if n, err := strconv.ParseInt(p.text, 10, 64); err == nil {
 				p.number = &n // '-1'::integer
@@ -207,6 +250,7 @@ func calculated(op string, left, right *part) *part {
 	default:
 		return nil
 	}
+	operand.setType(max(left.numberType, right.numberType))
 	return operand
 }
 
@@ -219,7 +263,7 @@ func called(f *parser.FuncCall) *part {
 	}
 	name := f.Name[len(f.Name)-1]
 	if name == "nextval" && len(f.Args) == 1 {
-		return &part{hasNextval: true, Formula: plain}
+		return &part{hasNextval: true, Formula: plain, numberType: BigInt}
 	}
 	var args []*part
 	for _, a := range f.Args {

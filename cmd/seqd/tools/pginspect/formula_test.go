@@ -5,6 +5,24 @@ import (
 	"testing"
 )
 
+func TestCastRange(t *testing.T) {
+	const next = "nextval('public.s'::regclass)"
+	for expression, want := range map[string]int64{
+		"(" + next + ")::integer":                  1<<31 - 1,
+		"((" + next + ")::smallint)::bigint":       1<<15 - 1,
+		"((" + next + " * 10))::integer":           (1<<31 - 1) / 10,
+		"((" + next + ")::integer * 10)":           (1<<31 - 1) / 10,
+		"((" + next + ")::integer * (10)::bigint)": 1<<31 - 1,
+		"('A'::text || (" + next + ")::integer)":   1<<31 - 1,
+		"(" + next + " + '-1'::integer)":           1<<63 - 1,
+	} {
+		c := Column{Type: Numeric, Formula: &plain, cast: castRange(expression)}
+		if _, got := c.bounds(); got != want {
+			t.Errorf("%s: the limit is %d, want %d", expression, got, want)
+		}
+	}
+}
+
 // TestFormula parses default expressions in the form that pg_get_expr prints.
 func TestFormula(t *testing.T) {
 	const next = "nextval('public.s'::regclass)"

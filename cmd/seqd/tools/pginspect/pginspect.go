@@ -72,6 +72,8 @@ type Column struct {
 	Capacity   int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
 	Formula    *Formula // how the value is derived from the sequence value; nil if unknown
 	Referenced *Column  // for a member of Sequence.References, the column that its foreign key references
+
+	cast *interval // sequence values that fit the casts in Default; nil if it has no narrowing cast
 }
 
 // Table is an ordinary table or the root of a partition hierarchy.
@@ -158,8 +160,16 @@ func (c *Column) bounds() (lowest, highest int64) {
 		highest = int64(math.Pow10(digits)) - 1
 		lowest = max(lowest, -highest)
 	}
-	return f.valueRange(lowest, highest)
+	lowest, highest = f.valueRange(lowest, highest)
+	if c.cast != nil {
+		return max(lowest, c.cast.lowest), min(highest, c.cast.highest)
+	}
+	return lowest, highest
 }
+
+// HasNarrowingCast reports whether the default casts the sequence's value to smallint or integer. Such a cast limits
+// the values, whatever the type of the column is.
+func (c *Column) HasNarrowingCast() bool { return c.cast != nil }
 
 // UsesSequence reports whether inserts fill the column from the sequence, as an identity column or through its
 // default.
