@@ -69,6 +69,7 @@ func TestDoctor(t *testing.T) {
 	for name, test := range map[string]func(patient){
 		"levels": testLevels, "quiet": testQuiet, "safe_fixes": testSafeFixes, "blocked": testBlocked, "concurrent_change": testConcurrentChange,
 		"text": testText, "widen_serial": testWiden("serial"), "widen_identity": testWiden("int GENERATED ALWAYS AS IDENTITY"), "obstacles": testObstacles,
+		"widen_triggers": testWidenTriggers, "widen_later_objects": testWidenLaterObjects, "casts": testCasts,
 	} {
 		must(t, admin, "CREATE DATABASE "+name)
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/seqd/tools/doctor/sqltext"
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
@@ -31,6 +32,7 @@ type Plan struct {
 type table struct {
 	*pginspect.Table
 	columns []*column
+	trigger string // Name of the trigger that fills the new columns, quoted for SQL.
 }
 
 // column is a column to change.
@@ -40,6 +42,9 @@ type column struct {
 	identity   string // "ALWAYS", "BY DEFAULT", or "" if it is not an identity column.
 	expression string // Default expression, whether or not it uses the sequence.
 	comment    string
+
+	notNullName string   // Name of the NOT NULL constraint. It is "" before PostgreSQL 18.
+	attached    []string // Result of attachedQuery when the plan was read.
 }
 
 // index is an index that includes a column to change.
@@ -91,6 +96,10 @@ func Read(ctx context.Context, conn *pginspect.Conn, s *pginspect.Sequence) (*Pl
 			return nil, err
 		}
 	}
+	for _, c := range s.Columns {
+		add(&p.Obstacles, c.HasNarrowingCast() && !slices.Contains(Columns(s), c),
+			"The default of %s casts the sequence's value to integer or smallint. Remove that cast.", c.SQL())
+	}
 	if p.replacesSequence() {
 		return p, p.readGrants(ctx, conn)
 	}
@@ -133,21 +142,61 @@ func add(list *[]string, applies bool, format string, args ...any) {
 
 func (p *Plan) readTable(ctx context.Context, conn *pginspect.Conn, t *table) error {
 	var ordinary, published, forcesPolicies bool
-	var triggers []string
+	var lastTrigger string
 	err := conn.QueryRow(ctx, fmt.Sprintf(`
 SELECT c.relkind = 'r' AND c.reloftype = 0 AND NOT EXISTS (SELECT FROM pg_inherits WHERE c.oid IN (inhrelid, inhparent)),
   EXISTS (SELECT FROM pg_publication_tables p WHERE p.schemaname = n.nspname AND p.tablename = c.relname),
   c.relrowsecurity AND c.relforcerowsecurity,
-  ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal AND tgtype & 16 <> 0 AND tgenabled <> 'D' ORDER BY 1)
+  coalesce((SELECT tgname FROM pg_trigger WHERE tgrelid = c.oid ORDER BY tgname DESC LIMIT 1), '')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`, t.OID)).
-		Scan(&ordinary, &published, &forcesPolicies, &triggers)
+		Scan(&ordinary, &published, &forcesPolicies, &lastTrigger)
+	if err != nil {
+		return err
+	}
+	name := triggerAfter(lastTrigger)
+	t.trigger = pginspect.Identifier(name)
+	add(&p.Unsupported, name <= lastTrigger, "The script needs a trigger name that sorts after %s on %s. Rename that trigger.", pginspect.Identifier(lastTrigger), t.SQL())
 	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
 	add(&p.Obstacles, published, "%s is published for logical replication. Add the new columns on the subscribers before step 1, and swap them there too.", t.SQL())
 	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, which can hide rows from step 2. Run the script as a role with BYPASSRLS.", t.SQL())
-	for _, name := range triggers {
-		add(&p.cautions, true, "Step 2 updates every row of %s, which can fire the trigger %s.", t.SQL(), pginspect.Identifier(name))
-	}
-	return err
+	return p.readTableObstacles(ctx, conn, t)
+}
+
+// tableObstacles maps the kinds that readTableObstacles finds to their texts. Argument 1 is the object, and argument 2
+// is its table.
+var tableObstacles = map[string]string{
+	"trigger": "The trigger %s on %s sees rows with an extra column from step 1, and with a different column order from step 4. " +
+		"Make sure that it does not depend on the number or order of columns, as NEW.*, OLD.* and SELECT * do.",
+	"update trigger": "The trigger %s on %s can fire for every row that step 2 updates. Make sure that it does not skip or reject these updates, and that its side effects are acceptable.",
+	"rule":           "The rule %s on %s can redirect or repeat the statements of the script or of the application. Drop it before step 1, and create it again after step 4.",
+	"constraint":     "The constraint %s on %s is NOT VALID, so step 2 fails if an existing row violates it. Validate or drop the constraint, and print the script again.",
+	"index":          "The index %s on %s is invalid or is still being built, so the script does not copy it. Drop it or wait until it is valid, and print the script again.",
+}
+
+// readTableObstacles records the objects of t that can make the script or the application's statements fail, although
+// they need not depend on a changed column. In tgtype, the bits 4, 8 and 16 stand for INSERT, DELETE and UPDATE.
+func (p *Plan) readTableObstacles(ctx context.Context, conn *pginspect.Conn, t *table) error {
+	var kind, name string
+	return each(ctx, conn, fmt.Sprintf(`
+WITH triggers AS (SELECT tgname, tgtype FROM pg_trigger WHERE tgrelid = %d AND NOT tgisinternal AND tgenabled <> 'D')
+SELECT 'trigger', tgname FROM triggers WHERE tgtype & 28 <> 0
+UNION ALL SELECT 'update trigger', tgname FROM triggers WHERE tgtype & 16 <> 0
+UNION ALL SELECT 'rule', rulename FROM pg_rewrite WHERE ev_class = %[1]d AND ev_enabled <> 'D'
+UNION ALL SELECT 'constraint', conname FROM pg_constraint WHERE conrelid = %[1]d AND contype IN ('c', 'n') AND NOT convalidated
+UNION ALL SELECT 'index', relname FROM pg_index JOIN pg_class x ON x.oid = indexrelid WHERE indrelid = %[1]d AND NOT indisvalid
+ORDER BY 2, 1`, t.OID), []any{&kind, &name}, func() {
+		add(&p.Obstacles, true, tableObstacles[kind], pginspect.Identifier(name), t.SQL())
+	})
+}
+
+// attachedQuery returns a query for the names of the objects that PostgreSQL would drop together with c, without an
+// error. The script runs it too, so it uses no OIDs, which differ in a copy of the database.
+func attachedQuery(c *column) string {
+	return fmt.Sprintf(`SELECT name FROM pg_attribute a, LATERAL (
+    SELECT o.type || ' ' || o.identity FROM pg_depend d, pg_identify_object(d.classid, d.objid, d.objsubid) o
+    WHERE d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum AND d.deptype = 'a'
+    AND NOT starts_with(o.identity, '%s on ') UNION SELECT 'NOT NULL' WHERE a.attnotnull) AS objects (name)
+    WHERE a.attrelid = %s::regclass AND a.attname = %s`, c.check(), sqltext.Regclass(c.Table.Schema, c.Table.Name), pginspect.Literal(c.Name))
 }
 
 func (p *Plan) readColumn(ctx context.Context, conn *pginspect.Conn, c *column) error {
@@ -157,10 +206,12 @@ SELECT a.attnotnull, CASE a.attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY
   coalesce(pg_get_expr(d.adbin, d.adrelid), ''), coalesce(col_description(a.attrelid, a.attnum), ''),
   a.atttypid IN (21, 23) AND a.attgenerated = '', coalesce(cardinality(a.attacl), 0) > 0,
   EXISTS (SELECT FROM unnest(a.attoptions) o WHERE starts_with(o, 'n_distinct')) OR coalesce(a.attstattarget, -1) >= 0,
-  EXISTS (SELECT FROM pg_attribute WHERE attrelid = a.attrelid AND attname = $1)
+  EXISTS (SELECT FROM pg_attribute WHERE attrelid = a.attrelid AND attname = $1),
+  coalesce((SELECT conname FROM pg_constraint WHERE conrelid = a.attrelid AND contype = 'n' AND conkey = ARRAY[a.attnum]), ''),
+  ARRAY(%s ORDER BY 1)
 FROM pg_attribute a LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-WHERE a.attrelid = %d AND a.attnum = %d`, c.Table.OID, c.Number), c.newName()).
-		Scan(&c.notNull, &c.identity, &c.expression, &c.comment, &plain, &hasPrivileges, &hasOptions, &started)
+WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Number), c.newName()).
+		Scan(&c.notNull, &c.identity, &c.expression, &c.comment, &plain, &hasPrivileges, &hasOptions, &started, &c.notNullName, &c.attached)
 	if err != nil {
 		return err
 	}
@@ -188,11 +239,12 @@ func dependsOn(c *column) string {
 
 func (p *Plan) readIndexes(ctx context.Context, conn *pginspect.Conn, c *column) error {
 	i := index{table: c.Table.OID}
-	var supported bool
+	var supported, hasTarget bool
 	return each(ctx, conn, fmt.Sprintf(`
 SELECT x.oid, x.relname, pg_get_indexdef(x.oid), coalesce(pg_get_expr(i.indpred, i.indrelid), ''), coalesce(t.spcname, ''),
   coalesce(obj_description(x.oid, 'pg_class'), ''), CASE k.contype WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' ELSE '' END,
-  coalesce(obj_description(k.oid, 'pg_constraint'), ''), i.indisunique, i.indisreplident, i.indisclustered, i.indimmediate AND NOT i.indisexclusion
+  coalesce(obj_description(k.oid, 'pg_constraint'), ''), i.indisunique, i.indisreplident, i.indisclustered, i.indimmediate AND NOT i.indisexclusion,
+  EXISTS (SELECT FROM pg_attribute WHERE attrelid = x.oid AND attstattarget > 0)
 FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid LEFT JOIN pg_tablespace t ON t.oid = x.reltablespace
 LEFT JOIN pg_constraint k ON k.conindid = x.oid AND k.contype IN ('p', 'u', 'x')
 WHERE i.indrelid = %d AND i.indisvalid AND (%d = ANY (i.indkey::int2[])
@@ -200,7 +252,8 @@ WHERE i.indrelid = %d AND i.indisvalid AND (%d = ANY (i.indkey::int2[])
   OR EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_constraint'::regclass AND d.objid = k.oid AND %[3]s))
 ORDER BY x.relname`, c.Table.OID, c.Number, dependsOn(c)),
 		[]any{&i.oid, &i.name, &i.definition, &i.predicate, &i.tablespace, &i.comment, &i.constraint, &i.constraintComment,
-			&i.unique, &i.replicaIdentity, &i.clusters, &supported}, func() {
+			&i.unique, &i.replicaIdentity, &i.clusters, &supported, &hasTarget}, func() {
+			add(&p.cautions, hasTarget, "The copy of the index %s does not inherit its statistics target. Set it again with ALTER INDEX.", pginspect.Identifier(i.name))
 			add(&p.Unsupported, !supported, "%s has the deferrable or exclusion constraint %s.", c.SQL(), pginspect.Identifier(i.name))
 			if !slices.Contains(p.indexes, i) {
 				p.indexes = append(p.indexes, i)

@@ -11,17 +11,26 @@ import (
 )
 
 const (
-	// trigger is the name of the trigger that fills the new columns. Triggers fire in the order of their names, and
-	// this one must see the changes that the others make.
-	trigger = "zz_seqd_widen"
 	// lockMilliseconds is how long one attempt waits for all of its locks together. It is less than the default
 	// deadlock_timeout, so that in a deadlock the script gives up before PostgreSQL aborts an application's transaction.
 	lockMilliseconds = 500
 	// batchPages is the number of table pages that one transaction of the backfill updates.
 	batchPages = 50
+	// batchRetries is how often the backfill retries the locked rows of one batch. That takes at least five minutes.
+	batchRetries = 3000
 	// maxName is the maximum length of an identifier in bytes.
 	maxName = 63
 )
+
+// triggerAfter returns a name for the trigger that fills the new columns, which sorts after the name last if possible.
+// Triggers fire in the byte order of their names, and this one must see the changes that the others make.
+func triggerAfter(last string) string {
+	if name := "zz_seqd_widen"; name > last {
+		return name
+	}
+	name := strings.TrimSuffix(last, strings.TrimLeftFunc(last, func(r rune) bool { return r >= 'z' })) + "z_seqd_widen"
+	return name[:min(len(name), maxName)]
+}
 
 // newName returns the name that the bigint column has until it replaces c.
 func (c *column) newName() string {
@@ -66,7 +75,9 @@ func (p *Plan) Script() []string {
 	}
 	w := &script{}
 	w.add("-- Save this script and try it on a copy of the database. Run it with psql as the owner of the tables, without a statement_timeout.")
-	w.add("-- If a step fails, correct the cause and continue with the transaction or statement that failed.")
+	w.add("-- If a step fails, correct the cause and continue with the transaction or statement that failed. The SQL that undoes steps 1 to 3 is at the end.")
+	w.add("-- Do not change the schema of these tables until the script has finished.")
+	w.add("-- From step 1 until step 4, SELECT * and NEW.* return an extra column for each changed column.")
 	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
 	w.add("-- Make sure that every INSERT and COPY has a column list. Without one, it would store its values in the wrong columns.")
 	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
@@ -92,6 +103,7 @@ func (p *Plan) Script() []string {
 			w.add("ALTER TABLE %s VALIDATE CONSTRAINT %s;", k.table, pginspect.Identifier(k.name))
 		}
 	}
+	p.undo(w)
 	return *w
 }
 
@@ -127,8 +139,8 @@ func (p *Plan) addColumns(w *script) {
 		}
 		w.add("CREATE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql AS %s;", t.function(),
 			sqltext.DollarQuote("BEGIN "+t.join("NEW.%s := NEW.%s;", " ")+" RETURN NEW; END"))
-		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();", trigger, t.SQL(), t.function())
-		w.add("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s;", t.SQL(), trigger)
+		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();", t.trigger, t.SQL(), t.function())
+		w.add("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s;", t.SQL(), t.trigger)
 	}
 	w.add("COMMIT;")
 }
@@ -136,22 +148,59 @@ func (p *Plan) addColumns(w *script) {
 // backfill goes through each table by page, so it needs no index. The trigger has filled every row that is in a
 // later page. The UPDATE never waits for a row lock, so it cannot deadlock with the application. A tuple takes at
 // least 28 bytes of a page. Wrapping the array in a subquery hides its size, which makes the planner choose a TID scan.
+//
+// If a row that the transaction has locked is still pending after the UPDATE, a retry would not change it either.
 func (p *Plan) backfill(w *script) {
 	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.", batchPages)
 	for _, t := range p.tables {
-		pending := fmt.Sprintf("FROM %s WHERE ctid = ANY (ARRAY(SELECT unnest(seqd_rows))) AND (%s)", t.SQL(), t.join("%s IS DISTINCT FROM %s", " OR "))
-		name := sqltext.Regclass(t.Schema, t.Name)
+		pending := func(rows string) string {
+			return fmt.Sprintf("FROM %s WHERE ctid = ANY (ARRAY(SELECT unnest(%s))) AND (%s)", t.SQL(), rows, t.join("%s IS DISTINCT FROM %s", " OR "))
+		}
 		w.add("DO %s;", sqltext.DollarQuote(fmt.Sprintf(`DECLARE
-  seqd_size int := current_setting('block_size'); seqd_pages bigint := pg_relation_size(%s) / seqd_size; seqd_page bigint := 0; seqd_rows tid[];
+  seqd_size int := current_setting('block_size'); seqd_pages bigint := pg_relation_size(%[1]s) / seqd_size; seqd_page bigint := 0;
+  seqd_rows tid[]; seqd_locked tid[]; seqd_retries int := 0;
 BEGIN WHILE seqd_page < seqd_pages LOOP
-  seqd_rows := ARRAY(SELECT format('(%%s,%%s)', p, i)::tid FROM generate_series(seqd_page, seqd_page + %d) p, generate_series(1, seqd_size / 28) i);
-  UPDATE %s SET %s WHERE ctid = ANY (ARRAY(
-    SELECT ctid %s FOR NO KEY UPDATE SKIP LOCKED));
+  seqd_rows := ARRAY(SELECT format('(%%s,%%s)', p, i)::tid FROM generate_series(seqd_page, seqd_page + %[2]d - 1) p, generate_series(1, seqd_size / 28) i);
+  seqd_locked := ARRAY(SELECT ctid %[3]s FOR NO KEY UPDATE SKIP LOCKED);
+  UPDATE %[5]s SET %[6]s WHERE ctid = ANY (ARRAY(SELECT unnest(seqd_locked)));
+  IF EXISTS (SELECT %[4]s)
+  THEN RAISE 'step 2 makes no progress: a trigger, rule or policy on %% skips the UPDATE. Change it and repeat step 2, or undo steps 1 to 3', %[1]s; END IF;
   COMMIT;
-  IF EXISTS (SELECT %[5]s)
-  THEN PERFORM pg_sleep(0.1); ELSE seqd_page := seqd_page + %d; END IF;
-END LOOP; END`, name, batchPages-1, t.SQL(), t.join("%s = %s", ", "), pending, batchPages)))
+  IF NOT EXISTS (SELECT %[3]s)
+  THEN seqd_page := seqd_page + %[2]d; seqd_retries := 0;
+  ELSIF seqd_retries < %[7]d THEN seqd_retries := seqd_retries + 1; PERFORM pg_sleep(0.1);
+  ELSE RAISE 'step 2 makes no progress: it cannot lock some rows of %%. Look for long transactions in pg_stat_activity, and repeat step 2', %[1]s; END IF;
+END LOOP; END`, sqltext.Regclass(t.Schema, t.Name), batchPages, pending("seqd_rows"), pending("seqd_locked"), t.SQL(), t.join("%s = %s", ", "), batchRetries)))
 	}
+}
+
+// undo adds, as a comment, the SQL that undoes steps 1 to 3. Dropping a new column also drops its check and indexes.
+func (p *Plan) undo(w *script) {
+	sql := &script{}
+	begin(sql, p.tableNames(), "")
+	for _, t := range p.tables {
+		sql.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", t.trigger, t.SQL(), t.function())
+		sql.add("ALTER TABLE %s %s;", t.SQL(), t.join("DROP COLUMN %[1]s", ", "))
+	}
+	sql.add("COMMIT;")
+	w.add("-- To undo steps 1 to 3 before step 4 has committed, run the following SQL without the leading dashes:")
+	for _, line := range *sql {
+		w.add("-- %s", line)
+	}
+}
+
+// verifyAttached adds a statement that fails if dropping c would also drop an object that the script does not know.
+func verifyAttached(w *script, c *column) {
+	var known []string
+	for _, name := range c.attached {
+		known = append(known, pginspect.Literal(name))
+	}
+	w.add("DO %s;", sqltext.DollarQuote(fmt.Sprintf(`DECLARE seqd_new text[] := ARRAY(%s
+    EXCEPT SELECT unnest(ARRAY[%s]::text[]));
+BEGIN IF cardinality(seqd_new) > 0 THEN
+  RAISE 'step 4 would drop objects that were added to %% after this script was printed: %%. Undo steps 1 to 3, and print the script again',
+    %s, array_to_string(seqd_new, ', ');
+END IF; END`, attachedQuery(c), strings.Join(known, ", "), pginspect.Literal(c.SQL()))))
 }
 
 func (p *Plan) buildIndexes(w *script) {
@@ -199,11 +248,16 @@ func (p *Plan) swap(w *script) {
 		}
 	}
 	begin(w, tables, p.lockSequenceSQL()+"; ")
+	for _, t := range p.tables {
+		for _, c := range t.columns {
+			verifyAttached(w, c)
+		}
+	}
 	for _, k := range p.constraints {
 		w.add("ALTER TABLE %s DROP CONSTRAINT %s;", k.table, pginspect.Identifier(k.name))
 	}
 	for _, t := range p.tables {
-		w.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", trigger, t.SQL(), t.function())
+		w.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", t.trigger, t.SQL(), t.function())
 		for _, c := range t.columns {
 			p.swapColumn(w, c)
 		}
@@ -260,10 +314,14 @@ func widenedBounds(s *pginspect.Sequence) (lowest, highest int64) {
 
 func (p *Plan) swapColumn(w *script, c *column) {
 	s, alter := p.sequence, "ALTER TABLE "+c.Table.SQL()
-	if c.notNull {
+	if name := pginspect.Identifier(c.notNullName); c.notNullName != "" {
+		w.add("%s RENAME CONSTRAINT %s TO %s_old;\n%[1]s ADD CONSTRAINT %[2]s NOT NULL %[4]s;", alter, name, c.check(), c.new())
+	} else if c.notNull {
 		w.add("%s ALTER COLUMN %s SET NOT NULL;", alter, c.new())
 	}
-	if c.expression != "" {
+	if c.HasNarrowingCast() {
+		w.add("%s ALTER COLUMN %s SET DEFAULT nextval(%s::regclass);", alter, c.new(), s.Literal())
+	} else if c.expression != "" {
 		w.add("%s ALTER COLUMN %s SET DEFAULT %s;", alter, c.new(), sqltext.WithoutIntegerCast(sqltext.OneLine(c.expression)))
 	}
 	if c.Identity {
