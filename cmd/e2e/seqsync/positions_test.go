@@ -106,7 +106,7 @@ SELECT setval(oid, 40000) FROM pg_class WHERE relkind = 'S' AND relname <> 'wrap
 CREATE SEQUENCE fine; CREATE SEQUENCE extra; CREATE SEQUENCE opposite INCREMENT -1; CREATE SEQUENCE bounded MAXVALUE 40000;
 CREATE SEQUENCE narrow; CREATE TABLE small (id smallint DEFAULT nextval('narrow'));
 CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; SELECT setval('wrapped', 5);
-CREATE TABLE sites (id serial PRIMARY KEY); INSERT INTO sites VALUES (900000), (1800000), (1000000000);
+CREATE TABLE sites (id serial PRIMARY KEY); INSERT INTO sites VALUES (49000), (58000), (1000000000);
 CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 	wantLine(t, runSync(from, to, 2, "--only", "fine,typo"), `--only "typo" matches no sequence`, "nothing was changed")
 	wantLine(t, runSync(inSeqd(t, "SELECT"), to, 2), "has none of the target's sequences")
@@ -120,7 +120,7 @@ CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 	wantLine(t, out, "failed", "public.sites_id_seq", "1000000000", "--max-gap")
 	wantLine(t, out, "note", "public.wrapped", "CYCLE")
 	to.wantNext(map[string]int64{
-		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 1800001, "wrapped": 6, "unindexed_id_seq": 50001,
+		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 58001, "wrapped": 6, "unindexed_id_seq": 50001,
 	})
 	runSync(from, to, 0, "--except", `"public"."missing",opposite,bounded,narrow`, "--max-gap", "1000000000", "--margin", "100")
 	to.wantNext(map[string]int64{"fine": 40101, "sites_id_seq": 1000000001})
@@ -147,6 +147,50 @@ func TestPrivileges(t *testing.T) {
 	to.wantNext(map[string]int64{"a_id_seq": 8, "b": 8})
 }
 
+// TestGaps checks where a sequence stops if its table has rows ahead of it.
+func TestGaps(t *testing.T) {
+	t.Parallel()
+	const schema = `
+CREATE TABLE site (id serial PRIMARY KEY); CREATE TABLE long (id serial PRIMARY KEY); CREATE TABLE unindexed (id serial);
+CREATE TABLE bounded (id serial PRIMARY KEY);
+CREATE SEQUENCE down INCREMENT -1; CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('down')); CREATE TABLE b (id int DEFAULT nextval('down'));
+CREATE SEQUENCE label; CREATE TABLE labels (id text PRIMARY KEY DEFAULT 'INV-' || nextval('label'));`
+	const rows = `
+SELECT setval('site_id_seq', 100); INSERT INTO site SELECT generate_series(1000001, 1000100);
+INSERT INTO long SELECT generate_series(9000, 99000000, 9000); INSERT INTO long VALUES (99020000), (99020001);
+INSERT INTO unindexed VALUES (9000), (18000), (27000), (50000);
+ALTER SEQUENCE bounded_id_seq MAXVALUE 999; INSERT INTO bounded VALUES (10), (1000);
+INSERT INTO a VALUES (-9000), (-27000), (-90000); INSERT INTO b VALUES (-18000), (-36000), (-80000);
+INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
+	for _, from := range []*database{inPostgres(t, schema+rows), inSeqd(t, schema+rows)} {
+		to := inPostgres(t, schema)
+		out := runSync(from, to, 1)
+		wantLine(t, out, "failed", "public.site_id_seq", "contains 1000001", "MAXVALUE below 1000001")
+		wantLine(t, out, "failed", "public.long_id_seq", "contains 99020000 after a gap of 20000", "raise --max-gap to at least 20000")
+		wantLine(t, out, "failed", "public.down", "public.b.id", "MINVALUE above -80000")
+		wantLine(t, out, "6 moved, 4 failed")
+		to.wantNext(map[string]int64{
+			"site_id_seq": 101, "long_id_seq": 99000001, "unindexed_id_seq": 27001, "bounded_id_seq": 11, "down": -36001, "label": 18001,
+		})
+		runSync(from, to, 0, "--only", "long_id_seq", "--max-gap", "20000")
+		to.wantNext(map[string]int64{"long_id_seq": 99020002})
+	}
+}
+
+func TestTwoSourcesForOneTarget(t *testing.T) {
+	t.Parallel()
+	const schema = "CREATE SEQUENCE x; CREATE SEQUENCE y;"
+	from, to := inSeqd(t, schema+"SELECT setval('x', 50), setval('y', 100)"), inSeqd(t, schema)
+	for _, flag := range []string{"--dry-run", "--wait=1s"} {
+		out := runSync(from, to, 0, "--map", "y=x", flag)
+		wantLine(t, out, "public.x", "from 1 to 101, because the source is at 100")
+		wantLine(t, out, "note", "public.y", "is paired with public.x")
+		if strings.Count(out, "next value") != 1 {
+			t.Errorf("want one line about the move:\n%s", out)
+		}
+	}
+}
+
 // TestRestoredSeqd uses a second database in seqd as the restored copy of the first.
 func TestRestoredSeqd(t *testing.T) {
 	t.Parallel()
@@ -159,6 +203,12 @@ INSERT INTO orders VALUES (5000000), (5000700)`)
 	restored := inSeqd(t, "CREATE SEQUENCE fed_id_seq; CREATE SEQUENCE orders START 5000000")
 	runSync(shop, restored, 0, "--map", "orders_id_seq=orders", "--margin", "10")
 	restored.wantNext(map[string]int64{"fed_id_seq": blockEnd + 11, "orders": 5000711})
+
+	// An application allocated a block of IDs and did not use all of them.
+	shop.exec("INSERT INTO orders VALUES (5100712)")
+	wantLine(t, runSync(shop, restored, 1, "--map", "orders_id_seq=orders"), "failed", "gap of 100000", "raise --max-gap")
+	runSync(shop, restored, 0, "--map", "orders_id_seq=orders", "--max-gap", "100000")
+	restored.wantNext(map[string]int64{"orders": 5100713})
 
 	// In the other direction, the fed sequence must stay in its block.
 	wantLine(t, runSync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "block from seqd feed")

@@ -20,7 +20,7 @@ type Sync struct {
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
 
-	MaxGap uint64        `default:"1000000" placeholder:"N" help:"Largest number of unused values to skip in order to move a sequence past a row (default: ${default}). A row after a larger gap is reported instead, because it may belong to another server's range of IDs."`
+	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between IDs in a table that a sequence is moved across (default: ${default}). At a larger gap, the sequence stops and is reported as failed, because the rows after the gap may belong to another site."`
 	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry the sequences that open transactions are using on the target (default: ${default})."`
 

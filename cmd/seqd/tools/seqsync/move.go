@@ -163,7 +163,7 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 			if !p.moved {
 				p.was, p.moved = next(p.target), true
 			}
-			_, p.cause = p.goal()
+			p.movedTo, p.cause = p.goal()
 		}
 	}
 	for t, goal := range goals {

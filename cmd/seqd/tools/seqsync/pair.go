@@ -21,6 +21,7 @@ type pair struct {
 
 	was     point  // next value of the target before it was first moved
 	moved   bool   // whether the target was moved
+	movedTo point  // next value of the target after it was last moved
 	cause   string // why the target was last moved
 	flushed bool   // whether the values that sessions of the target had cached were discarded
 	failure string // why the target cannot be moved; "" if it can
@@ -44,14 +45,16 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	for _, t := range target.Sequences {
 		byName[t.SQL()] = t
 	}
-	selected := 0
+	selected, pairedWith := 0, map[string]string{}
 	for _, s := range source.Sequences {
 		name := s.SQL()
 		if target.isSeqd && s.Note != nil { // seqd feed does not rename its sequence in seqd.
 			name = cmp.Or(s.Note.Key, name)
 		}
 		t := cmp.Or(mapped[s], byName[name])
-		matched[t] = true
+		if matched[t] = true; t != nil {
+			pairedWith[s.SQL()] = t.SQL()
+		}
 		if !o.selects(s, t) {
 			continue
 		}
@@ -62,10 +65,15 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 		pairs = append(pairs, &pair{source: s, target: t, margin: o.Margin, nodeCache: slices.Contains(target.nodeCached, t.OID)})
 	}
 	for _, t := range target.Sequences {
-		if !matched[t] && o.selects(t, nil) {
-			r.add(Note, t.SQL(), "the source has no such sequence, so it is compared only with the rows of the target")
-			pairs = append(pairs, &pair{target: t})
+		if matched[t] || !o.selects(t, nil) {
+			continue
 		}
+		reason := "the source has no such sequence"
+		if other := pairedWith[t.SQL()]; other != "" {
+			reason = "the source's sequence of this name is paired with " + other
+		}
+		r.add(Note, t.SQL(), reason+", so this sequence is compared only with the rows of the target")
+		pairs = append(pairs, &pair{target: t})
 	}
 	if selected == 0 && len(pairs) > 0 {
 		return nil, fmt.Errorf("%s has none of the target's sequences; check the database name in --from", r.Source)
@@ -218,16 +226,24 @@ func (p *pair) checkLimit() {
 	if t.Cycle && goal != end { // A sequence with CYCLE may be at its last value.
 		goal = goal.minus(step(t))
 	}
+	widen := ""
+	if t.Type != pginspect.BigInt {
+		widen = ", and add AS bigint if the sequence's type is too small"
+	}
 	switch {
-	case goal != end && goal <= pointOf(t, limit):
+	case goal == end && p.margin > 0:
+		p.failure = cause + ", which would move the target to the end of the bigint range; lower --margin, or use --except"
+	case goal == end:
+		p.failure = cause + ", which would move the target to the end of the bigint range; use --except to omit the sequence"
+	case goal <= pointOf(t, limit):
 	case by != nil:
 		p.failure = fmt.Sprintf("%s, but column %s on the target holds values only as far as %d; change the column's type", cause, by.SQL(), limit)
 	case t.Note != nil:
 		p.failure = fmt.Sprintf("%s, but the target's block from seqd feed ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
 	case t.Ascending():
-		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE", cause, limit)
+		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE%s", cause, limit, widen)
 	default:
-		p.failure = fmt.Sprintf("%s, but the target has MINVALUE %d; lower it with ALTER SEQUENCE", cause, limit)
+		p.failure = fmt.Sprintf("%s, but the target has MINVALUE %d; lower it with ALTER SEQUENCE%s", cause, limit, widen)
 	}
 }
 

@@ -108,15 +108,18 @@ func (db *database) reasons() map[string]string {
 // describe adds the outcome of each pair to the report.
 func (r *Report) describe(source, target *database, pairs []*pair) {
 	var sources, targets []*pginspect.Sequence
+	byTarget := map[*pginspect.Sequence][]*pair{}
 	for _, p := range pairs {
-		before := len(r.lines)
-		r.describeMove(p)
-		if len(r.lines) == before {
-			r.upToDate++
-		}
+		byTarget[p.target] = append(byTarget[p.target], p)
 		r.addNotes(p, target.isSeqd)
 		if targets = append(targets, p.target); p.source != nil {
 			sources = append(sources, p.source)
+		}
+	}
+	for t, group := range byTarget {
+		before := len(r.lines)
+		if r.describeMove(t, group); len(r.lines) == before {
+			r.upToDate++
 		}
 	}
 	r.describeUnread(source, "source", sources)
@@ -126,27 +129,44 @@ func (r *Report) describe(source, target *database, pairs []*pair) {
 	}
 }
 
-func (r *Report) describeMove(p *pair) {
-	t := p.target
-	if p.moved {
-		r.add(Moved, t.SQL(), fmt.Sprintf("next value changed from %s to %s, because %s", nextValue(t, p.was), nextValue(t, next(t)), p.cause))
+// describeMove adds the outcome for the target sequence t. group holds the pairs of t. There are several if --map
+// pairs t with more than one sequence of the source.
+func (r *Report) describeMove(t *pginspect.Sequence, group []*pair) {
+	if moved := filter(group, func(p *pair) bool { return p.moved }); len(moved) > 0 {
+		was := slices.MinFunc(moved, func(a, b *pair) int { return cmp.Compare(a.was, b.was) }).was
+		cause := slices.MaxFunc(moved, func(a, b *pair) int { return cmp.Compare(a.movedTo, b.movedTo) }).cause
+		r.add(Moved, t.SQL(), fmt.Sprintf("next value changed from %s to %s, because %s", nextValue(t, was), nextValue(t, next(t)), cause))
 	}
-	if p.behind() {
-		goal, cause := p.goal()
+	goal, cause := next(t), ""
+	for _, p := range filter(group, (*pair).behind) {
+		if g, c := p.goal(); g > goal {
+			goal, cause = g, c
+		}
+	}
+	if goal > next(t) {
 		r.add(Behind, t.SQL(), fmt.Sprintf("next value must change from %s to %s, because %s", nextValue(t, next(t)), nextValue(t, goal), cause))
 	}
-	if p.failure != "" {
-		r.add(Failed, t.SQL(), p.failure)
-		return
+	for _, p := range group {
+		switch {
+		case p.failure != "":
+			r.add(Failed, t.SQL(), p.failure)
+		case p.targetRows.far != nil && p.targetRows.far.at >= goal:
+			r.add(Failed, t.SQL(), p.targetRows.describeGap(t, "target"))
+		case p.sourceRows.far != nil && p.sourceRows.far.at >= goal:
+			r.add(Failed, t.SQL(), p.sourceRows.describeGap(t, "source"))
+		}
 	}
-	far, side := p.targetRows.far, "target"
-	if far == nil {
-		far, side = p.sourceRows.far, "source"
+}
+
+// describeGap explains that t was not moved past r.far. side is "source" or "target".
+func (r rows) describeGap(t *pginspect.Sequence, side string) string {
+	bound := "a MAXVALUE below"
+	if !t.Ascending() {
+		bound = "a MINVALUE above"
 	}
-	if far != nil {
-		r.add(Failed, t.SQL(), far.describe(t, side)+", which follows a large gap, so the sequence does not skip it. "+
-			"To skip it, raise --max-gap. If the value belongs to another range of IDs, set the sequence's MAXVALUE or MINVALUE to exclude that range")
-	}
+	return fmt.Sprintf("%s after a gap of %d values, and the sequence stops before that gap. "+
+		"If the value is one of this sequence's IDs, raise --max-gap to at least %[2]d. If it belongs to another site, give the %[3]s's sequence %[4]s %[5]d",
+		r.far.describe(t, side), r.gap, side, bound, r.far.at.value(t))
 }
 
 // nextValue formats the next value of s. Only a sequence with CYCLE is moved to a point after its bound.

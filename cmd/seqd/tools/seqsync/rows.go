@@ -22,8 +22,9 @@ func (r *row) describe(s *pginspect.Sequence, side string) string {
 // Values that follow a large gap often belong to another server's range, or are markers such as 999999999. Moving a
 // sequence past them could cause duplicates or exhaust it, so they are only reported.
 type rows struct {
-	near *row // furthest value before the first large gap; nil if there is none
-	far  *row // furthest value after that gap; nil if there is none
+	near *row   // furthest value before the first large gap; nil if there is none
+	far  *row   // first value after that gap; nil if there is none
+	gap  uint64 // smallest --max-gap with which the sequence would move past far
 }
 
 // search is the state of the search for the rows of one pair on one side.
@@ -34,41 +35,59 @@ type search struct {
 	result   *rows
 }
 
-// reach returns the last point that is not separated by a large gap from the rows found so far. The permitted gap
-// grows with the range that those rows cover, so that the number of queries is logarithmic in that range.
-func (s *search) reach(maxGap uint64) point {
-	start, gap := s.start(), steps(s.target, maxGap)
-	if near := s.result.near; near != nil && near.at >= start {
-		return near.at.plus(max(gap, uint64(near.at-start))).plus(1)
+// maxGap returns the largest gap that the target is moved across. With a large INCREMENT, a few unused values already
+// leave a gap of more than --max-gap. The rule is the same as in seqd doctor.
+func (s *search) maxGap(o Options) uint64 { return max(o.MaxGap, steps(s.target, 4)) }
+
+// dense returns a copy of the sequence that has an INCREMENT of 1 or -1, and that ends at the last point to search.
+// That point is at most bound.
+func (s *search) dense(bound point) *pginspect.Sequence {
+	limit, _ := s.limit()
+	bound = min(bound, pointOf(s.target, limit))
+	// Rows beyond the source's own bound belong to another site. If seqd feed manages the source, however, the bound
+	// is only the end of the current block.
+	if s.sequence == s.source && s.source.Note == nil {
+		bound = min(bound, pointOf(s.source, s.source.Limit(nil)))
 	}
-	return start.plus(gap)
+	dense := *s.sequence
+	dense.Note, dense.References = nil, nil
+	if dense.Ascending() {
+		dense.Increment, dense.Max = 1, bound.value(s.target)
+	} else {
+		dense.Increment, dense.Min = -1, bound.value(s.target)
+	}
+	return &dense
 }
 
 // searchRows sets the result of each search. Unless a table has rows far ahead, it needs a single probe.
 func (db *database) searchRows(ctx context.Context, searches []*search, o Options) error {
 	furthest, err := db.probe(ctx, searches, o.Scan, func(*search) point { return end })
-	for i, s := range searches {
-		*s.result = rows{far: furthest[i]}
+	if err != nil {
+		return err
 	}
-	for err == nil {
-		var open []*search
-		for _, s := range searches {
-			if far := s.result.far; far != nil && far.at > s.reach(o.MaxGap) {
-				open = append(open, s)
-			} else if far != nil {
-				*s.result = rows{near: far}
-			}
+	var distant []*search
+	beforeGap := map[*search]point{}
+	for i, s := range searches {
+		*s.result = rows{}
+		if furthest[i] == nil || furthest[i].at <= s.start().plus(s.maxGap(o)) {
+			s.result.near = furthest[i]
+			continue
 		}
-		if len(open) == 0 {
-			break
+		gap, err := db.ReadGap(ctx, db.conn, pginspect.GapSearch{
+			Sequence: s.dense(end), From: s.start().value(s.target), MaxGap: s.maxGap(o), Unindexed: o.Scan, Scan: db.isSeqd,
+		})
+		if err != nil {
+			return db.wrap(err)
 		}
-		furthest, err = db.probe(ctx, open, o.Scan, func(s *search) point { return s.reach(o.MaxGap) })
-		searches = nil
-		for i, s := range open {
-			if found, near := furthest[i], s.result.near; found != nil && (near == nil || found.at > near.at) {
-				s.result.near, searches = found, append(searches, s)
-			}
+		distant, beforeGap[s] = append(distant, s), pointOf(s.target, gap.Before)
+		if gap.Column != nil {
+			after := pointOf(s.target, gap.After)
+			*s.result = rows{far: &row{after, gap.Column}, gap: uint64(after - beforeGap[s])}
 		}
+	}
+	furthest, err = db.probe(ctx, distant, o.Scan, func(s *search) point { return beforeGap[s] })
+	for i, s := range distant {
+		s.result.near = furthest[i]
 	}
 	return err
 }
@@ -81,18 +100,8 @@ func (db *database) probe(ctx context.Context, searches []*search, scan int64, b
 	view.Sequences, view.Unread = nil, nil
 	index := map[*pginspect.Sequence]int{}
 	for i, s := range searches {
-		// Search every value that the target can reach, whatever the increment and the bounds on this side are.
-		dense := *s.sequence
-		dense.Note, dense.References = nil, nil
-		limit, _ := s.limit()
-		last := min(bound(s), pointOf(s.target, limit)).value(s.target)
-		if dense.Ascending() {
-			dense.Increment, dense.Max = 1, last
-		} else {
-			dense.Increment, dense.Min = -1, last
-		}
-		if !dense.Later(dense.Last, last) {
-			view.Sequences, index[&dense] = append(view.Sequences, &dense), i
+		if dense := s.dense(bound(s)); !dense.Later(dense.Last, dense.Limit(nil)) {
+			view.Sequences, index[dense] = append(view.Sequences, dense), i
 		}
 	}
 	conflicts, err := view.ReadFurthest(ctx, db.conn, scan)
