@@ -189,6 +189,50 @@ func TestTableWrittenBeforeItIsFed(t *testing.T) {
 	run(t, b.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 200)")
 	fails(t, args, "may both have returned the values 1 to 200")
 	once(t, args)
+
+	// A database that joins later is compared with the values that the others have taken from their blocks.
+	late := emptyBase(t, a.server, "late")
+	run(t, a.dsn(), "SELECT setval('old', 10)")
+	run(t, late.dsn(), "CREATE SEQUENCE old; SELECT setval('old', 20)")
+	fails(t, append(args, "--to", late.dsn()), "may both have returned the values 1 to 10")
+}
+
+// TestTableRebuiltBetweenPolls replaces a table with a copy, so that no sequence has the note of the copy's block. The
+// names contain a line break.
+func TestTableRebuiltBetweenPolls(t *testing.T) {
+	_, b, args := twoBases(t, "rebuilt", "CREATE TABLE \"t\n\" (id bigint GENERATED ALWAYS AS IDENTITY)")
+	once(t, args)
+	run(t, b.dsn(), "CREATE TABLE u (LIKE \"t\n\" INCLUDING ALL); DROP TABLE \"t\n\"")
+	once(t, args)
+	if got := run(t, b.dsn(), "COMMENT ON SEQUENCE u_id_seq IS NULL; SELECT nextval('u_id_seq')"); got != "601" {
+		t.Errorf("the copy continues at %s", got)
+	}
+	if _, err := seqdserver.Run("return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn()); err != nil {
+		t.Fatal(err)
+	}
+	if got := definitions(t, b); got != "u_id_seq 1 9223372036854775807\n" {
+		t.Errorf("after seqd return: %s", got)
+	}
+}
+
+func TestOverlappingShardsAreRejected(t *testing.T) {
+	a, b, args := twoBases(t, "shards", "CREATE SEQUENCE s")
+	once(t, args)
+	from := args[slices.Index(args, "--from")+1]
+	for _, c := range []struct {
+		from, to, shard, want string
+	}{
+		{startSource(t).DSN(), a.dsn(), "1/2", "seqd does not know"},
+		{from, a.dsn(), "1/2", ""},
+		{from, b.dsn(), "1/2", "would overlap"},
+		{from, b.dsn(), "2/3", "would overlap"},
+		{from, b.dsn(), "2/2", ""},
+	} {
+		_, err := seqdserver.Run("return", "--from", c.from, "--to", c.to, "--shard", c.shard)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("--shard %s: want %q, got %v", c.shard, c.want, err)
+		}
+	}
 }
 
 // TestOverlapIsRepaired feeds two databases from different seqd servers, which has the same effect as a restore of

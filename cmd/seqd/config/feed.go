@@ -42,11 +42,11 @@ func (f *Feed) validate() error {
 
 // Return holds the arguments of seqd return.
 type Return struct {
-	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required only with --shard."`
+	From  string   `placeholder:"DSN" help:"Connection string of the seqd server. It is required with --shard. It also lets the command find fed sequences whose comment was replaced."`
 	To    string   `placeholder:"DSN" help:"Connection string of the PostgreSQL database to detach."`
 	Only  []string `placeholder:"PATTERN" help:"Detach only the sequences that match one of these patterns. A pattern is \"name\" or \"schema.name\", and * matches any text."`
 	Scan  Bytes    `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
-	Shard string   `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Do not take further values of these sequences from seqd."`
+	Shard string   `placeholder:"K/N" help:"Keep IDs unique across N databases that were fed together. This database becomes number K of N and uses every Nth value, starting after the last value that seqd allocated. Afterwards, seqd assigns no more blocks for these sequences, so detach the other databases promptly."`
 
 	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL."`
 

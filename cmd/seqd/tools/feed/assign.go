@@ -31,13 +31,13 @@ func assign(ctx context.Context, src *source, j job, conns []*pginspect.Conn, wa
 	txs := make([]pginspect.Tx, len(j))
 	for i, m := range j {
 		if txs[i], err = conns[i].Begin(ctx, wait); err != nil {
-			return nil, err
+			return nil, &databaseError{m.db.name, err}
 		}
 		defer func() { _ = txs[i].Rollback(ctx) }() // This does nothing after COMMIT.
 		private := *m                               // The poll may still be reading m.
 		locked[i] = &private
 		if err := private.lock(ctx, txs[i]); err != nil {
-			return nil, err
+			return nil, &databaseError{m.db.name, err}
 		}
 	}
 	blocks, err := src.allocate(ctx, locked)
@@ -50,16 +50,26 @@ func assign(ctx context.Context, src *source, j job, conns []*pginspect.Conn, wa
 			return nil, err
 		}
 		if err := txs[i].DDL(ctx, all[i].sql()); err != nil {
-			return nil, err
+			return nil, &databaseError{m.db.name, err}
 		}
 	}
 	for i, tx := range txs {
 		if err := tx.Commit(ctx); err != nil {
-			return all[:i], err
+			return all[:i], &databaseError{j[i].db.name, err}
 		}
 	}
 	return all, nil
 }
+
+// databaseError is an error from one of the databases of a job.
+type databaseError struct {
+	database string
+	err      error
+}
+
+func (e *databaseError) Error() string { return "in " + e.database + ": " + pginspect.Reason(e.err) }
+
+func (e *databaseError) Unwrap() error { return e.err }
 
 // moveTo returns the assignment of block to m.
 func (m *member) moveTo(block span) (assignment, error) {

@@ -151,8 +151,26 @@ func (c *counter) unfreeze(ctx context.Context) error {
 	if !c.frozen() {
 		return nil
 	}
+	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
+		return err
+	}
 	c.stride = 1
 	return c.setEnd(ctx, math.MaxInt64, c.direction.unit())
+}
+
+// claim registers a database as a shard. It fails if that shard would overlap the shard of another database.
+func (c *counter) claim(ctx context.Context, shard Shard, database string) error {
+	var other Shard
+	err := c.tx.QueryRow(ctx, "SELECT number, shards FROM seqd_feed.shards WHERE sequence = $1 AND (shards <> $3 OR number = $2 AND database <> $4) LIMIT 1",
+		c.name, shard.Number, shard.Of, database).Scan(&other.Number, &other.Of)
+	switch {
+	case err == nil:
+		return fmt.Errorf("--shard %d/%d would overlap the database that was detached as shard %d/%d", shard.Number, shard.Of, other.Number, other.Of)
+	case !errors.Is(err, pgx.ErrNoRows):
+		return err
+	}
+	_, err = c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", c.name, shard.Number, shard.Of, database)
+	return err
 }
 
 // setEnd sets the bound toward which the counter moves, and its increment.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
@@ -34,7 +33,7 @@ func mod(a, by int64) int64 {
 
 // ReturnOptions configures Return.
 type ReturnOptions struct {
-	From  string             // Connection string of seqd. It is needed only with shards.
+	From  string             // Connection string of seqd. It is required with shards, and otherwise optional.
 	To    string             // Connection string of the database to detach.
 	Only  pginspect.Patterns // The sequences to detach; empty means all.
 	Shard Shard
@@ -92,14 +91,12 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 		return nil, cmp.Or(err, fmt.Errorf("%s: seqd feed is running on this database; stop it first", t.name))
 	}
 	src := newSourceState()
-	if o.Shard.Of > 1 {
+	if o.Shard.Of > 1 || o.From != "" {
 		if src, err = seqd.read(ctx); err != nil {
 			return nil, err
 		}
 	}
-	members := slices.DeleteFunc(recognize(db, src, t.histories), func(m *member) bool {
-		return m.s.Note == nil || len(o.Only) > 0 && !o.Only.Match(m.s)
-	})
+	members := o.selected(recognize(db, src, t.histories))
 	if len(members) == 0 {
 		return nil, fmt.Errorf("%s: no matching sequence in this database is managed by seqd feed", t.name)
 	}
@@ -112,11 +109,31 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 		if !m.s.Alterable {
 			return nil, fmt.Errorf("%s: %w", m, errNotOwner)
 		}
+		if c := src.counters[src.resolve(m.key)]; o.Shard.Of > 1 && (c == nil || position(c) < m.direction().span(m.s.Note.Block).last) {
+			return nil, fmt.Errorf("%s: seqd does not know this sequence's block; check --from, or run seqd feed --once for all databases first", m)
+		}
 	}
 	if o.Shard.Of > 1 && !src.complete {
 		return members, seqd.prepare(ctx)
 	}
 	return members, nil
+}
+
+// selected returns the fed members that match o.Only. Without seqd's records, a sequence whose note was removed cannot
+// be recognized as fed, so selected warns about every sequence that could be one.
+func (o *ReturnOptions) selected(all []*member) (members []*member) {
+	for _, m := range all {
+		lowest, highest := m.s.Type.Bounds()
+		switch {
+		case len(o.Only) > 0 && !o.Only.Match(m.s):
+		case m.s.Note != nil:
+			members = append(members, m)
+		case o.From == "" && !m.s.Cycle && m.s.Min != lowest && m.s.Max != highest:
+			o.Log.Warn("sequence has explicit bounds but no seqd feed note", "database", m.db.name, "sequence", m.s.SQL(),
+				"hint", "If the sequence was fed and its comment has been replaced, run this command again with --from.")
+		}
+	}
+	return members
 }
 
 // detachAttempts is the number of times that Return waits a second for the lock on a sequence.
@@ -126,7 +143,7 @@ const detachAttempts = 5
 func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (err error) {
 	after := m.rows
 	if o.Shard.Of > 1 {
-		if after, err = seqd.freeze(ctx, m); err != nil {
+		if after, err = seqd.freeze(ctx, m, o.Shard); err != nil {
 			return err
 		}
 		after = max(after, m.rows)

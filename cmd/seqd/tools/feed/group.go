@@ -3,7 +3,6 @@ package feed
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // group is the set of members that share a counter. All positions are forward coordinates.
@@ -29,7 +28,7 @@ type link struct {
 // the changes that must be stored in seqd.
 func linkRenamed(members []*member, src *sourceState) (links []link) {
 	for _, m := range members {
-		l := link{from: src.resolve(m.s.SQL()), into: src.resolve(m.key), direction: m.direction()}
+		l := link{from: src.resolve(counterName(m.s)), into: src.resolve(m.key), direction: m.direction()}
 		if l.from == l.into || !l.possible(members, src) {
 			continue
 		}
@@ -93,7 +92,9 @@ func formGroups(members []*member, src *sourceState) []*group {
 	}
 	for _, m := range members {
 		for _, key := range m.copyOf { // Copies in other databases use the blocks of their originals until they are fed.
-			m.group.reached = max(m.group.reached, byCounter[src.resolve(key)].reached)
+			if c, ok := src.counters[src.resolve(key)]; ok && directionOf(c) == m.group.direction {
+				m.group.reached = max(m.group.reached, position(c))
+			}
 		}
 	}
 	return groups
@@ -109,33 +110,50 @@ func (g *group) overlapsOthers(m *member) bool {
 		}
 	}
 	return slices.ContainsFunc(g.records, func(r record) bool {
-		sameDatabase := r.holder == m.db.server || strings.HasPrefix(r.holder, m.db.server+"/")
-		return !sameDatabase && !own.intersect(g.direction.span(r.block)).empty()
+		return !r.belongsTo(m.db) && !own.intersect(g.direction.span(r.block)).empty()
 	})
 }
 
 // duplicates describes the values that m and a sequence in another database may both have returned. It is called
 // for a member that has used values outside of its own blocks.
 func (g *group) duplicates(m *member) (found []string) {
-	if m.s.Note == nil && !m.db.fed {
-		return nil // The databases had separate IDs before they were fed, and the user expects that.
+	mine := used(m)
+	if n := m.s.Note; n != nil { // The values before its current block came from blocks that were exclusive.
+		mine.first = g.direction.span(n.Block).first
+		if n.Server != "" && !n.Limits(m.s) { // The user widened the bounds, so only the excess is suspect.
+			mine.first = min(g.direction.span(n.Block).last, mine.last) + 1
+		}
 	}
 	for _, other := range g.members {
 		if other.db == m.db || other.s.SQL() != m.s.SQL() && other.key != m.key || other.direction() != m.direction() {
 			continue
 		}
-		mine, theirs := used(m), used(other)
-		if n := m.s.Note; n != nil { // The values before its current block came from blocks that were exclusive.
-			mine.first = g.direction.span(n.Block).first
-			if n.Server != "" && !n.Limits(m.s) { // The user widened the bounds, so only the excess is suspect.
-				mine.first = min(g.direction.span(n.Block).last, mine.last) + 1
-			}
-		}
-		if m.ownsBlock() && other.ownsBlock() {
+		theirs := used(other)
+		switch n := other.s.Note; {
+		case m.ownsBlock() && other.ownsBlock():
 			theirs.first = bounds(other.s).first
+		case m.db.fed: // The table is new in a fed database, so all of its values were meant to be unique.
+		case n == nil:
+			continue // Neither database was fed before, so the user expects their old IDs to overlap.
+		case n.Floor != nil: // For the same reason, only the values from the other sequence's blocks count.
+			theirs.first = max(theirs.first, g.direction.convert(*n.Floor)+1)
 		}
 		if both := mine.intersect(theirs); !both.empty() {
 			found = append(found, fmt.Sprintf("%s and %s may both have returned the values %s", m, other, g.direction.format(both)))
+		}
+	}
+	return found
+}
+
+// blocksElsewhere returns the parts of m's used values that lie in the blocks of databases that this process does
+// not feed. Such a database can return those values until a feeder replaces its block.
+func (g *group) blocksElsewhere(m *member) (found []span) {
+	for _, r := range g.records {
+		known := slices.ContainsFunc(g.members, func(other *member) bool {
+			return r.belongsTo(other.db) || other.s.Note != nil && other.s.Note.Block == r.block
+		})
+		if both := used(m).intersect(g.direction.span(r.block)); m.s.Note == nil && !known && !both.empty() {
+			found = append(found, both)
 		}
 	}
 	return found

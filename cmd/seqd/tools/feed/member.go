@@ -3,6 +3,7 @@ package feed
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"seqd/cmd/seqd/tools/pginspect"
@@ -66,6 +67,12 @@ func (m *member) String() string { return m.s.SQL() + " in " + m.db.name }
 
 func (m *member) direction() direction { return directionOf(m.s) }
 
+// counterName returns the name of s as a key or an alias. An unprintable character stays in its escaped form, because
+// regclass does not accept U&"…".
+func counterName(s *pginspect.Sequence) string {
+	return strings.TrimPrefix(pginspect.Identifier(s.Schema), "U&") + "." + strings.TrimPrefix(pginspect.Identifier(s.Name), "U&")
+}
+
 // holder identifies the member in seqd's records. It contains no name, so it survives a rename.
 func (m *member) holder() string { return holderOf(m.db.server, m.s) }
 
@@ -92,7 +99,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	// Members are looked up by their current and their previous block, because a copy may predate the last change.
 	byBlock := map[pginspect.Block][]*member{}
 	for i, s := range db.sequences {
-		m := &member{db: db, s: s, history: histories[s.OID], key: s.SQL(), rows: nowhere}
+		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere}
 		members[i] = m
 		if n := s.Note; n != nil {
 			m.key = keyOf(s, src, names)
@@ -104,7 +111,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	}
 	for _, m := range members {
 		if m.s.Note == nil && !m.recoverNote(src) && db.identity[m.s.OID] {
-			m.inheritNote(byBlock[m.direction().block(bounds(m.s))])
+			m.inheritNote(byBlock[m.direction().block(bounds(m.s))], src)
 		}
 		if m.s.Note != nil {
 			m.history.note, m.history.detached = m.s.Note, false
@@ -136,7 +143,7 @@ func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) strin
 	if len(renamed) == 1 {
 		return renamed[0]
 	}
-	return s.SQL()
+	return counterName(s)
 }
 
 // recoverNote supplies a note for a sequence that is still limited to a block, but whose comment was replaced or was
@@ -151,7 +158,7 @@ func (m *member) recoverNote(src *sourceState) bool {
 		m.history.detached = true
 	}
 	for _, r := range src.byBlock[block] {
-		if r.holder == m.holder() || src.resolve(r.counter) == src.resolve(m.s.SQL()) {
+		if r.holder == m.holder() || src.resolve(r.counter) == src.resolve(counterName(m.s)) {
 			m.adopt(defaultNote(m.s), r.counter)
 			return true
 		}
@@ -159,30 +166,41 @@ func (m *member) recoverNote(src *sourceState) bool {
 	return false
 }
 
-// inheritNote supplies a note for the sequence of an identity column that has the same bounds as the blocks of the
-// given fed sequences. CREATE TABLE … (LIKE … INCLUDING IDENTITY) copies a sequence's bounds, but not its comment.
-// The copy shares the original's counter if the original can be identified.
-func (m *member) inheritNote(originals []*member) {
+// inheritNote supplies a note for the sequence of an identity column whose bounds are those of another sequence's
+// block. CREATE TABLE … (LIKE … INCLUDING IDENTITY) copies a sequence's bounds, but not its comment.
+//
+// The argument originals lists the fed sequences that have this block. If the original has been dropped, only its
+// record in seqd remains. The copy shares the original's counter if there is just one candidate.
+func (m *member) inheritNote(originals []*member, src *sourceState) {
+	var keys []string
+	note := defaultNote(m.s)
 	originals = slices.DeleteFunc(slices.Clone(originals), func(o *member) bool { return o.s.Increment != m.s.Increment })
-	if len(originals) == 0 {
-		return
-	}
-	first := originals[0]
-	note := *first.s.Note
 	for _, o := range originals {
-		if n := o.s.Note; n.Min != note.Min || n.Max != note.Max || n.Start != note.Start {
-			note = defaultNote(m.s)
-		}
-		if !slices.Contains(m.copyOf, o.key) {
-			m.copyOf = append(m.copyOf, o.key)
+		keys = append(keys, o.key)
+	}
+	if len(originals) > 0 {
+		first := originals[0].s.Note
+		if !slices.ContainsFunc(originals, func(o *member) bool {
+			return o.s.Note.Min != first.Min || o.s.Note.Max != first.Max || o.s.Note.Start != first.Start
+		}) {
+			note = *first
 		}
 	}
-	key := m.s.SQL()
-	if len(m.copyOf) == 1 {
-		key, m.copyOf = first.key, nil
+	for _, r := range src.byBlock[m.direction().block(bounds(m.s))] {
+		if len(originals) == 0 && (m.db.fed || r.belongsTo(m.db)) {
+			keys = append(keys, r.counter)
+		}
 	}
+	slices.Sort(keys)
 	note.Since, note.Floor = &m.s.Start, nil
-	m.adopt(note, key)
+	switch keys = slices.Compact(keys); len(keys) {
+	case 0:
+	case 1:
+		m.adopt(note, keys[0])
+	default:
+		m.copyOf = keys
+		m.adopt(note, m.key)
+	}
 }
 
 // adopt makes n the member's note. The note names no server, so the member gets a new block, and with it a real note.

@@ -184,3 +184,19 @@ func TestFirstValue(t *testing.T) {
 		t.Errorf("a block narrower than the increment has the value %d", next)
 	}
 }
+
+func TestMoveToABlockIsNotUsage(t *testing.T) {
+	s, now := serial(1, "s", 1), time.Now()
+	var rate usageRate
+	rate.measure(now, s)
+	s.Start, s.Last = 51, 51
+	rate.measure(now.Add(time.Second), s)
+	if rate.perSecond != 0 {
+		t.Errorf("the rate is %v after a move", rate.perSecond)
+	}
+	s.Last = 61
+	rate.measure(now.Add(2*time.Second), s)
+	if rate.perSecond != 10 {
+		t.Errorf("the rate is %v after 10 values in a second", rate.perSecond)
+	}
+}

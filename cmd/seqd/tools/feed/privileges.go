@@ -47,7 +47,7 @@ func SourcePrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Ro
 	}
 	each("SELECT quote_ident(nspname) FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'seqd') ORDER BY 1",
 		"GRANT USAGE, CREATE ON SCHEMA %s TO %s")
-	each("SELECT 'seqd_feed.' || relname FROM pg_class WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases')) ORDER BY 1",
+	each("SELECT 'seqd_feed.' || relname FROM pg_class WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases'), to_regclass('seqd_feed.shards')) ORDER BY 1",
 		"GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %s")
 	var exists bool
 	if failed := conn.QueryRow(ctx, "SELECT to_regclass('seqd_feed.blocks') IS NOT NULL").Scan(&exists); failed != nil || !exists {

@@ -8,7 +8,7 @@ import (
 // usageRate estimates how many values per second a sequence uses.
 type usageRate struct {
 	at        time.Time
-	begin     int64 // first value of the block at the last measurement
+	start     int64 // The sequence's START at the last measurement. It changes with every move to another block.
 	last      int64
 	perSecond float64
 }
@@ -16,11 +16,7 @@ type usageRate struct {
 // measure updates the estimate from the current position of s. The estimate rises immediately and decays slowly. A
 // jump to another block is not counted as usage.
 func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
-	begin := s.Min
-	if !s.Ascending() {
-		begin = s.Max
-	}
-	if !p.at.IsZero() && begin == p.begin {
+	if !p.at.IsZero() && s.Start == p.start {
 		seconds := now.Sub(p.at).Seconds()
 		moved := (float64(s.Last) - float64(p.last)) / float64(s.Increment)
 		if seconds <= 0 {
@@ -30,7 +26,7 @@ func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
 			p.perSecond = max(rate, p.perSecond+(rate-p.perSecond)*min(seconds/600, 1))
 		}
 	}
-	p.at, p.last, p.begin = now, s.Last, begin
+	p.at, p.last, p.start = now, s.Last, s.Start
 }
 
 // lasts returns how long the given number of values lasts at the estimated rate, up to ten years.

@@ -84,7 +84,11 @@ func (f *Feeder) announce(done []assignment) {
 		for _, text := range m.group.duplicates(m) {
 			f.duplicates.Add(1)
 			f.Log.Error("possible duplicate values", "detail", text,
-				"hint", "Compare the rows in this range. To prevent this, run seqd feed --once after creating a table and before writing to it.")
+				"hint", "Compare the rows in this range, and renumber any duplicates.")
+		}
+		for _, both := range m.group.blocksElsewhere(m) {
+			f.Log.Warn("sequence has used values in the block of a database that is not named in --to", "database", m.db.name, "sequence", m.s.SQL(),
+				"values", m.direction().format(both), "hint", "Run seqd feed for that database now, and compare the rows in this range.")
 		}
 	}
 }
@@ -146,7 +150,7 @@ func (f *Feeder) logVerdict(m *member, l Line) {
 		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)
 	case l.Problem != "" && l.Fed:
 		f.Log.Warn("cannot assign a block to sequence", "database", l.Database, "sequence", l.Sequence,
-			"values_left", l.Left, "time_left", l.Lasts.Round(time.Second), "error", l.Problem)
+			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "error", l.Problem)
 	case l.Problem != "":
 		f.Log.Warn("cannot start feeding sequence", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
 	case l.LeftAlone != "":

@@ -107,7 +107,7 @@ func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool, err error
 		progress, failure := f.runJob(ctx, j, known)
 		again = again || progress
 		if failure != nil {
-			j.fail(errors.New(pginspect.Reason(failure)))
+			j.fail(failure)
 		}
 		if _, ok := errors.AsType[*sourceError](failure); ok {
 			err = failure

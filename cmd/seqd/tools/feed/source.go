@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,13 +22,16 @@ type source struct {
 //
 // The table blocks has a record of the latest block of each member. The column sequence is the counter, and server
 // is the member's holder (see member.holder). In version 1 of the format, server lacked the sequence's OID. The table
-// aliases maps the new name of a renamed sequence to its counter. A counter is never itself an alias.
+// aliases maps the new name of a renamed sequence to its counter. A counter is never itself an alias. The table shards
+// lists the databases that seqd return has detached as shards.
 const createTables = `
 CREATE SCHEMA IF NOT EXISTS seqd_feed;
 CREATE TABLE IF NOT EXISTS seqd_feed.blocks (
   sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
   taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
-CREATE TABLE IF NOT EXISTS seqd_feed.aliases (name text PRIMARY KEY, sequence text NOT NULL)`
+CREATE TABLE IF NOT EXISTS seqd_feed.aliases (name text PRIMARY KEY, sequence text NOT NULL);
+CREATE TABLE IF NOT EXISTS seqd_feed.shards (
+  sequence text, number bigint, shards bigint NOT NULL, database text NOT NULL, PRIMARY KEY (sequence, number))`
 
 // record is a row of seqd_feed.blocks.
 type record struct {
@@ -37,6 +41,11 @@ type record struct {
 	aging           bool  // Whether the record must be renewed so that it does not expire.
 }
 
+// belongsTo reports whether the record is for a sequence of db, since the last start of its server.
+func (r record) belongsTo(db *database) bool {
+	return r.holder == db.server || strings.HasPrefix(r.holder, db.server+"/")
+}
+
 // sourceState is what one poll has read from seqd.
 type sourceState struct {
 	counters map[string]*pginspect.Sequence // By quoted, qualified name.
@@ -44,7 +53,7 @@ type sourceState struct {
 	records  []record
 	byHolder map[string]record // The most recent record of each holder.
 	byBlock  map[pginspect.Block][]record
-	complete bool // Whether both tables exist.
+	complete bool // Whether all tables exist.
 	expired  bool // Whether any record has expired.
 }
 
@@ -103,15 +112,14 @@ func (s *source) read(ctx context.Context) (*sourceState, error) {
 }
 
 func (s *source) readInto(ctx context.Context, k *sourceState) error {
-	var isSeqd, hasBlocks, hasAliases bool
+	var isSeqd, hasBlocks bool
 	if err := s.conn.QueryRow(ctx, `SELECT version() LIKE '%(seqd%', to_regclass('seqd_feed.blocks') IS NOT NULL,
-  to_regclass('seqd_feed.aliases') IS NOT NULL`).Scan(&isSeqd, &hasBlocks, &hasAliases); err != nil {
+  to_regclass('seqd_feed.shards') IS NOT NULL`).Scan(&isSeqd, &hasBlocks, &k.complete); err != nil {
 		return err
 	}
 	if !isSeqd {
 		return errors.New("--from must be a seqd server, but this server is not")
 	}
-	k.complete = hasBlocks && hasAliases
 	each := func(exists bool, query string, into []any, row func()) error {
 		if !exists {
 			return nil
@@ -130,7 +138,7 @@ func (s *source) readInto(ctx context.Context, k *sourceState) error {
 		return err
 	}
 	var name, counter string
-	if err := each(hasAliases, "SELECT name, sequence FROM seqd_feed.aliases", []any{&name, &counter}, func() { k.aliases[name] = counter }); err != nil {
+	if err := each(k.complete, "SELECT name, sequence FROM seqd_feed.aliases", []any{&name, &counter}, func() { k.aliases[name] = counter }); err != nil {
 		return err
 	}
 	db, err := pginspect.ReadSequences(ctx, s.conn)
@@ -263,11 +271,12 @@ func (s *source) allocate(ctx context.Context, j job) (blocks []span, err error)
 	return blocks, err
 }
 
-// freeze makes the member's counter allocate no more values, and returns the forward coordinate of the last one.
+// freeze makes the member's counter allocate no more values, and registers the member's database as the given shard.
+// It returns the forward coordinate of the last allocated value.
 //
 // Shards are disjoint only if they have the same increment. The first freeze therefore stores the member's increment
 // in the counter, and later ones check it.
-func (s *source) freeze(ctx context.Context, m *member) (last int64, err error) {
+func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64, err error) {
 	err = s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
 		c, err := openCounter(ctx, tx, m.key, m.direction())
 		if err != nil {
@@ -275,6 +284,10 @@ func (s *source) freeze(ctx context.Context, m *member) (last int64, err error) 
 		}
 		if c.frozen() && c.stride != stride(m.s) {
 			return fmt.Errorf("another shard counts in steps of %d, but this sequence has INCREMENT %d; give them the same increment first", c.stride, m.s.Increment)
+		}
+		_, database, _ := strings.Cut(m.db.server, "/") // Without the start time, a retry after a restart is recognized.
+		if err := c.claim(ctx, shard, database); err != nil {
+			return err
 		}
 		if err := c.advance(ctx, m.direction().span(m.s.Note.Block).last); err != nil {
 			return err

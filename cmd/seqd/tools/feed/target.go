@@ -113,7 +113,7 @@ func (t *target) readCatalog(ctx context.Context) (*database, error) {
 	}
 	db.sequences = read.Sequences
 	db.fed = slices.ContainsFunc(db.sequences, func(s *pginspect.Sequence) bool { return s.Note != nil })
-	if !db.fed || !slices.ContainsFunc(db.sequences, func(s *pginspect.Sequence) bool { return s.Note == nil }) {
+	if !slices.ContainsFunc(db.sequences, func(s *pginspect.Sequence) bool { return s.Note == nil }) {
 		return db, nil
 	}
 	rows, err := t.conn.Query(ctx, `SELECT s.seqrelid FROM pg_sequence s JOIN pg_depend d
