@@ -26,12 +26,12 @@ import (
 // such object is skipped. In a message, %s stands for the error that was suppressed.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitRows: {"%s: such rows are skipped in this restore",
-		"seqd is designed for small tables; keep application data in your main database. Sequences and their positions are still restored."},
+		"seqd is designed for small tables; keep application data in your main database. Sequences and their current values are still restored."},
 	ddl.OmitStatement: {"%s: such statements are skipped in this restore",
 		"Sequences and tables are still restored. Each skipped statement returns the command tag SKIPPED."},
 	ddl.OmitMissing: {"%s: statements that refer to missing objects are skipped in this restore", ""},
 	ddl.OmitRole: {"%s: ownership and privileges of missing roles are skipped in this restore",
-		"To keep them, first restore the roles from the output of pg_dumpall --roles-only."},
+		"To keep ownership and privileges, first restore the roles from the output of pg_dumpall --roles-only."},
 	ddl.OmitView:     {"%s: views that depend on missing objects or features are skipped in this restore", ""},
 	ddl.OmitEncoding: {"%s: the database is created with encoding UTF8 instead", ""},
 	ddl.OmitType:     {"%s: columns of missing types are created with type text instead", ""},

@@ -113,7 +113,7 @@ func TestSelection(t *testing.T) {
 	args = append(args, "--except", "invoices_*")
 	before := definitions(t, a, b)
 	plan, err := seqdserver.Run(slices.Concat(args, []string{"--dry-run"})...)
-	for _, want := range []string{"assign the block 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "must fit in a smallint",
+	for _, want := range []string{"assign the block of values 42 to 341\n", "the next value jumps from 42 to 342", "excluded by --except", "must fit in a smallint",
 		"public.rentals.customer (smallint) is narrower", "belongs to an extension", "a block of 300 values does not fit"} {
 		if err != nil || !strings.Contains(plan, want) {
 			t.Errorf("the plan lacks %q: %v\n%s", want, err, plan)

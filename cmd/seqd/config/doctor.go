@@ -11,20 +11,20 @@ import (
 type Doctor struct {
 	Databases []string `arg:"" optional:"" name:"database" help:"Databases to check, as psql connection strings. Without any, the command uses PGHOST, PGDATABASE and the other libpq environment variables. Put passwords in PGPASSWORD or ~/.pgpass, because other users of the machine can read command lines."`
 
-	Notes  bool          `help:"List every finding. Without this flag, notes and repeated warnings are summarized."`
-	FailOn string        `name:"fail-on" enum:"critical,warning,note" default:"note" placeholder:"LEVEL" help:"Lowest level of finding that causes exit status 1: critical, warning or note (default: ${default})."`
-	Skip   []string      `enum:"behind,ends,block,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (nearly exhausted), block (the block from seqd feed is nearly exhausted), denied (missing privilege), pooled (the table has values of the next pool), unlogged (unlogged sequence of a logged table), cycles (CYCLE on a unique column), reference (a foreign key is narrower than its key), narrower or wider (the sequence's type differs from the column's), shared (used by several columns) and unowned (not dropped with its table)."`
-	Soon   time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). Whatever its rate, a sequence is reported when 80% of its values are used."`
+	Notes  bool          `help:"List every finding. Without this flag, repeated warnings and findings of the lowest level (\"note\") are only summarized."`
+	FailOn string        `name:"fail-on" enum:"critical,warning,note" default:"note" placeholder:"LEVEL" help:"Lowest severity of a finding that causes exit status 1: \"critical\", \"warning\" or \"note\" (default: ${default})."`
+	Skip   []string      `enum:"behind,ends,block,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"Omit findings of these kinds: behind (the table has values that the sequence has yet to return), ends (the sequence is nearly exhausted), block (the block of values assigned by seqd feed is nearly used up), denied (missing privilege), pooled (the table has IDs that a pooled ID generator such as Hibernate's would use next), unlogged (unlogged sequence of a logged table), cycles (CYCLE on a unique column), reference (a foreign key is narrower than its key), narrower or wider (the sequence's type differs from the column's), shared (several columns use the sequence) and unowned (no column owns the sequence)."`
+	Soon   time.Duration `default:"8760h" placeholder:"TIME" help:"Report sequences that will be exhausted within this time (default: ${default}). A sequence that has used 80% of its values is always reported, however slowly it advances."`
 	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 
-	Fix     bool     `help:"Run the fixes that are safe, asking for confirmation of each. They move a sequence forward when a collision is near, or grant USAGE on a sequence."`
-	Include []string `enum:"behind,ends,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"With --fix, also run the fixes of these kinds that have a risk. See --skip for the kinds."`
+	Fix     bool     `help:"Run the fixes that are safe, asking for confirmation of each. A safe fix either grants USAGE on a sequence, or advances a sequence that will soon return a value that its table already contains."`
+	Include []string `enum:"behind,ends,denied,pooled,unlogged,cycles,reference,narrower,wider,shared,unowned" placeholder:"KIND" help:"With --fix, also run risky fixes for findings of these kinds. The kinds are described under --skip."`
 	Yes     bool     `help:"With --fix, do not ask for confirmation."`
 
 	JSON           bool   `name:"json" help:"Print all findings as JSON."`
 	Prometheus     bool   `help:"Print metrics in the text format of Prometheus: the number of findings, and the used fraction of each sequence."`
-	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"Write the same metrics to this file instead, replacing it atomically. Use this flag with the textfile collector of node_exporter."`
-	Widen          string `placeholder:"SEQUENCE" help:"Print a psql script that changes the columns of this sequence, and their foreign keys, to bigint online. The command does not run the script."`
+	PrometheusFile string `name:"prometheus-file" placeholder:"FILE" help:"Write the Prometheus metrics to this file instead of printing them. The file is replaced atomically. Use this flag with the textfile collector of node_exporter."`
+	Widen          string `placeholder:"SEQUENCE" help:"Print a psql script that changes the columns that use this sequence to bigint, while their tables stay in use. The script also changes the foreign key columns that reference them. The command does not run the script."`
 
 	PrintGrants string `name:"print-grants" aliases:"rights" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command, and exit. A superuser must run the SQL. Add --fix to include the privileges needed for fixes."`
 }

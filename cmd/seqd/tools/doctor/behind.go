@@ -84,7 +84,7 @@ func (f *Finding) moveTo(value int64) {
 	}
 	f.SQL = []string{lockSQL(s), fmt.Sprintf("SELECT setval(%s, %s(%d, (SELECT last_value FROM %s)))", s.Literal(), furthest, after.Last, s.SQL())}
 	if after.Called = true; after.Left(limit) < s.Left(limit)/2 || after.Left(limit) == 0 {
-		f.Risk = "this skips more than half of the sequence's remaining values. Check that the row with the last value is not a mistake."
+		f.Risk = "this skips more than half of the sequence's remaining values. Check that the row with the last ID was not inserted by mistake."
 	}
 }
 
@@ -159,11 +159,11 @@ func checkPool(p pginspect.Conflict) []Finding {
 	s := p.Sequence
 	next, _ := s.Next()
 	f := newFinding(Pooled, Warning, s, p.Column)
-	f.Text = fmt.Sprintf("%s returns %d next, and %s contains %d, which is less than one increment before that: "+
+	f.Text = fmt.Sprintf("%s returns %d next, and %s contains %d, which is less than one increment before the next value: "+
 		"inserts fail if the application uses the values before the result of nextval, as Hibernate's pooled optimizer does",
 		s.SQL(), next, p.Column.SQL(), p.Furthest)
 	if f.moveTo(next); f.SQL != nil && f.Risk == "" {
-		f.Risk = "this skips one pool. It is unnecessary if the application uses the values after the result of nextval, as the pooled-lo optimizer does."
+		f.Risk = "this skips one increment's worth of IDs. The fix is unnecessary if the application uses the values after the result of nextval, as the pooled-lo optimizer does."
 	}
 	return []Finding{f}
 }

@@ -23,7 +23,7 @@ func deniedFinding(d pginspect.Denied) Finding {
 		if n > membersShown {
 			names += fmt.Sprintf(" and %d more", n-membersShown)
 		}
-		whose = "inserts by its members (" + names + ")"
+		whose = "inserts by members of that role (" + names + ")"
 	}
 	if d.Schema != "" {
 		f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on schema %s: %s fail (permission denied for schema)",

@@ -93,7 +93,8 @@ func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
 const (
 	rewriteRisk = "this rewrites each table and blocks reads and writes until it finishes. Applications must be able to store the larger values. " +
 		"If a view, a rule or a policy uses a column, the statement fails: drop that object first, and create it again afterward."
-	largerRisk = "the sequence will return larger values. They overflow in applications, and in columns without a foreign key, that have the old type."
+	largerRisk = "the sequence will return larger values. Those values can overflow application variables that still have the old type. " +
+		"They can also overflow columns that copy the IDs without a foreign key."
 )
 
 // extend gives f the SQL that extends the range of s. The column by imposes limit, or is nil if the sequence does.
@@ -191,9 +192,9 @@ func checkBlock(s *pginspect.Sequence) []Finding {
 		return nil
 	}
 	f := newFinding(Block, Warning, s, nil)
-	f.used, f.Text = used, fmt.Sprintf("%s has %s left in the block that seqd feed has assigned", s.SQL(), count(left, "value"))
+	f.used, f.Text = used, fmt.Sprintf("%s has %s left in the ID range that seqd feed has assigned", s.SQL(), count(left, "value"))
 	if left == 0 {
-		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the block that seqd feed has assigned: inserts fail", s.SQL())
+		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the block of values that seqd feed has assigned: inserts fail", s.SQL())
 	}
 	f.Text += ". Check that seqd feed is running and read its log, or run seqd return to detach the database"
 	return []Finding{f}

@@ -15,7 +15,7 @@ const indent = "          "
 // summaries describes the kinds of warnings that a schema often has many of, for one reason and long before inserts
 // fail. Print shows only the first of several such warnings.
 var summaries = map[Kind]string{
-	Pooled:    "%d columns contain values of their sequence's next pool",
+	Pooled:    "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
 	Reference: "%d foreign key columns are narrower than the keys that they reference",
 	Narrower:  "%d columns are wider than their sequences",
 }

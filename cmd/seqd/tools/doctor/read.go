@@ -165,7 +165,7 @@ func widenScript(ctx context.Context, conn *pginspect.Conn, sequence string) ([]
 		return nil, err
 	}
 	if len(plan.Unsupported) > 0 {
-		return nil, fmt.Errorf("cannot write the steps for %s: %s", s.SQL(), strings.Join(plan.Unsupported, " "))
+		return nil, fmt.Errorf("cannot write a script that changes the columns of %s to bigint: %s", s.SQL(), strings.Join(plan.Unsupported, " "))
 	}
 	return plan.Script(), nil
 }

@@ -158,7 +158,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case unread != nil:
 		m.problem = unread
 	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
-		m.problem = errors.New("cannot assign the first block while another database is unavailable, because that database may have used later values")
+		m.problem = errors.New("cannot assign the first block of values while another database is unavailable, because that database may already have used those values")
 	}
 }
 
@@ -176,17 +176,17 @@ func columnLimit(s *pginspect.Sequence) int64 {
 // damageFromJump explains why s should not jump ahead by a block unless the user asks for it. It returns "" if a
 // jump is harmless.
 func damageFromJump(s *pginspect.Sequence) string {
-	const override = "; to feed it anyway, name it in --only"
+	const override = "; to let seqd feed manage it anyway, name it in --only"
 	if s.InExtension {
 		return "it belongs to an extension" + override
 	}
 	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.Type == pginspect.SmallInt }
 	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
-		return "its values must fit in a smallint, and blocks would soon use up that range" + override
+		return "its values must fit in a smallint, and assigning them in large blocks would soon exhaust that type" + override
 	}
 	for _, c := range s.References {
 		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
-			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key, so a block may not fit in it%s", c.SQL(), c.Type, override)
+			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
 		}
 	}
 	return ""
@@ -210,8 +210,8 @@ func (f *Feeder) checkRoom(j job) {
 			}
 			return
 		case room/2 < stride(m.s) || room <= usable:
-			m.problem = fmt.Errorf("no values are left for another block: values up to %d are allocated, and the limit of the sequence and its columns is %d; "+
-				"change them to bigint or raise MAXVALUE", d.convert(at), d.convert(m.limit))
+			m.problem = fmt.Errorf("too few values are left to assign to the sequence: values up to %d are allocated, and the limit of the sequence and its columns is %d; "+
+				"change the sequence and its columns to bigint, or raise MAXVALUE", d.convert(at), d.convert(m.limit))
 		}
 		at += int64(min(room, width))
 	}

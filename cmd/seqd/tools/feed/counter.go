@@ -39,7 +39,7 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 		return nil, err
 	}
 	if directionOf(&s) != d {
-		return nil, fmt.Errorf("the sequence %s counts in the opposite direction", c.name)
+		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence", c.name)
 	}
 	c.stride, c.at, c.end = stride(&s), position(&s), bounds(&s).last
 	return c, nil

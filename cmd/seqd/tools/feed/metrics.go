@@ -27,18 +27,18 @@ func (f *Feeder) Metrics() http.Handler {
 		return g
 	}
 	m := &metrics{
-		seconds: gauges("block_lasts_seconds", "Estimated time until the sequence's block is exhausted at the current rate, in seconds.", "database", "sequence"),
-		values:  gauges("block_left_values", "Number of values left in the sequence's block.", "database", "sequence"),
-		failing: gauges("sequence_failing", "1 if the last poll could not give the sequence a block that it needs.", "database", "sequence"),
-		skipped: gauges("sequence_left_alone", "1 for each sequence that is deliberately not fed.", "database", "sequence"),
+		seconds: gauges("block_lasts_seconds", "Estimated time until the sequence's block of values is used up at the current rate, in seconds.", "database", "sequence"),
+		values:  gauges("block_left_values", "Number of values left in the range (block) that seqd feed has assigned to the sequence.", "database", "sequence"),
+		failing: gauges("sequence_failing", "1 if the sequence needs a new block of values, but the last poll could not assign one.", "database", "sequence"),
+		skipped: gauges("sequence_left_alone", "1 for each sequence that seqd feed deliberately does not manage.", "database", "sequence"),
 
 		databaseUp: gauges("database_up", "1 if the last poll could read the database.", "database"),
-		sourceUp:   gauges("source_up", "1 if the last poll could use seqd.").WithLabelValues(),
+		sourceUp:   gauges("source_up", "1 if the seqd server was available during the last poll.").WithLabelValues(),
 		healthy:    gauges("healthy", "1 if nothing failed in the last poll.").WithLabelValues(),
 		polled:     gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
 	}
 	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "seqd_feed_possible_duplicates_total",
-		Help: "Number of times that two databases were found to have possibly returned the same values."},
+		Help: "Number of times that seqd feed found that two databases may have generated the same values."},
 		func() float64 { return float64(f.duplicates.Load()) }))
 	f.metrics = m
 	return promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {

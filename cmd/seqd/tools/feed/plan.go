@@ -14,12 +14,12 @@ type need string
 
 const (
 	needNothing    need = ""
-	needFirst      need = "the sequence is not fed yet"
-	needMore       need = "the block is running out"
-	needOwn        need = "the block was not assigned to this sequence on this server"
+	needFirst      need = "seqd feed does not manage the sequence yet"
+	needMore       need = "the current block of values is running out"
+	needOwn        need = "the current block of values was assigned to a different sequence or server"
 	needBounds     need = "the sequence's bounds were altered"
-	needExclusive  need = "the block overlaps a block of another database"
-	needAboveFloor need = "another database may have used values in the block"
+	needExclusive  need = "the current block of values overlaps that of another database"
+	needAboveFloor need = "another database may have used values in this sequence's current range"
 )
 
 // decide sets the member's need and block size, or the verdict that keeps it from getting a block.
@@ -37,7 +37,7 @@ func (m *member) decide(o *Options) {
 	case s.Note == nil && o.exclusion(m) != "":
 		m.leftAlone = o.exclusion(m)
 	case s.Cycle:
-		m.problem = errors.New("the sequence has CYCLE, so it will repeat the values of its block; run ALTER SEQUENCE … NO CYCLE")
+		m.problem = errors.New("the sequence has CYCLE, so it will repeat its assigned values; run ALTER SEQUENCE … NO CYCLE")
 	case !s.Read:
 		m.problem = errors.New("cannot read the sequence's current value: it is locked, or the role lacks the SELECT privilege")
 	case m.direction() != g.direction:
@@ -69,7 +69,7 @@ func (o *Options) exclusion(m *member) string {
 	case m.s.Cycle:
 		return "it has CYCLE, so its values are meant to repeat"
 	case m.history.detached:
-		return "it was detached while this process was running; restart seqd feed to feed it again"
+		return "it was detached while this process was running; restart seqd feed to manage it again"
 	}
 	return ""
 }
@@ -161,7 +161,7 @@ func shareVerdicts(members []*member) {
 		switch c := cause[m.s.SQL()]; {
 		case c == nil || m.s.Note != nil || !m.passed():
 		case c.problem != nil:
-			m.problem = fmt.Errorf("the sequence of the same name in %s cannot be fed: %w", c.db.name, c.problem)
+			m.problem = fmt.Errorf("the sequence of the same name in %s cannot be managed by seqd feed: %w", c.db.name, c.problem)
 		default:
 			m.leftAlone = fmt.Sprintf("the sequence of the same name in %s is left alone: %s", c.db.name, c.leftAlone)
 		}
@@ -169,7 +169,7 @@ func shareVerdicts(members []*member) {
 }
 
 // errHeldBack is the problem of a sequence that passed its checks, but whose database is left unchanged.
-var errHeldBack = errors.New("not fed, because the first run changes a database only if all checks pass")
+var errHeldBack = errors.New("another check failed, and the first run of seqd feed changes a database only if all checks pass")
 
 // holdBackFirstRun keeps every database that is not fed yet unchanged if any check of such a database has failed,
 // or if failed is true.
@@ -196,8 +196,8 @@ func checkNames(members []*member) {
 		case other == nil:
 			first[m.s.SQL()] = m
 		case other.group != m.group && m.problem == nil:
-			m.problem = fmt.Errorf("after a rename, the sequence cannot share values with the sequence of the same name in %s, "+
-				"because their ranges or directions differ; the two can return the same values", other.db.name)
+			m.problem = fmt.Errorf("after a rename, this sequence and the sequence of the same name in %s can return the same values; "+
+				"seqd feed cannot coordinate them, because their ranges or directions differ", other.db.name)
 		}
 	}
 }

@@ -61,12 +61,12 @@ func (p *poll) failure() error {
 		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above", unavailable, len(p.targets)))
 	}
 	if failed > 0 {
-		errs = append(errs, fmt.Errorf("%d of %d sequences could not be fed; see the messages above", failed, len(p.members)))
+		errs = append(errs, fmt.Errorf("%d of %d sequences could not get a block of values; see the messages above", failed, len(p.members)))
 	}
 	if err := errors.Join(errs...); err != nil || fed > 0 || len(p.members) == 0 {
 		return err
 	}
-	return errors.New("no sequence is fed, because all of them are left alone; see the messages above")
+	return errors.New("seqd feed manages no sequence, because it skipped all of them; see the messages above")
 }
 
 // announce logs new blocks, and any duplicates that their sequences may have caused before. It is safe for
@@ -74,9 +74,9 @@ func (p *poll) failure() error {
 func (f *Feeder) announce(done []assignment) {
 	for _, a := range done {
 		m, b := a.member, a.member.direction().block(a.block)
-		f.Log.Info("assigned block to sequence", "database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
+		f.Log.Info("assigned block of values to sequence", "database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
 		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
-			f.Log.Warn("block is smaller than required, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
+			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
 		}
 		if !m.foreign {
 			continue
@@ -84,11 +84,11 @@ func (f *Feeder) announce(done []assignment) {
 		for _, text := range m.group.duplicates(m) {
 			f.duplicates.Add(1)
 			f.Log.Error("possible duplicate values", "detail", text,
-				"hint", "Compare the rows in this range, and renumber any duplicates.")
+				"hint", "Compare the rows that have these IDs in both databases, and renumber any duplicates.")
 		}
 		for _, both := range m.group.blocksElsewhere(m) {
-			f.Log.Warn("sequence has used values in the block of a database that is not named in --to", "database", m.db.name, "sequence", m.s.SQL(),
-				"values", m.direction().format(both), "hint", "Run seqd feed for that database now, and compare the rows in this range.")
+			f.Log.Warn("sequence has used values that are assigned to another database, which is not named in --to", "database", m.db.name, "sequence", m.s.SQL(),
+				"values", m.direction().format(both), "hint", "Run seqd feed for that database now, and compare the rows that have these IDs in both databases.")
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (f *Feeder) reportServers(p *poll) {
 		logChange(fmt.Sprint(i), t.err, "skipping database", "database is available again")
 	}
 	if f.running { // Otherwise the caller gets these as errors.
-		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks", "seqd is available again")
+		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks of values", "seqd is available again")
 		logChange("patterns", p.unmatched, "pattern matches no sequence", "all patterns match")
 	}
 }
@@ -149,10 +149,10 @@ func (f *Feeder) logVerdict(m *member, l Line) {
 	case errors.Is(m.problem, errHeldBack):
 		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)
 	case l.Problem != "" && l.Fed:
-		f.Log.Warn("cannot assign a block to sequence", "database", l.Database, "sequence", l.Sequence,
+		f.Log.Warn("cannot assign a block of values to sequence", "database", l.Database, "sequence", l.Sequence,
 			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "error", l.Problem)
 	case l.Problem != "":
-		f.Log.Warn("cannot start feeding sequence", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
+		f.Log.Warn("cannot start managing sequence", "database", l.Database, "sequence", l.Sequence, "error", l.Problem)
 	case l.LeftAlone != "":
 		f.Log.Info("leaving sequence alone", "database", l.Database, "sequence", l.Sequence, "reason", l.LeftAlone)
 	}

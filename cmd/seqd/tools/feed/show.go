@@ -15,14 +15,14 @@ func Table(lines []Line, rows int) string {
 	fmt.Fprintln(w, "database\tsequence\tblock\tvalues left\ttime left\t")
 	for _, l := range lines[:min(rows, len(lines))] {
 		if !l.Fed {
-			fmt.Fprintf(w, "%s\t%s\tnot fed\t\t\t%s\n", l.Database, l.Sequence, l.Problem+l.LeftAlone)
+			fmt.Fprintf(w, "%s\t%s\tnot managed\t\t\t%s\n", l.Database, l.Sequence, l.Problem+l.LeftAlone)
 			continue
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
 	}
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
-		fmt.Fprintf(&b, "and %d more sequences whose blocks last longer\n", more)
+		fmt.Fprintf(&b, "and %d more sequences whose assigned values will last longer\n", more)
 	}
 	return b.String()
 }
@@ -58,11 +58,11 @@ func (m *member) action() string {
 	case m.leftAlone != "":
 		return "leave alone: " + m.leftAlone
 	case a == nil:
-		return "keep the block " + d.format(bounds(m.s))
+		return "keep the block of values " + d.format(bounds(m.s))
 	case a.extended:
-		return "extend the block to " + d.format(a.block)
+		return "extend the block of values to the range " + d.format(a.block)
 	}
-	text := "assign the block " + d.format(a.block)
+	text := "assign the block of values " + d.format(a.block)
 	if next, more := m.s.Next(); more && next != d.convert(a.next) {
 		text += fmt.Sprintf("; the next value jumps from %d to %d", next, d.convert(a.next))
 	}

@@ -283,7 +283,8 @@ func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64
 			return err
 		}
 		if c.frozen() && c.stride != stride(m.s) {
-			return fmt.Errorf("another shard counts in steps of %d, but this sequence has INCREMENT %d; give them the same increment first", c.stride, m.s.Increment)
+			return fmt.Errorf("this sequence had INCREMENT %d in a database that was already detached with --shard, "+
+				"but has INCREMENT %d here; give it the same increment first", c.stride, m.s.Increment)
 		}
 		_, database, _ := strings.Cut(m.db.server, "/") // Without the start time, a retry after a restart is recognized.
 		if err := c.claim(ctx, shard, database); err != nil {

@@ -54,7 +54,7 @@ func SplitComment(comment string) (text string, n *Note, err error) {
 	rest := comment[i+len(noteMark)-1:]
 	d := json.NewDecoder(strings.NewReader(rest))
 	if err := d.Decode(&n); err != nil {
-		return comment, nil, errors.New("cannot parse the seqd feed note in the sequence's comment")
+		return comment, nil, errors.New("cannot parse the state that seqd feed stores in the sequence's comment")
 	}
 	return strings.TrimSuffix(comment[:i], "\n") + rest[d.InputOffset():], n, nil
 }

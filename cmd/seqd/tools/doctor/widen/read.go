@@ -157,7 +157,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 	t.trigger = pginspect.Identifier(name)
 	add(&p.Unsupported, name <= lastTrigger, "The script needs a trigger name that sorts after %s on %s. Rename that trigger.", pginspect.Identifier(lastTrigger), t.SQL())
 	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
-	add(&p.Obstacles, published, "%s is published for logical replication. Add the new columns on the subscribers before step 1, and swap them there too.", t.SQL())
+	add(&p.Obstacles, published, "%s is published for logical replication. Add the new columns on the subscribers before step 1, and replace the old columns there too.", t.SQL())
 	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, which can hide rows from step 2. Run the script as a role with BYPASSRLS.", t.SQL())
 	return p.readTableObstacles(ctx, conn, t)
 }
@@ -217,10 +217,10 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	}
 	s := p.sequence
 	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
-	add(&p.Unsupported, started, "%s already has a column %s. If you have started the change, continue with the script that you saved.", c.Table.SQL(), c.new())
+	add(&p.Unsupported, started, "%s already has a column %s. If you have already started the change to bigint, continue with the script that you saved.", c.Table.SQL(), c.new())
 	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column with a sequence of its own.", c.SQL())
-	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column whose sequence seqd feed manages. Run seqd return first.", c.SQL())
-	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column whose sequence other columns also use.", c.SQL())
+	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run seqd return first.", c.SQL())
+	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column, and other columns also use its sequence.", c.SQL())
 	add(&p.Obstacles, hasPrivileges, "%s has column privileges. Grant them again at the end of step 4.", c.SQL())
 	add(&p.cautions, hasOptions, "The new column does not inherit the statistics settings of %s.", c.SQL())
 	add(&p.cautions, c.Identity, "Step 4 replaces the sequence %s. A direct call of nextval during that step can fail.", s.SQL())

@@ -79,7 +79,7 @@ func (p *Plan) Script() []string {
 	w.add("-- Do not change the schema of these tables until the script has finished.")
 	w.add("-- From step 1 until step 4, SELECT * and NEW.* return an extra column for each changed column.")
 	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
-	w.add("-- Make sure that every INSERT and COPY has a column list. Without one, it would store its values in the wrong columns.")
+	w.add("-- Make sure that every INSERT and COPY has a column list. Without a column list, the statement would store its values in the wrong columns.")
 	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
 	for _, caution := range p.cautions {
 		w.add("-- %s", caution)
@@ -96,7 +96,7 @@ func (p *Plan) Script() []string {
 	p.buildIndexes(w)
 	p.swap(w)
 	if slices.ContainsFunc(p.constraints, func(k constraint) bool { return k.valid }) {
-		w.add("-- Step 5: Validate the constraints that step 4 created again. This does not block reads or writes.")
+		w.add("-- Step 5: Validate the constraints that were re-created in step 4. This does not block reads or writes.")
 	}
 	for _, k := range p.constraints {
 		if k.valid {
@@ -204,7 +204,7 @@ END IF; END`, attachedQuery(c), strings.Join(known, ", "), pginspect.Literal(c.S
 }
 
 func (p *Plan) buildIndexes(w *script) {
-	w.add("-- Step 3: Verify the copies and build their indexes. This does not block reads or writes. If CREATE INDEX fails, drop that index before you retry.")
+	w.add("-- Step 3: Verify the copied values and build the indexes of the new columns. This does not block reads or writes. If CREATE INDEX fails, drop that index before you retry.")
 	for _, t := range p.tables {
 		renamed := map[string]string{}
 		for _, c := range t.columns {
