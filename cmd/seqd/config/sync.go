@@ -14,7 +14,7 @@ type Sync struct {
 
 	Margin uint64 `placeholder:"N" help:"Skip this many additional values of each sequence (default: 0). Use it if the source is still allocating values."`
 	DryRun bool   `help:"Show what the command would do, and change nothing."`
-	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence of the target is behind the source or behind the rows of its table."`
+	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence of the target must be moved."`
 
 	Only   []string `placeholder:"PATTERN" help:"Synchronize only the sequences that match one of these patterns. A pattern is name or schema.name, and * matches any text."`
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
@@ -22,16 +22,16 @@ type Sync struct {
 
 	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between IDs in a table that a sequence is moved across (default: ${default}). At a larger gap, the sequence stops and is reported as failed, because the rows after the gap may belong to another site."`
 	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
-	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry the sequences that open transactions are using on the target (default: ${default})."`
+	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry a sequence of the target that an open transaction has locked (default: ${default})."`
 
 	PrintGrants string `name:"print-grants" placeholder:"ROLE" help:"Print the SQL that grants this role the privileges needed for this command in the --from and --to databases, and exit. A superuser must run the SQL. With --check, the SQL grants only the privileges to read."`
 }
 
 // Help returns the detailed description of the command.
 func (*Sync) Help() string {
-	return `The command moves each sequence of the target past the position of the source's sequence of the same name, and past the values in its table. It never moves a sequence backward, and it is safe while applications write to the target. It needs no seqd server.
+	return `The command pairs the sequences of the two databases by name. It moves each sequence of the target past the source's position, and past the IDs in the sequence's table. It never moves a sequence backward, and it is safe while applications write to the target. It needs no seqd server.
 
-It exits with status 0 if all sequences are synchronized, 1 if some are not, and 2 if it could not run or something could not be checked.`
+It exits with status 0 if all sequences are synchronized, and with 1 if some are not. The status is 2 if the command could not run, or could not check a sequence or column.`
 }
 
 func (s *Sync) validate() error {

@@ -17,11 +17,11 @@ import (
 const (
 	// batchSize is the number of sequences that one transaction locks.
 	batchSize = 50
-	// batchLockTimeout is how long a batch waits for each lock. The sum of its waits stays below the default
-	// deadlock_timeout, so a batch gives up before the server would cancel an application's transaction.
+	// batchLockTimeout is how long a batch waits for each lock. All waits of a batch together are shorter than the
+	// default deadlock_timeout. In a deadlock, the batch therefore fails before the application's transaction does.
 	batchLockTimeout = 10 * time.Millisecond
-	// The lock timeout for a single sequence doubles from minLockTimeout to maxLockTimeout. Calls of nextval queue
-	// behind the lock request, so this is also the longest time for which an attempt delays them.
+	// When a sequence is retried, its lock timeout starts at minLockTimeout and doubles up to maxLockTimeout. Calls of
+	// nextval wait behind the lock request, so one attempt delays them by at most maxLockTimeout.
 	minLockTimeout = 50 * time.Millisecond
 	maxLockTimeout = 800 * time.Millisecond
 	// retryPause is the time between two rounds of attempts.
@@ -31,9 +31,9 @@ const (
 // errAltered means that another session altered or replaced a sequence after it was checked.
 var errAltered = errors.New("another session has altered the sequence on the target; run the command again")
 
-// move moves the target of each pair to its goal. It first moves the sequences that are not in use, in batches, and
-// then retries the others one by one for the time wait. It records failures in the pairs, and returns an error only
-// if it cannot continue.
+// move moves the target of each pair to its goal. It first moves the sequences that are not in use, in batches. It
+// then retries the other sequences one by one, until the duration wait has passed. A sequence's failure is recorded in
+// its pair. move returns an error only if it cannot continue.
 func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration) error {
 	if len(pairs) == 0 {
 		return nil
@@ -60,9 +60,10 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 	return db.wrap(db.retry(ctx, busy, time.Now().Add(wait)))
 }
 
-// retry moves each sequence in a transaction of its own, and repeats that until the deadline for those that are
-// locked. It does not request a lock that a long transaction holds, because the request would only delay the
-// application's inserts.
+// retry moves each sequence in a separate transaction. If a sequence is locked, retry tries it again until the deadline.
+//
+// A lock is not requested while its holder has been open for longer than maxLockTimeout. Such a request would probably
+// time out, and it would delay the application's inserts.
 func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time) error {
 	firstSeen := map[string]time.Time{} // by transaction
 	isLong := func(b pginspect.Blocker) bool {
@@ -106,7 +107,7 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 }
 
 // isRetryable reports whether err is a lock timeout, 40P01 (deadlock_detected) or 40001 (serialization_failure).
-// seqd returns the last one if a transaction loses its locks in a failover.
+// seqd returns 40001 if a transaction loses its locks in a failover.
 func isRetryable(err error) bool {
 	pg := (*pgconn.PgError)(nil)
 	return pginspect.IsLockTimeout(err) || errors.As(err, &pg) && (pg.Code == "40P01" || pg.Code == "40001")
@@ -127,8 +128,8 @@ func (p *pair) lockFailure(blockers []pginspect.Blocker) string {
 // moveBatch moves sequences in one transaction.
 //
 // A plain setval could move a sequence backward, because other sessions can call nextval after the position was
-// read. An ALTER SEQUENCE that changes nothing prevents this: it blocks nextval until COMMIT. It also discards the
-// values that sessions have cached, and makes setval part of the transaction.
+// read. moveBatch therefore first runs an ALTER SEQUENCE that changes no option. That statement blocks nextval until
+// COMMIT. It also discards the values that sessions have cached, and makes setval part of the transaction.
 func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout time.Duration) error {
 	var locks []string
 	for _, p := range batch {
@@ -172,7 +173,8 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 	return nil
 }
 
-// readLocked updates the positions of locked sequences. It returns errAltered if a definition has changed.
+// readLocked reads the positions of the targets again, after tx has locked them. It returns errAltered if a target was
+// replaced, or if its INCREMENT or bounds have changed.
 func readLocked(ctx context.Context, tx pginspect.Tx, batch []*pair) error {
 	var queries []string
 	for i, p := range batch {

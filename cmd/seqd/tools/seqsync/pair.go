@@ -9,12 +9,13 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// pair is a sequence of the target, together with everything that determines where it must continue.
+// pair holds a sequence of the target, the matching sequence of the source, and the rows of both. Together they
+// determine the pair's goal, which is the value that the target must return next.
 type pair struct {
 	source *pginspect.Sequence // nil if the sequence exists only on the target
 	target *pginspect.Sequence
 	margin uint64 // number of additional values to skip after the source
-	// nodeCache is set if the target is in seqd and has the label order=node, so that followers cache its values.
+	// nodeCache is set if the target is in seqd and has the label order=node. Followers cache such a sequence's values.
 	nodeCache bool
 
 	sourceRows, targetRows rows
@@ -23,7 +24,7 @@ type pair struct {
 	moved   bool   // whether the target was moved
 	movedTo point  // next value of the target after it was last moved
 	cause   string // why the target was last moved
-	flushed bool   // whether the values that sessions of the target had cached were discarded
+	flushed bool   // whether the target's cached values were discarded
 	failure string // why the target cannot be moved; "" if it can
 }
 
@@ -48,7 +49,7 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	selected, pairedWith := 0, map[string]string{}
 	for _, s := range source.Sequences {
 		name := s.SQL()
-		if target.isSeqd && s.Note != nil { // seqd feed does not rename its sequence in seqd.
+		if target.isSeqd && s.Note != nil { // If a fed sequence is renamed, its counterpart in seqd keeps the old name.
 			name = cmp.Or(s.Note.Key, name)
 		}
 		t := cmp.Or(mapped[s], byName[name])
@@ -72,7 +73,7 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 		if other := pairedWith[t.SQL()]; other != "" {
 			reason = "the source's sequence of this name is paired with " + other
 		}
-		r.add(Note, t.SQL(), reason+", so this sequence is compared only with the rows of the target")
+		r.add(Note, t.SQL(), reason+", so this sequence is checked only against the target's tables")
 		pairs = append(pairs, &pair{target: t})
 	}
 	if selected == 0 && len(pairs) > 0 {
@@ -81,7 +82,8 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	return pairs, nil
 }
 
-// selects reports whether --only and --except select a pair by either of its names. other can be nil.
+// selects reports whether --only and --except select the pair of s and other. A pattern can match the name of either
+// sequence. other can be nil.
 func (o Options) selects(s, other *pginspect.Sequence) bool {
 	matches := func(p pginspect.Patterns) bool { return p.Match(s) || other != nil && p.Match(other) }
 	return (len(o.Only) == 0 || matches(o.Only)) && !matches(o.Except)
@@ -105,8 +107,8 @@ func resolveMap(entries []string, source, target *database) (map[*pginspect.Sequ
 	return mapped, nil
 }
 
-// comparable reports whether the source's position says anything about the target's. It does not if seqd feed has
-// assigned separate blocks to the two.
+// comparable reports whether the target must follow the source's position. The result is false if there is no source,
+// or if seqd feed has assigned separate blocks to the two sequences.
 func (p *pair) comparable() bool {
 	s, t := p.source, p.target
 	if s == nil {
@@ -120,9 +122,10 @@ func (p *pair) cycles() bool { return p.target.Cycle || p.source != nil && p.sou
 
 // afterSource returns the first point that the target may return, given the position of the source.
 //
-// Applications such as Hibernate treat a value as a pool of INCREMENT IDs, which either starts or ends at that
-// value. The larger of the two increments keeps the pools apart under both conventions. last_value includes the
-// values that sessions have cached.
+// Applications such as Hibernate turn each sequence value into a pool of INCREMENT IDs. The pool either starts or ends
+// at that value. The result is therefore one INCREMENT after the source's last value, using the larger INCREMENT of
+// the two sequences. Their pools then cannot overlap. The source's last value includes the values that sessions have
+// cached.
 func (p *pair) afterSource() (goal point, cause string) {
 	if !p.comparable() {
 		return 0, ""
@@ -140,13 +143,13 @@ func (p *pair) afterSource() (goal point, cause string) {
 	return next(s).plus(distance - step(s)), fmt.Sprintf("the source returns %d next", s.Last)
 }
 
-// sourceRowsStart returns the first point at which a row of the source requires a further move.
+// sourceRowsStart returns the first point at which rows of the source matter. Earlier rows do not change the goal.
 func (p *pair) sourceRowsStart() point {
 	goal, _ := p.afterSource()
 	return max(goal, next(p.target).minus(steps(p.target, p.margin)))
 }
 
-// targetRowsStart returns the first point at which a row of the target requires a further move.
+// targetRowsStart returns the first point at which rows of the target matter. The target passes earlier rows anyway.
 func (p *pair) targetRowsStart() point {
 	goal, _ := p.sourceGoal()
 	return max(goal, next(p.target))
@@ -169,11 +172,12 @@ func (p *pair) sourceGoal() (goal point, cause string) {
 	return goal, cause
 }
 
-// goal returns the point that the target must return next, and why. The target is behind if that is greater than
-// next(p.target).
+// goal returns the point that the target must return next, and the reason. The target is behind if the goal is greater
+// than next(p.target).
 //
-// A row between the last and the next value does not make a sequence behind, because it can belong to the pool that
-// starts at the last value. If the sequence has to move anyway, it moves a whole INCREMENT past the row.
+// A row between the target's last and next value does not cause a move. An application such as Hibernate may have
+// taken that ID from the pool that starts at the last value. If the target moves for another reason, however, it
+// moves a whole INCREMENT past the row.
 func (p *pair) goal() (goal point, cause string) {
 	t := p.target
 	goal, cause = p.sourceGoal()
@@ -183,7 +187,7 @@ func (p *pair) goal() (goal point, cause string) {
 	return align(t, goal), cause
 }
 
-// behind reports whether the target must be moved and nothing prevents that.
+// behind reports whether the target must be moved. It returns false if the pair has a failure.
 func (p *pair) behind() bool {
 	if p.failure != "" {
 		return false
@@ -192,15 +196,18 @@ func (p *pair) behind() bool {
 	return goal > next(p.target)
 }
 
-// limit returns the last value that fits the target and the columns that it fills. by is nil if the limit is the
-// bound of the sequence. Foreign keys do not count: leaving the sequence behind would break its own table as well.
+// limit returns the last value that fits both the target's bound and the target's columns. by is the column that
+// imposes the limit, or nil if the bound does.
+//
+// Columns that refer to the values through a foreign key are ignored. If such a column prevented the move, inserts
+// into the sequence's own table would fail with duplicate keys.
 func (p *pair) limit() (limit int64, by *pginspect.Column) {
 	own := *p.target
 	own.References = nil
 	return own.Capacity()
 }
 
-// lastPoint returns the last point that the target reaches before its own bound.
+// lastPoint returns the last point that the target can return without exceeding its MAXVALUE or MINVALUE.
 func (p *pair) lastPoint() point {
 	t := p.target
 	from := pointOf(t, t.Last)
@@ -237,7 +244,7 @@ func (p *pair) checkLimit() {
 		p.failure = cause + ", which would move the target to the end of the bigint range; use --except to omit the sequence"
 	case goal <= pointOf(t, limit):
 	case by != nil:
-		p.failure = fmt.Sprintf("%s, but column %s on the target holds values only as far as %d; change the column's type", cause, by.SQL(), limit)
+		p.failure = fmt.Sprintf("%s, but column %s on the target cannot store values beyond %d; change the column's type", cause, by.SQL(), limit)
 	case t.Note != nil:
 		p.failure = fmt.Sprintf("%s, but the target's block from seqd feed ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
 	case t.Ascending():
@@ -247,8 +254,8 @@ func (p *pair) checkLimit() {
 	}
 }
 
-// mayHaveCachedValues reports whether a session of the target can hold cached values that the source has used. Such
-// values precede the target's position, so the position does not reveal them.
+// mayHaveCachedValues reports whether a session of the target can hold cached values that the source has used. Cached
+// values precede the target's position, so they can cause duplicates even if that position is up to date.
 func (p *pair) mayHaveCachedValues() bool {
 	return p.failure == "" && !p.flushed && p.target.Called && (p.target.Cache > 1 || p.nodeCache) && p.comparable()
 }

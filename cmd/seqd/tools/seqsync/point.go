@@ -7,11 +7,11 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// point is a sequence value, mapped so that a later value is a greater number in ascending and descending sequences
-// alike. The mapping preserves distances.
+// point represents a sequence value independently of the sequence's direction. A later value is always a greater
+// point, even in a descending sequence. Two points are as far apart as their values.
 type point uint64
 
-// end is the result of an addition that overflows. No sequence is moved to it.
+// end is the greatest point, and also the result of an addition that overflows. No sequence is moved to it.
 const end point = math.MaxUint64
 
 // pointOf returns the point of a value in the direction of s.
@@ -30,10 +30,10 @@ func (p point) value(s *pginspect.Sequence) int64 {
 	return ^int64(p ^ 1<<63)
 }
 
-// plus returns the point that is the given distance after p, or end.
+// plus returns the point that is the given distance after p. On overflow, it returns end.
 func (p point) plus(distance uint64) point { return p + min(point(distance), end-p) }
 
-// minus returns the point that is the given distance before p, or the first point.
+// minus returns the point that is the given distance before p. On underflow, it returns 0.
 func (p point) minus(distance uint64) point { return p - min(point(distance), p) }
 
 // step returns the absolute value of the INCREMENT of s.
@@ -60,7 +60,7 @@ func next(s *pginspect.Sequence) point {
 	return pointOf(s, s.Last)
 }
 
-// align returns the first point at or after goal that s reaches from its position with its INCREMENT.
+// align returns the first point at or after goal that repeated calls of nextval on s would return.
 func align(s *pginspect.Sequence, goal point) point {
 	from := next(s)
 	if goal <= from {

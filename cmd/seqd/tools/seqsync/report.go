@@ -13,7 +13,7 @@ import (
 // Kind classifies a line of a Report.
 type Kind int
 
-// The kinds are in the order of printing, so that the most important lines are next to the summary.
+// Lines are printed in the order of these constants. The most important lines come last, next to the summary.
 const (
 	Moved     Kind = iota // The sequence was moved.
 	Behind                // The sequence must be moved, but was not.
@@ -37,7 +37,7 @@ type line struct {
 type Report struct {
 	Source, Target string // display names of the databases
 
-	preview  bool // whether the run was not meant to change anything
+	preview  bool // whether --dry-run or --check was given
 	upToDate int  // number of sequences that needed no move
 	lines    []line
 }
@@ -164,12 +164,12 @@ func (r rows) describeGap(t *pginspect.Sequence, side string) string {
 	if !t.Ascending() {
 		bound = "a MINVALUE above"
 	}
-	return fmt.Sprintf("%s after a gap of %d values, and the sequence stops before that gap. "+
+	return fmt.Sprintf("%s after a gap of %d values, so the sequence is not moved past that value. "+
 		"If the value is one of this sequence's IDs, raise --max-gap to at least %[2]d. If it belongs to another site, give the %[3]s's sequence %[4]s %[5]d",
 		r.far.describe(t, side), r.gap, side, bound, r.far.at.value(t))
 }
 
-// nextValue formats the next value of s. Only a sequence with CYCLE is moved to a point after its bound.
+// nextValue formats p as the next value of s. If s has CYCLE, p can be beyond the bound of s.
 func nextValue(s *pginspect.Sequence, p point) string {
 	if s.Cycle && p > pointOf(s, s.Limit(nil)) {
 		return "the start of the next cycle"
@@ -184,24 +184,25 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 	}
 	if p.cycles() && s != nil {
 		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the source is at %d, the target at %d); "+
-			"it is only moved forward, and it can return values again", s.Last, t.Last))
+			"the target is never moved backward, and it can return values that were already used", s.Last, t.Last))
 	}
 	switch {
 	case s == nil || s.Note == nil:
 	case t.Note == nil && !targetIsSeqd:
 		r.add(Note, t.SQL(), "seqd feed manages the source but not the target, so the target can return values from the blocks of other databases")
 	case t.Note != nil && p.comparable():
-		r.add(Note, t.SQL(), "the target has a copy of a block that seqd feed assigned to the source; run seqd feed for the target before you write to both")
+		r.add(Note, t.SQL(), "the target uses a block of IDs that seqd feed assigned to the source; run seqd feed for the target before you write to both databases")
 	}
 	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
-		r.add(Note, t.SQL(), "sessions on the target may have cached earlier values, which only the sequence's owner can discard; reconnect the applications")
+		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, and only the sequence's owner can discard them; reconnect the applications")
 	}
 	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
-		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to these values but holds them only as far as %d; change the column's type", by.SQL(), limit))
+		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but cannot store values beyond %d; change the column's type", by.SQL(), limit))
 	}
 }
 
-// describeUnread reports what could not be read in db, unless it concerns only sequences other than the given ones.
+// describeUnread reports the objects in db that could not be read. It omits a sequence or column unless it belongs to
+// one of the given sequences.
 func (r *Report) describeUnread(db *database, side string, sequences []*pginspect.Sequence) {
 	ignored := map[string]bool{"insert statistics": true}
 	for _, s := range db.Sequences {

@@ -19,7 +19,7 @@ func (r *row) describe(s *pginspect.Sequence, side string) string {
 
 // rows describes the values that the columns of a sequence hold after its position.
 //
-// Values that follow a large gap often belong to another server's range, or are markers such as 999999999. Moving a
+// Values that follow a large gap often belong to another server's range, or are placeholders such as 999999999. Moving a
 // sequence past them could cause duplicates or exhaust it, so they are only reported.
 type rows struct {
 	near *row   // furthest value before the first large gap; nil if there is none
@@ -39,8 +39,8 @@ type search struct {
 // leave a gap of more than --max-gap. The rule is the same as in seqd doctor.
 func (s *search) maxGap(o Options) uint64 { return max(o.MaxGap, steps(s.target, 4)) }
 
-// dense returns a copy of the sequence that has an INCREMENT of 1 or -1, and that ends at the last point to search.
-// That point is at most bound.
+// dense returns a copy of the sequence that covers every value to search. The copy has an INCREMENT of 1 or -1. It
+// ends at bound, or at the target's limit if that comes first.
 func (s *search) dense(bound point) *pginspect.Sequence {
 	limit, _ := s.limit()
 	bound = min(bound, pointOf(s.target, limit))
@@ -59,7 +59,7 @@ func (s *search) dense(bound point) *pginspect.Sequence {
 	return &dense
 }
 
-// searchRows sets the result of each search. Unless a table has rows far ahead, it needs a single probe.
+// searchRows sets the result of each search. It looks for gaps only in the tables that have rows far ahead.
 func (db *database) searchRows(ctx context.Context, searches []*search, o Options) error {
 	furthest, err := db.probe(ctx, searches, o.Scan, func(*search) point { return end })
 	if err != nil {
@@ -92,9 +92,11 @@ func (db *database) searchRows(ctx context.Context, searches []*search, o Option
 	return err
 }
 
-// probe returns for each search the furthest row after the sequence's position, up to the point that bound returns,
-// or nil. It updates the position of each sequence that has such a row, so that a row which a concurrent session
-// has just inserted is never ahead of the position.
+// probe finds the furthest row of each search, between the sequence's position and the point that bound returns. The
+// result is nil for a search that has no such row.
+//
+// If probe finds a row, it reads the sequence's position again. Otherwise a row that another session has just
+// inserted would appear to be ahead of the sequence.
 func (db *database) probe(ctx context.Context, searches []*search, scan int64, bound func(*search) point) ([]*row, error) {
 	view := *db.Database
 	view.Sequences, view.Unread = nil, nil

@@ -1,8 +1,9 @@
 // Package seqsync implements seqd sync, which copies sequence positions from one database to another. It moves
 // sequences forward only, and it is safe while applications use them.
 //
-// Run reads both databases, pairs their sequences and computes a goal for each pair (pair.go, rows.go). Only then
-// does it move the sequences of the target (move.go). Finally it compares them with the target's rows again.
+// Run reads both databases and pairs their sequences. For each pair it computes a goal, which is the value that the
+// target must return next (pair.go, rows.go). It then moves the sequences of the target (move.go). Finally it compares
+// those sequences with the target's rows again.
 package seqsync
 
 import (
@@ -22,14 +23,14 @@ type Options struct {
 	Only, Except pginspect.Patterns
 	Map          []string      // pairs of different names, each written as SOURCE=TARGET
 	Margin       uint64        // number of additional values to skip after the source
-	MaxGap       uint64        // largest number of unused values to skip in order to pass a row
+	MaxGap       uint64        // largest gap between IDs that a sequence is moved across
 	Scan         int64         // size in bytes of the largest table to scan without an index
 	Wait         time.Duration // how long to retry sequences that are locked
 	DryRun       bool          // whether to stop before the first change
 	Check        bool          // like DryRun, but the role need not be able to change the target
 }
 
-// maxMoves is how often a sequence is moved if new rows keep overtaking it.
+// maxMoves is the maximum number of moves per sequence. A sequence is moved again if new rows have overtaken it.
 const maxMoves = 3
 
 // database is one side of the copy.
@@ -43,7 +44,7 @@ type database struct {
 }
 
 // Run synchronizes the target with the source. The report describes each sequence that was moved or needs
-// attention. If Run returns an error, the report is nil unless sequences may have been moved.
+// attention. After an error, Run returns a report only if it may have moved sequences.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	var source *database
 	var sourceErr error
@@ -134,7 +135,8 @@ func plan(ctx context.Context, source, target *database, o Options, r *Report) (
 	if err := readSourceRows(ctx, source, pairs, o); err != nil {
 		return nil, err
 	}
-	// The source can get its values from the target, so the target's position must not be older than the source's data.
+	// The source may get its IDs from the target, and may have received more since the target's positions were read.
+	// Read those positions again, so that the target does not wrongly appear to be behind.
 	var supplying []*pginspect.Sequence
 	for _, p := range pairs {
 		if p.behind() && p.target.Called && p.source != nil {
@@ -158,11 +160,11 @@ func checkWritable(target *database, pairs []*pair) error {
 		return nil
 	}
 	first := denied[0].target
-	return fmt.Errorf("the role cannot lock %d of the sequences that must move, because only the owner can; for example, %s belongs to %s. "+
-		"Use --print-grants to get the privileges, or --except to omit the sequences", len(denied), first.SQL(), first.Owner)
+	return fmt.Errorf("the role does not own %d of the sequences that must move, and only an owner can lock a sequence; for example, %s belongs to %s. "+
+		"Use --print-grants to print the SQL that grants the privileges, or --except to omit the sequences", len(denied), first.SQL(), first.Owner)
 }
 
-// apply moves the sequences that are behind, and verifies them against the rows that the target has afterwards.
+// apply moves the sequences that are behind. After each move, it checks them against the target's rows again.
 func apply(ctx context.Context, target *database, pairs []*pair, o Options) error {
 	pairs = filter(pairs, func(p *pair) bool { return p.behind() || p.mayHaveCachedValues() && p.target.Alterable })
 	for range maxMoves {
