@@ -210,6 +210,12 @@ INSERT INTO orders VALUES (5000000), (5000700)`)
 	runSync(shop, restored, 0, "--map", "orders_id_seq=orders", "--max-gap", "100000")
 	restored.wantNext(map[string]int64{"orders": 5100713})
 
+	// The column was widened to bigint, but its unused sequence in PostgreSQL is still an integer.
+	shop.exec("CREATE TABLE wide (id bigint PRIMARY KEY); CREATE SEQUENCE wide_id_seq AS integer OWNED BY wide.id; INSERT INTO wide VALUES (3000000007)")
+	restored.exec("CREATE SEQUENCE wide_id_seq START 3000000000")
+	runSync(shop, restored, 0, "--only", "wide_id_seq")
+	restored.wantNext(map[string]int64{"wide_id_seq": 3000000008})
+
 	// In the other direction, the fed sequence must stay in its block.
 	wantLine(t, runSync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "block from seqd feed")
 	if next := shop.number("SELECT nextval('fed_id_seq')"); next > 2 {

@@ -16,7 +16,7 @@ type Sync struct {
 	DryRun bool   `help:"Show what the command would do, and change nothing."`
 	Check  bool   `help:"Change nothing, and exit with status 1 if a sequence of the target must be moved."`
 
-	Only   []string `placeholder:"PATTERN" help:"Synchronize only the sequences that match one of these patterns. A pattern is name or schema.name, and * matches any text."`
+	Only   []string `placeholder:"PATTERN" help:"Synchronize only the sequences that match one of these patterns. A pattern is a sequence name with an optional schema, such as \"sales.orders_id_seq\". In a pattern, * matches any text."`
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
 

@@ -44,9 +44,7 @@ func (s *search) maxGap(o Options) uint64 { return max(o.MaxGap, steps(s.target,
 func (s *search) dense(bound point) *pginspect.Sequence {
 	limit, _ := s.limit()
 	bound = min(bound, pointOf(s.target, limit))
-	// Rows beyond the source's own bound belong to another site. If seqd feed manages the source, however, the bound
-	// is only the end of the current block.
-	if s.sequence == s.source && s.source.Note == nil {
+	if s.sequence == s.source && hasExplicitLimit(s.source) { // Rows beyond that limit belong to another site.
 		bound = min(bound, pointOf(s.source, s.source.Limit(nil)))
 	}
 	dense := *s.sequence
@@ -57,6 +55,13 @@ func (s *search) dense(bound point) *pginspect.Sequence {
 		dense.Increment, dense.Min = -1, bound.value(s.target)
 	}
 	return &dense
+}
+
+// hasExplicitLimit reports whether the user has limited s to a range of its own. The end of a block from seqd feed is
+// not such a limit. Neither is the limit of the data type, because the column may have been widened without s.
+func hasExplicitLimit(s *pginspect.Sequence) bool {
+	lowest, highest := s.Type.Bounds()
+	return s.Note == nil && s.Limit(nil) != lowest && s.Limit(nil) != highest
 }
 
 // searchRows sets the result of each search. It looks for gaps only in the tables that have rows far ahead.
