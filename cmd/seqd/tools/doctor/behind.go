@@ -7,27 +7,30 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Several databases can share a key space, each with a range of its own, and replicate their rows to each other.
-// A table then contains values far ahead of its sequence, and moving the sequence there would create duplicates.
-// These limits separate such a range from the rows of an import.
+// Several databases can each generate IDs in a separate range, and replicate their rows to each other. A table then
+// contains values far ahead of its sequence. Moving the sequence past those values would create duplicates. After
+// an import, however, moving the sequence is the right fix. These limits tell the two cases apart.
 const (
-	// nearCalls is the maximum number of nextval calls before a collision for which the sequence is moved without review.
+	// nearCalls is the distance, in nextval calls, up to which a collision counts as near. Only a near collision is
+	// fixed without the user's review.
 	nearCalls = 100
-	// gapValues is the largest gap between values in a table that the sequence is moved across without review.
+	// gapValues is the largest gap between a table's values that a fix skips without the user's review.
 	gapValues = 10_000
-	// remoteCalls is the number of nextval calls before a collision from which it is only a note.
+	// remoteCalls is a distance in nextval calls. A collision that is at least this far away gets the lowest
+	// severity, Note.
 	remoteCalls = 1 << 32
 )
 
-// minPool is the smallest increment that is taken to be pooled, so that an application calls nextval once for that
-// many values. A smaller increment usually interleaves the values of several databases.
+// minPool is the smallest increment that suggests a pooled allocator, such as Hibernate's. Such an allocator turns
+// each result of nextval into a pool of consecutive IDs. A smaller increment usually interleaves the values of
+// several databases.
 const minPool = 20
 
 // collision is a conflict, with the facts that decide how far its sequence can be moved.
 type collision struct {
 	pginspect.Conflict
-	end        int64 // Last value of the run that starts at First. Within a run, no gap is larger than maxGap.
-	verified   bool  // Whether end was verified. Otherwise it equals Last.
+	end        int64 // Last value that can be reached from First without crossing a gap larger than maxGap.
+	verified   bool  // Whether a query has determined the field end. If not, end equals Last.
 	subscribed bool  // Whether the table receives rows through logical replication.
 }
 
@@ -48,8 +51,9 @@ func (b *collision) calls() uint64 {
 	return distance(next, b.First) / step(b.Sequence)
 }
 
-// alignedAt returns the first value at or after value that s can return. Moving s there keeps an interleaved
-// sequence on its own values, and leaves the whole pool of the following call free. It returns false if s ends first.
+// alignedAt rounds the given value forward to one that s can return with its increment. It returns false if s ends
+// first. Rounding keeps an interleaved sequence off the values of other databases. It also ensures that a pooled
+// allocator's next IDs are all unused.
 func alignedAt(s *pginspect.Sequence, value int64) (int64, bool) {
 	missing := (step(s) - distance(s.Last, value)%step(s)) % step(s)
 	switch limit := s.Limit(nil); {
@@ -68,8 +72,8 @@ func lockSQL(s *pginspect.Sequence) string {
 	return fmt.Sprintf("ALTER SEQUENCE %s CACHE %d /* unchanged; blocks nextval until COMMIT */", s.SQL(), s.Cache)
 }
 
-// moveTo gives f the SQL that moves its sequence past value, and never backward. It sets the risk if the move uses up
-// much of the sequence.
+// moveTo sets f.SQL to statements that move the sequence past the given value, and never backward. It sets f.Risk
+// if the move skips more than half of the remaining values.
 func (f *Finding) moveTo(value int64) {
 	s := f.sequence
 	limit, _ := s.Capacity()
@@ -154,7 +158,8 @@ func collisionText(b collision, unique, part bool) string {
 	return fmt.Sprintf("%s returns %d next, but %s %s %d: %s, %s", s.SQL(), next, c.SQL(), has, last, consequence, when)
 }
 
-// checkPool returns the finding for a column that contains values of the pool that ends with the sequence's next value.
+// checkPool returns the finding for a column that contains a value less than one increment before the sequence's
+// next value. A pooled allocator, such as Hibernate's, may generate that value again.
 func checkPool(p pginspect.Conflict) []Finding {
 	s := p.Sequence
 	next, _ := s.Next()

@@ -19,9 +19,9 @@ type Kind string
 const (
 	Behind    Kind = "behind"    // The table contains values that the sequence has yet to return.
 	Ends      Kind = "ends"      // The sequence is close to exhaustion.
-	Block     Kind = "block"     // The block that seqd feed has assigned is close to exhaustion.
+	Block     Kind = "block"     // The block of values from seqd feed is nearly used up.
 	Denied    Kind = "denied"    // A role has INSERT but cannot use the sequence or the schema.
-	Pooled    Kind = "pooled"    // The table contains values of the pool that the next value stands for.
+	Pooled    Kind = "pooled"    // A pooled allocator may generate IDs that the table contains.
 	Unlogged  Kind = "unlogged"  // An unlogged sequence supplies a logged table.
 	Cycles    Kind = "cycles"    // A sequence with CYCLE supplies a unique column.
 	Reference Kind = "reference" // A foreign key column is narrower than the column that it references.
@@ -47,7 +47,7 @@ const (
 // Levels lists all levels, most severe first.
 var Levels = []Level{Critical, Warning, Note}
 
-// AtLeast reports whether l is as severe as other, or more severe.
+// AtLeast reports whether the level l is at least as severe as the given level.
 func (l Level) AtLeast(other Level) bool {
 	return slices.Index(Levels, l) <= slices.Index(Levels, other)
 }
@@ -70,10 +70,10 @@ type Finding struct {
 	sequence  *pginspect.Sequence // The sequence as it was examined.
 	exclusive []uint32            // Relations on which the SQL takes an ACCESS EXCLUSIVE lock.
 	widens    bool                // Whether changing the columns to bigint solves the problem.
-	used      float64             // Used fraction of the limit that the finding is about. It orders findings of one kind.
+	used      float64             // Fraction of the available values that is used. Findings of one kind are sorted by it.
 }
 
-// newFinding returns a finding about s and, unless it is nil, c.
+// newFinding returns a finding about the sequence s and the column c. The column may be nil.
 func newFinding(kind Kind, level Level, s *pginspect.Sequence, c *pginspect.Column) Finding {
 	f := Finding{Kind: kind, Level: level, Sequence: s.SQL(), sequence: s}
 	if c != nil {

@@ -10,13 +10,15 @@ import (
 )
 
 const (
-	// warningUsed and criticalUsed are the used fractions of a sequence from which it is reported, whatever its rate.
+	// warningUsed and criticalUsed are fractions of a sequence's values. A sequence that has used this much gets a
+	// warning or a critical finding, however slowly it advances.
 	warningUsed  = 0.8
 	criticalUsed = 0.95
-	// criticalTime is the time until inserts fail below which a finding is critical.
+	// criticalTime makes a finding critical if inserts will fail within this time.
 	criticalTime = 30 * 24 * time.Hour
-	// blockUsed is the used fraction of a block from which it is reported. A running seqd feed can let an unusually large
-	// block get fuller, so the number of remaining values must also be below a tenth of the default block size.
+	// These limits apply to a block of values from seqd feed. It is reported if the fraction blockUsed is used and
+	// at most blockLeft values remain (blockLeftInteger for 32-bit IDs). The second condition is needed because a
+	// healthy seqd feed can let an unusually large block get fuller than blockUsed.
 	blockUsed        = 0.9
 	blockLeft        = 100_000
 	blockLeftInteger = 2_000
@@ -40,8 +42,9 @@ func valueCount(s *pginspect.Sequence, limit int64) float64 {
 	return max((float64(limit)-float64(from))/float64(s.Increment)+1, 1)
 }
 
-// callsPerSecond estimates the rate of nextval calls from the insert rates of the tables. It returns 0 if they are
-// unknown. If the application fills the column itself, an increment of minPool or more is taken to be pooled.
+// callsPerSecond estimates the rate of nextval calls from the insert rates of the tables. It returns 0 if those
+// rates are unknown. An application may call nextval itself, with an increment of minPool or more. One call is then
+// assumed to supply as many rows as the increment.
 func callsPerSecond(s *pginspect.Sequence) (rate float64) {
 	for _, c := range s.Columns {
 		switch {
@@ -54,8 +57,8 @@ func callsPerSecond(s *pginspect.Sequence) (rate float64) {
 	return rate
 }
 
-// checkExhaustion returns a finding if a sequence is exhausted or nearly so. The limit is the tightest of the
-// sequence's own bound and the types of the columns that hold its values. The block of a fed sequence does not count.
+// checkExhaustion returns a finding if a sequence is exhausted or nearly so. Both the sequence's own bound and the
+// types of its columns limit the values. The temporary bounds that seqd feed sets are ignored here; see checkBlock.
 func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
 	s := fed.Unfed()
 	limit, by := s.Capacity()
@@ -97,7 +100,8 @@ const (
 		"They can also overflow columns that copy the IDs without a foreign key."
 )
 
-// extend gives f the SQL that extends the range of s. The column by imposes limit, or is nil if the sequence does.
+// extend sets f.SQL to statements that extend the range of s. The argument "by" is the column that imposes the
+// limit. It is nil if the sequence's own bound is the limit.
 func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int64) {
 	narrow, casts := widen.Columns(s), removableCasts(s)
 	changed := slices.Concat(narrow, casts)
@@ -115,7 +119,7 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 		f.Text += fmt.Sprintf(". Remove the cast to integer or smallint from the default of %s, and then run this command again", s.Columns[kept].SQL())
 		return
 	case by == nil && limit != typeLimit(s, s.Type) && !slices.ContainsFunc(changed, atLimit):
-		if f.sequence.Note != nil { // The SQL would remove the bound of the block.
+		if f.sequence.Note != nil { // The SQL would remove the bound that seqd feed has set.
 			f.Text += ". The sequence is managed by seqd feed: run seqd return before you change its limit"
 			return
 		}
@@ -172,13 +176,14 @@ func boundName(s *pginspect.Sequence) string {
 	return "MINVALUE"
 }
 
-// blockUsage is like usage for the block of a fed sequence.
+// blockUsage is like the function usage, for the block of values that seqd feed has assigned to s.
 func blockUsage(s *pginspect.Sequence) (left uint64, used float64) {
 	left = s.Left(s.Limit(nil))
 	return left, max(1-float64(left)/(float64(distance(s.Min, s.Max)/step(s))+1), 0)
 }
 
-// checkBlock returns a finding if s is fed and its block is exhausted or nearly so.
+// checkBlock returns a finding if s has nearly or completely used up the block of values that seqd feed has
+// assigned to it.
 func checkBlock(s *pginspect.Sequence) []Finding {
 	if s.Note == nil || !s.Read {
 		return nil

@@ -9,11 +9,11 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// indent is the start of the lines of SQL, and of the other lines that belong to the line before them.
+// indent is the prefix of the lines that continue a finding, such as its SQL.
 const indent = "          "
 
-// summaries describes the kinds of warnings that a schema often has many of, for one reason and long before inserts
-// fail. Print shows only the first of several such warnings.
+// summaries holds a summary for each kind of warning that tends to repeat. A schema often has many such warnings
+// with one cause, long before inserts fail. Print shows only the first of them in full.
 var summaries = map[Kind]string{
 	Pooled:    "%d columns contain IDs that a pooled ID generator (such as Hibernate's) would use next",
 	Reference: "%d foreign key columns are narrower than the keys that they reference",
@@ -28,8 +28,8 @@ func (p *printer) line(format string, args ...any) {
 	p.WriteString(pginspect.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
-// Print writes the report in human-readable form. The SQL in it can be pasted into psql. Unless all is set, it
-// summarizes the notes and the repeated warnings.
+// Print writes the report in human-readable form. The SQL in it can be pasted into psql. By default it summarizes
+// repeated warnings and the findings of level Note. If the argument all is true, it lists every finding.
 func (r *Report) Print(out io.Writer, all bool) error {
 	p := &printer{}
 	if r.Error != "" {
@@ -92,7 +92,7 @@ func (r *Report) Summary() string {
 	return fmt.Sprintf("%s (%s)", count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }
 
-// String returns the text, the risk and the SQL of f as Print shows them, without the steps of an online change.
+// String returns the text, the risk and the SQL of f as Print shows them. It omits the script in f.Steps.
 func (f Finding) String() string {
 	p := &printer{}
 	f.Steps, f.Obstacles = nil, nil
@@ -141,8 +141,8 @@ func (p *printer) unread(unread []string) {
 	}
 }
 
-// script returns the finding's SQL for a user to run by hand: wrapped in a transaction with a lock timeout, unless
-// it is a GRANT.
+// script returns the finding's SQL for a user to run by hand. Except for a GRANT, the SQL is wrapped in a
+// transaction with a lock timeout.
 func (f *Finding) script() []string {
 	if len(f.SQL) == 0 || f.Kind == Denied {
 		return f.SQL

@@ -14,7 +14,7 @@ import (
 // facts holds what was read in addition to the sequences and their columns.
 type facts struct {
 	collisions []collision
-	pools      []pginspect.Conflict // Values that collide only if a pool ends with the result of nextval.
+	pools      []pginspect.Conflict // Values that collide only if the application uses the IDs just before each result of nextval.
 	denied     []pginspect.Denied
 }
 
@@ -42,8 +42,8 @@ func (e *examiner) failed(object string, err error) bool {
 // maxLocks is the maximum number of tables and indexes that one query on a table's rows may lock.
 const maxLocks = 300
 
-// queryable reports whether one query can search the values of c, with a bounded number of locks and, if there is no
-// index, within the size limit for scans.
+// queryable reports whether one query can search the values of c. The query must need at most maxLocks locks. If c
+// has no index, the table must also be within the size limit for scans.
 func (e *examiner) queryable(ctx context.Context, c *pginspect.Column) bool {
 	if !c.Formula.Plain() || !c.Table.HasOrderedIndex(c.Number) && c.Table.Bytes > e.scan {
 		return false
@@ -55,8 +55,8 @@ SELECT (SELECT count(*) FROM family) + (SELECT count(*) FROM pg_index WHERE indr
 	return !e.failed(c.SQL(), err) && locks <= maxLocks
 }
 
-// readCollisions finds the values that the sequences have yet to return. For a collision that is near, it also reads
-// what is needed to decide whether the sequence can be moved safely.
+// readCollisions finds the column values that the sequences have yet to return. If such a collision will happen
+// soon, it also reads the facts that decide whether the sequence can be moved safely.
 func (e *examiner) readCollisions(ctx context.Context) error {
 	conflicts, err := e.db.ReadValuesAhead(ctx, e.conn, e.scan)
 	for _, conflict := range conflicts {
@@ -75,7 +75,8 @@ func (e *examiner) readCollisions(ctx context.Context) error {
 	return err
 }
 
-// readRun sets the end of the run of values that starts at b.First, and checks whether the table is a subscriber.
+// readRun follows the column's values from b.First up to the first large gap, and stores the last one in b.end. It
+// also checks whether the table receives rows through logical replication.
 func (e *examiner) readRun(ctx context.Context, b *collision) {
 	s, c := b.Sequence, b.Column
 	err := e.conn.QueryRow(ctx, fmt.Sprintf(`
@@ -95,8 +96,9 @@ SELECT EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = %d OR srrelid IN 
 	}
 }
 
-// runQuery returns a query for the last value of c that can be reached from first without a gap of more than maxGap.
-// It includes the values between the sequence's own, because an application may have taken them from a pool.
+// runQuery returns a query that follows the values of c from the given first value up to the first gap larger than
+// maxGap. The query returns the last value before that gap. It also considers values that the sequence skips,
+// because a pooled allocator may have used them.
 func runQuery(s *pginspect.Sequence, c *pginspect.Column, first int64) string {
 	name, table, limit := pginspect.Identifier(c.Name), c.Table.SQL(), s.Limit(c)
 	further, within, sign, order, round := ">", "<=", "+", "", "ceil"
@@ -119,7 +121,8 @@ WHERE following IS NULL OR abs(following - v) > %d ORDER BY v%[3]s LIMIT 1), %[6
 		round, name, order, table, further, first, within, limit, maxGap(s))
 }
 
-// addSteps adds the steps of the online change to bigint to f.
+// addSteps sets f.Steps to a script that changes the sequence's columns to bigint while the application keeps
+// running.
 func (e *examiner) addSteps(ctx context.Context, f *Finding) {
 	plan, err := widen.Read(ctx, e.conn, f.sequence)
 	if !e.failed("the steps that change the columns of "+f.Sequence+" to bigint", err) {

@@ -8,9 +8,9 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// assignment is the outcome of a job for one member.
+// assignment describes the new block of values of one sequence.
 type assignment struct {
-	// member has the definition from before the change, and the position at which the sequence left it.
+	// member is the sequence as it was immediately before the change.
 	member *member
 	block  span
 	// next is the forward coordinate at which the sequence restarts. It is unused if the block was extended.
@@ -18,12 +18,17 @@ type assignment struct {
 	extended bool
 }
 
-// assign gives each member of the job a new block. The argument conns has a connection for each member, and wait is
-// the longest time to wait for each sequence's lock. It returns the assignments that were committed.
+// assign gives each sequence of the job a new block of values. The argument conns has a connection for each
+// sequence. The argument wait is the longest time to wait for each sequence's lock. The result lists the
+// assignments that were committed.
 //
-// All sequences are locked before the blocks are allocated, and stay locked until the blocks are applied. No sequence
-// can therefore run into another's new block, a lock timeout wastes no values, and a failure before COMMIT leaves
-// every database as it was. If a COMMIT fails, the databases that have committed still have valid blocks.
+// All sequences are locked before the blocks are allocated, and stay locked until the blocks are applied. This has
+// three effects:
+//   - No sequence can advance into the new block of another.
+//   - A lock timeout wastes no values.
+//   - A failure before the first COMMIT leaves every target database unchanged.
+//
+// If a later COMMIT fails, the databases that have committed still have valid blocks.
 func assign(ctx context.Context, src *source, j job, conns []*pginspect.Conn, wait time.Duration) (done []assignment, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+readTimeout)
 	defer cancel()
@@ -71,7 +76,8 @@ func (e *databaseError) Error() string { return "in " + e.database + ": " + pgin
 
 func (e *databaseError) Unwrap() error { return e.err }
 
-// moveTo returns the assignment of block to m.
+// moveTo returns the assignment that gives m the block of values. It returns an error if the block is too small. It
+// changes nothing.
 func (m *member) moveTo(block span) (assignment, error) {
 	a := assignment{member: m, block: block, extended: m.need == needMore && block.first == bounds(m.s).first}
 	if a.extended {
@@ -85,7 +91,8 @@ func (m *member) moveTo(block span) (assignment, error) {
 	return a, nil
 }
 
-// floor returns the forward coordinate of the furthest value that m may have used outside of its own blocks.
+// floor returns the furthest value that m may have used although seqd feed did not assign it. The result is a
+// forward coordinate.
 func (m *member) floor() int64 {
 	floor := int64(nowhere)
 	if n := m.s.Note; n != nil && n.Floor != nil {
@@ -105,11 +112,11 @@ func (a assignment) sql() string {
 	if !a.extended {
 		alter += fmt.Sprintf(" START %d RESTART", d.convert(a.next))
 	}
-	text, _, _ := pginspect.SplitComment(s.Comment) // decide has rejected a damaged note
+	text, _, _ := pginspect.SplitComment(s.Comment) // member.decide has already rejected a comment that cannot be parsed.
 	return alter + ";\n" + pginspect.CommentSQL(s, text, a.note())
 }
 
-// note returns the member's note after the assignment.
+// note returns the Note to store in the sequence's comment together with the new bounds.
 func (a assignment) note() *pginspect.Note {
 	m, d := a.member, a.member.direction()
 	original := m.s.Unfed()

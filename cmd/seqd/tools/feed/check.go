@@ -12,14 +12,14 @@ import (
 )
 
 // inspection is the full catalog of a database: its sequences with their columns and foreign keys. Reading it is
-// expensive, so a poll does so only if a sequence needs a block.
+// expensive, so a poll reads it only if a sequence needs a block of values.
 type inspection struct {
 	db        *pginspect.Database
 	sequences map[uint32]*pginspect.Sequence // By OID, with their original bounds.
 	err       error                          // Why the catalog or the rows could not be read.
 }
 
-// inspect reads the catalog for the given members, which all belong to the database of conn.
+// inspect reads the catalog for the given sequences, which must all belong to the database of conn.
 func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *inspection {
 	in := &inspection{sequences: map[uint32]*pginspect.Sequence{}}
 	if in.db, in.err = pginspect.Read(ctx, conn); in.err != nil {
@@ -36,8 +36,8 @@ func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *insp
 	return in
 }
 
-// readRows sets the field rows of each member to the furthest value in its columns. It scans a table without a
-// suitable index only if it has at most scan bytes.
+// readRows finds the furthest value in the columns of each sequence, and stores it in member.rows. A table without
+// a suitable index is read only if its size in bytes does not exceed the argument scan.
 func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, members []*member, scan int64) {
 	if in.err != nil {
 		return
@@ -57,7 +57,7 @@ func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, member
 	}
 }
 
-// unread returns the reason why the columns of m are not completely known, or nil.
+// unread returns an error if the sequence m or one of its columns could not be read.
 func (in *inspection) unread(m *member) error {
 	if in.err != nil {
 		return fmt.Errorf("cannot inspect the database: %s", pginspect.Reason(in.err))
@@ -74,8 +74,8 @@ func (in *inspection) unread(m *member) error {
 	return nil
 }
 
-// check decides whether each member that needs a block can and should get one. It changes nothing in any database.
-// If failed is true, a check outside of this function has failed.
+// check decides whether each sequence that needs a block of values can and should get one. It changes nothing in
+// any database. The argument failed says that one of the caller's own checks has failed.
 func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	cached := f.reuseVerdicts(members)
 	shareVerdicts(members)
@@ -89,11 +89,12 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	}
 	holdBackFirstRun(members, failed)
 	for db, candidates := range candidatesByDatabase(members) {
-		// A member that merely continues its own blocks is ahead of the rows that it has written.
+		// A sequence that only needs more values is already ahead of the rows that it has written, so its tables
+		// are not read.
 		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need == needMore })
 		inspections[db].readRows(ctx, db.target.conn, candidates, f.Scan)
 		for _, m := range candidates {
-			if m.need == needFirst { // A fed sequence must get its block even if its table cannot be read.
+			if m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
 				m.problem = inspections[db].unread(m)
 			}
 		}
@@ -109,9 +110,9 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	}
 }
 
-// reuseVerdicts applies the recent verdicts on sequences that were not fed, and reports whether it did. Otherwise a
-// sequence that is left alone would cause an inspection in every poll. The verdicts depend on each other, so it
-// reuses either all of them or none.
+// reuseVerdicts reuses the results of recent checks for the sequences that seqd feed does not manage. It reports
+// whether it did. Without this, one such sequence would make every poll read the full catalog. The results depend
+// on each other, so either all of them are reused or none.
 func (f *Feeder) reuseVerdicts(members []*member) bool {
 	maxAge := min(6*f.Every, time.Minute)
 	for _, m := range members {
@@ -139,8 +140,8 @@ func candidatesByDatabase(members []*member) map[*database][]*member {
 
 var errNotOwner = errors.New("the role cannot alter the sequence, because it is not a member of the owning role; see --print-grants")
 
-// checkColumns updates the member's limit and block size from its columns, and checks that it may be changed. The
-// limit is read again for every block, because the columns may have been widened.
+// checkColumns updates m.limit and m.size from the sequence's columns, and checks that the sequence may be changed.
+// It runs for every new block of values, because the columns may have been widened.
 func (f *Feeder) checkColumns(m *member, in *inspection) {
 	unread := in.unread(m)
 	if s := in.sequences[m.s.OID]; unread == nil {
@@ -173,8 +174,8 @@ func columnLimit(s *pginspect.Sequence) int64 {
 	return limit
 }
 
-// damageFromJump explains why s should not jump ahead by a block unless the user asks for it. It returns "" if a
-// jump is harmless.
+// damageFromJump returns the reason why skipping a whole block of values could be harmful for s, or "" if it is
+// harmless. A sequence with such a reason is managed only if --only names it.
 func damageFromJump(s *pginspect.Sequence) string {
 	const override = "; to let seqd feed manage it anyway, name it in --only"
 	if s.InExtension {
@@ -192,13 +193,14 @@ func damageFromJump(s *pginspect.Sequence) string {
 	return ""
 }
 
-// checkRoom checks that the job's blocks fit below the limits of its members. A first block must have its full size.
-// A sequence that is already fed gets whatever is left, as long as that is more than it has.
+// checkRoom checks that the job's new blocks of values fit the sequences and their columns. A sequence's first
+// block must have the full size. A later block may be smaller, but must have more values than the sequence would
+// lose by moving to it.
 func (f *Feeder) checkRoom(j job) {
 	at := max(j.after(), j[0].group.reached)
 	for _, m := range j {
 		room, width, d := distance(at, m.limit), widthOf(m.s, m.size), m.direction()
-		usable := uint64(0) // What the member would lose by moving to another block.
+		usable := uint64(0) // Size of the unused rest of the current block, which a move discards.
 		if m.need == needMore && !m.extendable() {
 			usable = distance(position(m.s), bounds(m.s).last)
 		}
@@ -217,7 +219,7 @@ func (f *Feeder) checkRoom(j job) {
 	}
 }
 
-// byUrgency sorts jobs so that the blocks that will run out first are replaced first.
+// byUrgency sorts the jobs so that the sequence that will run out of values soonest comes first.
 func byUrgency(jobs []job) {
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a[0].timeLeft(), b[0].timeLeft()) })
 }

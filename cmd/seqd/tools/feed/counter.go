@@ -11,10 +11,11 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// counter is a sequence in seqd, as seen by one transaction that has locked seqd_feed.blocks.
+// counter is a sequence in seqd from which blocks of values are allocated. A counter value is valid only within one
+// transaction, which must have locked seqd_feed.blocks.
 //
-// A counter allocates ranges of integers, whatever the increments of the members are. New counters count in steps of
-// one, but an existing sequence with a larger increment works too.
+// A counter allocates ranges of consecutive integers, regardless of the increments of the target sequences. A new
+// counter has an increment of 1 or -1, but an existing sequence with a larger increment works too.
 type counter struct {
 	tx        pginspect.Tx
 	name      string
@@ -25,7 +26,8 @@ type counter struct {
 	end       int64 // Forward coordinate of the counter's own bound.
 }
 
-// openCounter reads the counter that name refers to, directly or as an alias. The counter need not exist.
+// openCounter reads the seqd sequence with the given name or alias. It is not an error if the sequence does not
+// exist.
 func openCounter(ctx context.Context, tx pginspect.Tx, name string, d direction) (*counter, error) {
 	c := &counter{tx: tx, direction: d, stride: 1, at: nowhere, end: math.MaxInt64}
 	err := tx.QueryRow(ctx, `SELECT n, to_regclass(n) IS NOT NULL
@@ -45,9 +47,9 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	return c, nil
 }
 
-// advance makes sure that the counter has passed the forward coordinate to. It creates the counter if necessary.
-// It allocates the values in between instead of calling setval, so it never moves the counter backward, even if
-// applications call nextval on it concurrently.
+// advance moves the counter forward until it has reached the given forward coordinate. It creates the sequence in
+// seqd if necessary. It allocates the skipped values instead of calling setval. It therefore never moves the
+// sequence backward, even if applications call nextval concurrently.
 func (c *counter) advance(ctx context.Context, to int64) error {
 	if !c.exists {
 		return c.create(ctx, to)
@@ -81,7 +83,7 @@ func schemaOf(name string) string {
 	return name
 }
 
-// take allocates a range of at least width integers, or what is left of the counter.
+// take allocates a range of at least width integers. The range is shorter if the sequence reaches its bound first.
 func (c *counter) take(ctx context.Context, width uint64) (span, error) {
 	var b pginspect.Block
 	if err := c.tx.QueryRow(ctx, "SELECT first, last FROM seqd.nextval_range($1::text::regclass, $2)",
@@ -95,8 +97,9 @@ func (c *counter) take(ctx context.Context, width uint64) (span, error) {
 	return s, nil
 }
 
-// blockFor allocates and records the next block of m, which must begin after the forward coordinate after. If m is
-// only running out, and the new values directly follow its block, the result includes that block.
+// blockFor allocates and records the next block of values for m. The argument "after" is a forward coordinate that
+// the new values must exceed. If m just needs more values and the new ones directly follow its current block, the
+// result covers both.
 func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, error) {
 	block, floor, err := c.recorded(ctx, m.holder())
 	if err != nil {
@@ -106,7 +109,8 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	if m.ownsBlock() {
 		block.first = max(block.first, own.last+1)
 	}
-	// A recorded block that was never applied is reused, so that repeated failures do not use up the range.
+	// An earlier attempt may have recorded a block in seqd and then failed to apply it. That block is reused, so
+	// that repeated failures do not use up the sequence's values.
 	width := widthOf(m.s, m.size)
 	if block.empty() || block.first <= after || block.last > m.limit || distance(block.first, block.last) < width-1 {
 		if c.at >= m.limit {
@@ -123,7 +127,8 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	return block, c.record(ctx, m.holder(), block, max(floor, m.floor()))
 }
 
-// recorded returns the block and the floor that are recorded for holder. Without a record, the block is empty.
+// recorded returns the block of values and the floor from the row of seqd_feed.blocks for the given holder. If
+// there is no such row, the block is empty.
 func (c *counter) recorded(ctx context.Context, holder string) (block span, floor int64, err error) {
 	var b pginspect.Block
 	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", c.name, holder).
@@ -146,7 +151,7 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, floor = $5, 
 // frozen reports whether the counter has reached its bound, as it has after source.freeze.
 func (c *counter) frozen() bool { return c.exists && c.at == c.end }
 
-// unfreeze undoes source.freeze, for databases that were detached as shards and are fed again.
+// unfreeze undoes source.freeze. It is needed when seqd feed manages a database again after seqd return --shard.
 func (c *counter) unfreeze(ctx context.Context) error {
 	if !c.frozen() {
 		return nil
@@ -173,7 +178,8 @@ func (c *counter) claim(ctx context.Context, shard Shard, database string) error
 	return err
 }
 
-// setEnd sets the bound toward which the counter moves, and its increment.
+// setEnd sets the increment and the MAXVALUE of the seqd sequence. For a descending sequence, it sets MINVALUE
+// instead of MAXVALUE.
 func (c *counter) setEnd(ctx context.Context, end, increment int64) error {
 	bound := "MAXVALUE"
 	if c.direction == descending {

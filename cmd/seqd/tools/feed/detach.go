@@ -10,12 +10,13 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// Shard selects the values that a database keeps after it is detached from seqd feed. Shard Number of Of (counting
-// from 1) uses every Of-th value, so the databases never overlap.
+// Shard selects the values that a database uses after it is detached from seqd feed. The field Of is the number of
+// shards, and Number is between 1 and Of. With three shards, for example, each database uses every third value, so
+// the databases never overlap.
 type Shard struct{ Number, Of int64 }
 
-// first returns the shard's first value that comes later than after. The shard that a value belongs to does not
-// depend on after, so shards that are detached at different times do not overlap either.
+// first returns the shard's first value that follows the argument "after". Each value belongs to a fixed shard,
+// regardless of that argument. Shards that are detached at different times therefore do not overlap.
 func (s Shard) first(after, increment int64) int64 {
 	for v := after + increment; ; v += increment {
 		steps := (v - mod(v, increment)) / increment
@@ -25,7 +26,7 @@ func (s Shard) first(after, increment int64) int64 {
 	}
 }
 
-// mod returns the non-negative remainder of a divided by by.
+// mod returns the non-negative remainder of the division a / by.
 func mod(a, by int64) int64 {
 	by = max(by, -by)
 	return (a%by + by) % by
@@ -43,9 +44,11 @@ type ReturnOptions struct {
 
 // Return detaches the sequences of a database from seqd feed and restores their original bounds.
 //
-// Without shards, each sequence continues from its current position, or after the last value in its columns if rows
-// from other servers' blocks are further along. With shards, it continues after the last value that seqd has
-// allocated, and seqd allocates no more values from that counter.
+// Without shards, each sequence continues from its current position. If its columns contain later values, such as
+// rows from other servers, it continues after those.
+//
+// With shards, each sequence continues after the last value that seqd has allocated. The corresponding sequence in
+// seqd then allocates no more values.
 func Return(ctx context.Context, o ReturnOptions) error {
 	t := &target{dsn: o.To}
 	defer t.close()
@@ -74,13 +77,14 @@ func Return(ctx context.Context, o ReturnOptions) error {
 	return nil
 }
 
-// feederIsRunning detects a feeder that is connected directly. Release 0.3.0 and earlier hold an advisory lock instead
-// of setting application_name. A feeder behind a pooler cannot be detected, but it leaves detached sequences alone.
+// feederIsRunning is a query that detects a running seqd feed by its application_name. It also checks the advisory
+// lock that releases up to 0.3.0 hold instead. It cannot detect a feeder behind a pooler, but such a feeder ignores
+// sequences that are detached while it runs.
 const feederIsRunning = `SELECT NOT pg_try_advisory_xact_lock(hashtext('seqd_feed'))
   OR EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = '` + runningName + `')`
 
-// check returns the members to detach, with the furthest values in their columns. It returns an error, and changes
-// nothing, if any of them cannot be detached.
+// check returns the sequences to detach, and reads the furthest value in the columns of each. If any of them cannot
+// be detached, it returns an error and changes nothing.
 func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*member, error) {
 	db, err := t.read(ctx, false)
 	if err != nil {
@@ -119,8 +123,9 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 	return members, nil
 }
 
-// selected returns the fed members that match o.Only. Without seqd's records, a sequence whose note was removed cannot
-// be recognized as fed, so selected warns about every sequence that could be one.
+// selected returns the managed sequences that match o.Only. If a sequence's comment has lost its Note, only seqd's
+// records show that the sequence is managed. Without --from, selected therefore warns about other sequences that
+// have explicit bounds.
 func (o *ReturnOptions) selected(all []*member) (members []*member) {
 	for _, m := range all {
 		lowest, highest := m.s.Type.Bounds()
@@ -136,10 +141,11 @@ func (o *ReturnOptions) selected(all []*member) (members []*member) {
 	return members
 }
 
-// detachAttempts is the number of times that Return waits a second for the lock on a sequence.
+// detachAttempts is the maximum number of attempts to lock a sequence. Each attempt waits for one second.
 const detachAttempts = 5
 
-// detach restores the original definition of one sequence and removes its note, in one transaction.
+// detach restores the original definition of one sequence and removes the Note from its comment, in one
+// transaction.
 func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (err error) {
 	after := m.rows
 	if o.Shard.Of > 1 {
@@ -165,8 +171,8 @@ func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (er
 	}
 }
 
-// detachSQL returns the statements that restore the original bounds of s, and make it continue after the forward
-// coordinate after if it has not passed that yet.
+// detachSQL returns the statements that restore the original bounds of s. The argument "after" is a forward
+// coordinate. If s has not reached it yet, the statements also move s past it.
 func detachSQL(s *pginspect.Sequence, shard Shard, after int64) string {
 	original, d := s.Unfed(), directionOf(s)
 	sql := fmt.Sprintf("ALTER SEQUENCE %s MINVALUE %d MAXVALUE %d START %d", s.SQL(), original.Min, original.Max, original.Start)
@@ -177,6 +183,6 @@ func detachSQL(s *pginspect.Sequence, shard Shard, after int64) string {
 		past := pginspect.Conflict{Sequence: original, Furthest: d.convert(after)}.PastFurthest()
 		sql += fmt.Sprintf("; SELECT pg_catalog.setval(%s, %d)", s.Literal(), past)
 	}
-	text, _, _ := pginspect.SplitComment(s.Comment) // The sequence has a note, so the comment is valid.
+	text, _, _ := pginspect.SplitComment(s.Comment) // The comment has already been parsed successfully.
 	return sql + ";\n" + pginspect.CommentSQL(s, text, nil)
 }

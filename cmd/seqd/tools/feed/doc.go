@@ -1,8 +1,10 @@
-// Package feed implements seqd feed and seqd return. It keeps the IDs of several PostgreSQL databases (the targets)
-// unique, by assigning blocks of values from one seqd (the source) to the targets' own sequences.
+// Package feed implements seqd feed and seqd return. It keeps IDs unique across several PostgreSQL databases,
+// called the targets. To do so, it assigns blocks of values from one seqd, called the source, to the sequences of
+// the targets.
 //
-// MINVALUE and MAXVALUE limit a fed sequence to its block. Inserts therefore do not depend on seqd while the block
-// lasts, and when the block is used up, nextval fails instead of returning duplicates.
+// A sequence that this package manages is called fed. Its MINVALUE and MAXVALUE limit it to its block of values.
+// Inserts therefore do not depend on seqd while the block lasts. When the block is used up, nextval fails instead
+// of returning duplicates.
 //
 // # Terms
 //
@@ -13,16 +15,18 @@
 //     After a rename, the new name becomes an alias of the same counter.
 //   - A group's floor is the furthest value that any member has used outside of its own blocks, for example before
 //     it was fed. A block is replaced if it still has values at or below the floor.
+//   - A forward coordinate is a value converted so that every sequence counts up. See the type direction.
 //
 // # State
 //
-// The process stores nothing that matters for correctness, so several feeders can run at once. Each fed sequence has
-// a pginspect.Note in its comment, and seqd has a record of the latest block of every member. The notes are
-// authoritative: if seqd loses data, the next poll restores the records from them.
+// The process stores nothing that matters for correctness, so several feeders can run at once. Each fed sequence
+// has a note, which is a pginspect.Note stored as JSON in the sequence's comment. In addition, seqd has a record of
+// the latest block of every member. The notes are authoritative: if seqd loses data, the next poll restores the
+// records from the notes.
 //
 // # A poll
 //
 // A poll reads all targets (target.go) and then seqd (source.go). Without any I/O, it identifies the members
-// (member.go), groups them (group.go), and decides which ones need a block (plan.go). It checks those against their
-// tables (check.go). Only then does it change anything (assign.go, schedule.go).
+// (member.go), groups them (group.go), and decides which ones need a block (plan.go). It checks those members
+// against their tables (check.go). Only then does it change anything (assign.go, schedule.go).
 package feed

@@ -5,27 +5,29 @@ import (
 	"slices"
 )
 
-// group is the set of members that share a counter. All positions are forward coordinates.
+// group is the set of target sequences that take their values from the same counter, which is a sequence in seqd.
+// All positions are forward coordinates.
 type group struct {
 	counter   string
 	direction direction
 	members   []*member
 	records   []record // seqd's records for the counter, including those of databases that this process does not feed
 	exists    bool     // Whether the counter exists in seqd.
-	// reached is the furthest value that is known to be allocated. It is ahead of the counter if seqd has lost data.
+	// reached is the furthest value that is known to be allocated. If seqd has lost data, this is ahead of the
+	// sequence in seqd.
 	reached int64
 	floor   int64
 }
 
-// link makes a counter's name, or a name without a counter, an alias of another counter.
+// link is a new alias. The name in the field "from" will refer to the seqd sequence that the field "into" names.
 type link struct {
 	from, into string
 	direction  direction
 }
 
-// linkRenamed makes the current name of each renamed member an alias of the member's counter. A sequence that has
-// or later gets that name in another database then shares the counter. linkRenamed updates src.aliases, and returns
-// the changes that must be stored in seqd.
+// linkRenamed handles renamed sequences. Such a sequence keeps its counter, the sequence in seqd that supplies its
+// values. Its new name becomes an alias of that counter. A sequence with the new name in another database then
+// shares the counter. linkRenamed updates src.aliases, and returns the aliases that must be stored in seqd.
 func linkRenamed(members []*member, src *sourceState) (links []link) {
 	for _, m := range members {
 		l := link{from: src.resolve(counterName(m.s)), into: src.resolve(m.key), direction: m.direction()}
@@ -43,8 +45,9 @@ func linkRenamed(members []*member, src *sourceState) (links []link) {
 	return links
 }
 
-// possible reports whether the members of both counters can continue after the further of the two. That is not the
-// case if, for example, an integer sequence takes the name of a bigint sequence that has passed 2^31.
+// possible reports whether the two seqd sequences of l can be merged. The merged sequence continues from the
+// further of their positions, which must fit every target sequence that uses them. For example, an integer sequence
+// cannot take the name of a bigint sequence that has passed 2^31.
 func (l link) possible(members []*member, src *sourceState) bool {
 	furthest := int64(nowhere)
 	for _, name := range []string{l.from, l.into} {
@@ -91,7 +94,8 @@ func formGroups(members []*member, src *sourceState) []*group {
 		}
 	}
 	for _, m := range members {
-		for _, key := range m.copyOf { // Copies in other databases use the blocks of their originals until they are fed.
+		// In another database, the same copied sequence may still be using values from its original's block.
+		for _, key := range m.copyOf {
 			if c, ok := src.counters[src.resolve(key)]; ok && directionOf(c) == m.group.direction {
 				m.group.reached = max(m.group.reached, position(c))
 			}
@@ -100,8 +104,8 @@ func formGroups(members []*member, src *sourceState) []*group {
 	return groups
 }
 
-// overlapsOthers reports whether the block of m overlaps a block of another database. This happens only if seqd has
-// lost data, or after two groups were linked.
+// overlapsOthers reports whether the block of values of m overlaps a block of another database. This happens only
+// if seqd has lost data, or after a rename has merged two groups.
 func (g *group) overlapsOthers(m *member) bool {
 	own := bounds(m.s)
 	for _, other := range g.members {
@@ -115,12 +119,12 @@ func (g *group) overlapsOthers(m *member) bool {
 }
 
 // duplicates describes the values that m and a sequence in another database may both have returned. It is called
-// for a member that has used values outside of its own blocks.
+// only if m may have returned values that were not assigned to it.
 func (g *group) duplicates(m *member) (found []string) {
 	mine := used(m)
-	if n := m.s.Note; n != nil { // The values before its current block came from blocks that were exclusive.
+	if n := m.s.Note; n != nil { // Only the current block is checked, because no other database shared the earlier ones.
 		mine.first = g.direction.span(n.Block).first
-		if n.Server != "" && !n.Limits(m.s) { // The user widened the bounds, so only the excess is suspect.
+		if n.Server != "" && !n.Limits(m.s) { // The user widened the bounds, so check only the values past the block.
 			mine.first = min(g.direction.span(n.Block).last, mine.last) + 1
 		}
 	}
@@ -132,10 +136,10 @@ func (g *group) duplicates(m *member) (found []string) {
 		switch n := other.s.Note; {
 		case m.ownsBlock() && other.ownsBlock():
 			theirs.first = bounds(other.s).first
-		case m.db.fed: // The table is new in a fed database, so all of its values were meant to be unique.
+		case m.db.fed: // seqd feed already manages this database, so all values of m were meant to be unique.
 		case n == nil:
-			continue // Neither database was fed before, so the user expects their old IDs to overlap.
-		case n.Floor != nil: // For the same reason, only the values from the other sequence's blocks count.
+			continue // seqd feed has managed neither database yet, so their old IDs are expected to overlap.
+		case n.Floor != nil: // Old IDs are expected to overlap, so check only the values that seqd feed assigned.
 			theirs.first = max(theirs.first, g.direction.convert(*n.Floor)+1)
 		}
 		if both := mine.intersect(theirs); !both.empty() {
@@ -145,8 +149,8 @@ func (g *group) duplicates(m *member) (found []string) {
 	return found
 }
 
-// blocksElsewhere returns the parts of m's used values that lie in the blocks of databases that this process does
-// not feed. Such a database can return those values until a feeder replaces its block.
+// blocksElsewhere returns the values that m has used and that are also assigned to a database outside of --to. That
+// database can return those values until another feeder gives it a new block of values.
 func (g *group) blocksElsewhere(m *member) (found []span) {
 	for _, r := range g.records {
 		known := slices.ContainsFunc(g.members, func(other *member) bool {

@@ -15,28 +15,29 @@ type database struct {
 	name      string // Display name, such as "shop on db1:5432".
 	server    string // Identity of the running server and the database; see identityQuery.
 	sequences []*pginspect.Sequence
-	identity  map[uint32]bool // OIDs of the sequences of identity columns. It is read only if a sequence has no note.
-	dumping   bool            // Whether pg_dump is connected.
-	fed       bool            // Whether any sequence has a note.
+	// OIDs of the sequences of identity columns. They are not read if seqd feed already manages every sequence.
+	identity map[uint32]bool
+	dumping  bool // Whether pg_dump is connected.
+	fed      bool // Whether seqd feed manages any of the sequences.
 }
 
 // history is what a running feeder remembers about a sequence between polls. Losing it is harmless.
 type history struct {
 	rate     usageRate
-	note     *pginspect.Note // The note at the previous poll.
+	note     *pginspect.Note // The sequence's Note in the previous poll.
 	detached bool            // Whether seqd return has detached the sequence while this process was running.
 
-	verdict verdict   // Result of the last check of a sequence that is not fed.
+	verdict verdict   // Result of the last check, if seqd feed does not manage the sequence yet.
 	checked time.Time // Time of that check.
 
 	logged   string // The last problem that was logged, without its numbers.
 	loggedAt time.Time
 }
 
-// verdict says why a member does not get a block. At most one field is set.
+// verdict says why a sequence does not get a block of values. At most one field is set.
 type verdict struct {
-	leftAlone string // The member is deliberately not fed, for this reason.
-	problem   error  // The member needs a block but cannot get one.
+	leftAlone string // Why seqd feed deliberately does not manage the sequence.
+	problem   error  // Why the sequence cannot get a block that it needs.
 }
 
 func (v verdict) passed() bool { return v.leftAlone == "" && v.problem == nil }
@@ -44,7 +45,7 @@ func (v verdict) passed() bool { return v.leftAlone == "" && v.problem == nil }
 // member is one sequence of one database during a poll.
 type member struct {
 	db *database
-	// s is the sequence. If it has the bounds of a block but no note, recognize has supplied a note.
+	// s is the sequence. If its comment has lost the Note, the function recognize may have reconstructed s.Note.
 	s       *pginspect.Sequence
 	history *history
 	key     string
@@ -54,7 +55,7 @@ type member struct {
 
 	verdict
 	need need
-	// foreign is true if the sequence may have used values outside of its own blocks.
+	// foreign is true if the sequence may have returned values that seqd feed did not assign to it.
 	foreign bool
 	size    uint64 // Number of values that its next block should have.
 	limit   int64  // Forward coordinate of the last value that fits the sequence and its columns.
@@ -67,18 +68,20 @@ func (m *member) String() string { return m.s.SQL() + " in " + m.db.name }
 
 func (m *member) direction() direction { return directionOf(m.s) }
 
-// counterName returns the name of s as a key or an alias. An unprintable character stays in its escaped form, because
-// regclass does not accept U&"…".
+// counterName returns the name that represents s in seqd. An unprintable character becomes the literal text of its
+// escape sequence, because regclass does not accept the U&"…" syntax.
 func counterName(s *pginspect.Sequence) string {
 	return strings.TrimPrefix(pginspect.Identifier(s.Schema), "U&") + "." + strings.TrimPrefix(pginspect.Identifier(s.Name), "U&")
 }
 
-// holder identifies the member in seqd's records. It contains no name, so it survives a rename.
+// holder returns the string that identifies the sequence in the table seqd_feed.blocks. It consists of the server's
+// identity and the sequence's OID, so a rename does not change it.
 func (m *member) holder() string { return holderOf(m.db.server, m.s) }
 
 func holderOf(server string, s *pginspect.Sequence) string { return fmt.Sprint(server, "/", s.OID) }
 
-// ownsBlock reports whether the sequence is limited to a block that was assigned to this very server.
+// ownsBlock reports whether the sequence is limited to a block of values that was assigned to this server. It is
+// false in a clone or a restored backup, and after a restart.
 func (m *member) ownsBlock() bool {
 	n := m.s.Note
 	return n != nil && n.Server == m.db.server && n.Limits(m.s)
@@ -89,14 +92,16 @@ func (m *member) left() uint64 { return m.s.Left(m.s.Limit(nil)) }
 
 func (m *member) timeLeft() time.Duration { return m.history.rate.lasts(m.left()) }
 
-// recognize returns a member for each sequence of db, with its key.
+// recognize returns a member for each sequence of db, and determines each member's key. It also reconstructs the
+// Note of a sequence whose comment has lost it.
 func recognize(db *database, src *sourceState, histories map[uint32]*history) []*member {
 	members := make([]*member, len(db.sequences))
 	names := map[string]bool{}
 	for _, s := range db.sequences {
 		names[s.SQL()] = true
 	}
-	// Members are looked up by their current and their previous block, because a copy may predate the last change.
+	// This index finds the original of a copied sequence by its bounds. It includes each sequence's previous block
+	// of values, because the original may have moved on since it was copied.
 	byBlock := map[pginspect.Block][]*member{}
 	for i, s := range db.sequences {
 		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere}
@@ -120,8 +125,9 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	return members
 }
 
-// keyOf returns the key of a fed sequence. A note of version 1 has no key, so the key is then the name under which
-// seqd has recorded the sequence's block. The argument names holds the names of all sequences in the same database.
+// keyOf returns the name that s had when seqd feed began to manage it. Version 1 of the Note format does not store
+// that name, so keyOf then looks for it in seqd's records. The argument names holds the names of all sequences in
+// the database of s.
 func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) string {
 	n := s.Note
 	if n.Key != "" {
@@ -146,8 +152,9 @@ func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) strin
 	return counterName(s)
 }
 
-// recoverNote supplies a note for a sequence that is still limited to a block, but whose comment was replaced or was
-// omitted from a dump. Otherwise the block's bounds would be mistaken for limits that the user has chosen.
+// recoverNote reconstructs the Note of a sequence whose comment was replaced or was omitted from a dump. It reports
+// whether it did. Such a sequence is still limited to a block of values. Without a Note, those bounds would be
+// mistaken for limits that the user has chosen.
 func (m *member) recoverNote(src *sourceState) bool {
 	block := m.direction().block(bounds(m.s))
 	if n := m.history.note; n != nil && n.Server == m.db.server {
@@ -166,11 +173,12 @@ func (m *member) recoverNote(src *sourceState) bool {
 	return false
 }
 
-// inheritNote supplies a note for the sequence of an identity column whose bounds are those of another sequence's
-// block. CREATE TABLE … (LIKE … INCLUDING IDENTITY) copies a sequence's bounds, but not its comment.
+// inheritNote constructs a Note for a copied identity sequence. CREATE TABLE … (LIKE … INCLUDING IDENTITY)
+// copies a sequence's bounds, but not its comment.
 //
-// The argument originals lists the fed sequences that have this block. If the original has been dropped, only its
-// record in seqd remains. The copy shares the original's counter if there is just one candidate.
+// The argument originals lists the managed sequences that have or had the same bounds as the copy. If the original
+// has been dropped, it is looked up in seqd's records. If there is only one possible original, the copy takes its
+// values from the same sequence in seqd.
 func (m *member) inheritNote(originals []*member, src *sourceState) {
 	var keys []string
 	note := defaultNote(m.s)
@@ -203,7 +211,8 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 	}
 }
 
-// adopt makes n the member's note. The note names no server, so the member gets a new block, and with it a real note.
+// adopt uses n as the sequence's Note during this poll. It clears the Note's Server field, which makes the sequence
+// get a new block of values. Assigning that block stores the Note in the database.
 func (m *member) adopt(n pginspect.Note, key string) {
 	if key != "" {
 		m.key = key
@@ -214,7 +223,7 @@ func (m *member) adopt(n pginspect.Note, key string) {
 	m.s = &s
 }
 
-// defaultNote returns a note for a sequence whose original bounds are unknown. It assumes the defaults of CREATE
+// defaultNote returns a Note for a sequence whose original bounds are unknown. It assumes the defaults of CREATE
 // SEQUENCE.
 func defaultNote(s *pginspect.Sequence) pginspect.Note {
 	lowest, highest := s.Type.Bounds()

@@ -9,7 +9,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// need is the reason why a member needs a new block. Its text is shown to the user.
+// need is the reason why a sequence needs a new block of values. Its text is shown to the user.
 type need string
 
 const (
@@ -22,7 +22,8 @@ const (
 	needAboveFloor need = "another database may have used values in this sequence's current range"
 )
 
-// decide sets the member's need and block size, or the verdict that keeps it from getting a block.
+// decide determines whether the sequence needs a new block of values, and of what size. If the sequence must not or
+// cannot get one, decide sets m.leftAlone or m.problem.
 func (m *member) decide(o *Options) {
 	s, g := m.s, m.group
 	m.limit = bounds(s.Unfed()).last
@@ -53,13 +54,15 @@ func (m *member) decide(o *Options) {
 	case position(s) < g.floor:
 		m.need = needAboveFloor
 	case m.runningOut() && (m.extendable() || !m.db.dumping || m.urgent()):
-		// pg_dump reads a sequence's bounds as of its snapshot, but the position as of now. A dump cannot be restored
-		// if the sequence moves to another block in between, so the move waits for as long as it safely can.
+		// pg_dump reads a sequence's bounds from its snapshot, but reads the current last_value later. If the
+		// sequence moves to another block of values in between, the dump cannot be restored. During a dump, such a
+		// move is therefore postponed until it is urgent.
 		m.need = needMore
 	}
 }
 
-// exclusion returns the reason to leave an unfed sequence alone that is evident without reading its tables, or "".
+// exclusion returns the reason why seqd feed should not start to manage the sequence, or "" if there is none. It
+// considers only reasons that do not require reading tables.
 func (o *Options) exclusion(m *member) string {
 	switch {
 	case o.Except.Match(m.s):
@@ -74,27 +77,29 @@ func (o *Options) exclusion(m *member) string {
 	return ""
 }
 
-// extendable reports whether no value after the member's block has been allocated. The block can then simply grow.
+// extendable reports whether the sequence's block of values is the last one that was allocated. Such a block can be
+// extended instead of replaced.
 func (m *member) extendable() bool { return m.group.reached == bounds(m.s).last }
 
-// runningOut reports whether it is time for the next block. Moving to another block discards the rest of the current
-// one, so it happens later than an extension.
+// runningOut reports whether the sequence should get more values now. A block that can be extended gets them when
+// half of m.size is left. Any other block is replaced when a fifth is left, because its remaining values are lost.
 func (m *member) runningOut() bool {
 	return m.left() < m.size/5 || m.extendable() && m.left() < m.size/2
 }
 
-// urgent reports whether inserts will soon fail unless the member gets a block.
+// urgent reports whether inserts will soon fail unless the sequence gets more values.
 func (m *member) urgent() bool { return m.timeLeft() < 5*time.Minute || m.left() < m.size/20 }
 
-// These are the default minimum block sizes. A block must survive a sudden burst of inserts until the next poll,
-// even if the sequence was idle before. In a wide type, the only cost of a large block is longer numbers.
+// These are the default minimum numbers of values in a block. A block must last until the next poll, even if an
+// idle sequence suddenly gets a burst of inserts. In a wide type, the only cost of a large block is longer IDs.
 const (
 	minBlockBigInt  = 1_000_000
 	minBlockInteger = 20_000
 )
 
-// blockSize returns the number of values for the member's next block. The block should last for o.Ahead, but use only
-// a small share of the sequence's range. An explicit o.Block is a minimum that overrides this share.
+// blockSize returns the number of values in the sequence's next block. The block should last for o.Ahead, but is
+// limited to a small share of the sequence's range. If o.Block is set, the result is at least o.Block, even if that
+// exceeds the share.
 func (o *Options) blockSize(m *member) uint64 {
 	width := float64(distance(bounds(m.s.Unfed()).first, m.limit)) + 1
 	share := width / float64(stride(m.s)) / 1000
@@ -111,11 +116,12 @@ func (o *Options) blockSize(m *member) uint64 {
 	return uint64(max(min(max(byRate, minBlockInteger), share), 10))
 }
 
-// job is a list of members that get their blocks together or not at all. It has one member, except when sequences of
-// the same name are fed for the first time: feeding only some of those would not make their values unique.
+// job is a list of sequences that get new blocks of values together. Usually it has one sequence. When sequences of
+// the same name in several databases get their first blocks, they form one job. Their values would not be unique if
+// only some of them got a block.
 type job []*member
 
-// formJobs returns the jobs for all members that need a block and have passed their checks.
+// formJobs returns the jobs for all sequences that need a block of values and have passed their checks.
 func formJobs(members []*member) (jobs []job) {
 	firstByName := map[string]int{}
 	for _, m := range members {
@@ -134,7 +140,8 @@ func formJobs(members []*member) (jobs []job) {
 	return jobs
 }
 
-// after returns the forward coordinate that all new blocks of the job must follow, whatever the counter's position.
+// after returns the furthest value that is known to be in use, as a forward coordinate. The job's new blocks of
+// values must begin after it, even if the sequence in seqd has not reached it.
 func (j job) after() int64 {
 	after := j[0].group.floor
 	for _, m := range j {
@@ -149,7 +156,8 @@ func (j job) fail(err error) {
 	}
 }
 
-// shareVerdicts applies the verdict on an unfed sequence to the unfed sequences of the same name in other databases.
+// shareVerdicts treats sequences of the same name alike if seqd feed does not manage them yet. If one of them is
+// excluded or fails a check, its namesakes in the other databases get no block of values either.
 func shareVerdicts(members []*member) {
 	cause := map[string]*member{}
 	for _, m := range members {
@@ -168,11 +176,12 @@ func shareVerdicts(members []*member) {
 	}
 }
 
-// errHeldBack is the problem of a sequence that passed its checks, but whose database is left unchanged.
+// errHeldBack is reported for a sequence that passed its own checks, but gets no block of values because another
+// check failed. See holdBackFirstRun.
 var errHeldBack = errors.New("another check failed, and the first run of seqd feed changes a database only if all checks pass")
 
-// holdBackFirstRun keeps every database that is not fed yet unchanged if any check of such a database has failed,
-// or if failed is true.
+// holdBackFirstRun applies to new databases, in which seqd feed manages no sequence yet. If a check fails in one
+// new database, all new databases stay unchanged. They also stay unchanged if the argument failed is true.
 func holdBackFirstRun(members []*member, failed bool) {
 	for _, m := range members {
 		failed = failed || !m.db.fed && m.problem != nil
@@ -185,8 +194,9 @@ func holdBackFirstRun(members []*member, failed bool) {
 	shareVerdicts(members)
 }
 
-// checkNames reports members that have the same name but do not share a counter, because linkRenamed could not link
-// their counters. Such a member is still fed, but its values are not unique across the databases.
+// checkNames sets an error for sequences that have the same name but take their values from different sequences in
+// seqd. That happens after a rename that linkRenamed could not handle. Such a sequence still gets blocks of values,
+// but its values are not unique across the databases.
 func checkNames(members []*member) {
 	first := map[string]*member{}
 	for _, m := range members {

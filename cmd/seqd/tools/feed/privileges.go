@@ -10,8 +10,8 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// TargetPrivileges returns the statements that let a role feed and detach the sequences of a database, and notes to
-// show to the user.
+// TargetPrivileges returns the statements that let a role run seqd feed and seqd return on a database. It also
+// returns remarks to show to the user.
 func TargetPrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 	read, err := r.GrantsToRead(ctx, conn)
 	if err != nil {
@@ -24,9 +24,9 @@ func TargetPrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Ro
 	return append(read, change...), notes, nil
 }
 
-// SourcePrivileges returns the statements that let a role run seqd feed against seqd, where it creates a
-// counterpart of each target sequence. The role also becomes the owner of the counterparts that other roles have
-// created.
+// SourcePrivileges returns the statements that give a role the privileges that seqd feed needs in seqd. There, seqd
+// feed creates a sequence for each target sequence. The statements also make the role the owner of the existing
+// sequences of that kind.
 func SourcePrivileges(ctx context.Context, conn *pginspect.Conn, r *pginspect.Role) (sql, notes []string, err error) {
 	var name string
 	if err := conn.QueryRow(ctx, "SELECT current_database()").Scan(&name); err != nil {

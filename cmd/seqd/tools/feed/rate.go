@@ -8,13 +8,13 @@ import (
 // usageRate estimates how many values per second a sequence uses.
 type usageRate struct {
 	at        time.Time
-	start     int64 // The sequence's START at the last measurement. It changes with every move to another block.
+	start     int64 // The sequence's START at the last measurement. It changes with each new block of values.
 	last      int64
 	perSecond float64
 }
 
-// measure updates the estimate from the current position of s. The estimate rises immediately and decays slowly. A
-// jump to another block is not counted as usage.
+// measure updates the estimate from the current position of s. The estimate rises immediately and decays slowly.
+// Values that s skips by moving to another block are not counted as used.
 func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
 	if !p.at.IsZero() && s.Start == p.start {
 		seconds := now.Sub(p.at).Seconds()

@@ -20,7 +20,7 @@ type Line struct {
 	Block     pginspect.Block
 	Left      uint64        // Number of values before the sequence's current bound.
 	Lasts     time.Duration // Estimated time until then.
-	LeftAlone string        // Why the sequence is deliberately not fed, or "".
+	LeftAlone string        // Why seqd feed deliberately does not manage the sequence, or "".
 	Problem   string        // Why the sequence did not get a block that it needs, or "".
 }
 
@@ -69,8 +69,8 @@ func (p *poll) failure() error {
 	return errors.New("seqd feed manages no sequence, because it skipped all of them; see the messages above")
 }
 
-// announce logs new blocks, and any duplicates that their sequences may have caused before. It is safe for
-// concurrent use.
+// announce logs the new blocks of values. It also logs any duplicate values that the sequences may have returned
+// earlier. It is safe for concurrent use.
 func (f *Feeder) announce(done []assignment) {
 	for _, a := range done {
 		m, b := a.member, a.member.direction().block(a.block)
@@ -110,7 +110,8 @@ func (f *Feeder) report(p *poll) {
 	}
 }
 
-// reportServers logs each failure that does not concern a single sequence once, and again when it has ended.
+// reportServers logs the failures that affect more than one sequence, such as an unreachable server. It logs each
+// failure when it begins and when it ends.
 func (f *Feeder) reportServers(p *poll) {
 	logChange := func(about string, err error, failed, recovered string) {
 		text := ""
@@ -129,14 +130,14 @@ func (f *Feeder) reportServers(p *poll) {
 	for i, t := range p.targets {
 		logChange(fmt.Sprint(i), t.err, "skipping database", "database is available again")
 	}
-	if f.running { // Otherwise the caller gets these as errors.
+	if f.running { // Once and DryRun return these errors instead of logging them.
 		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks of values", "seqd is available again")
 		logChange("patterns", p.unmatched, "pattern matches no sequence", "all patterns match")
 	}
 }
 
-// logVerdict logs why a sequence is left alone, once. It logs a problem when it is new, and repeats the warning more
-// often as the block runs out.
+// logVerdict logs why a sequence gets no block of values. A deliberate exclusion is logged once. An error is logged
+// repeatedly, at shorter intervals as the sequence runs out of values.
 func (f *Feeder) logVerdict(m *member, l Line) {
 	h := m.history
 	text := withoutDigits(l.Problem + l.LeftAlone)

@@ -11,18 +11,19 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// ALTER SEQUENCE waits for every open transaction that has called nextval, and while it waits, new nextval calls
-// queue behind it. These rules keep a busy or blocked sequence from harming its own inserts or other sequences:
-//   - The poll itself waits only for quickWait. A job that needs longer runs in the background, on its own connections.
-//   - No job waits for a transaction that has already been open for longer than the job is allowed to wait. Such a
-//     transaction would probably outlast the wait, so the job is postponed until a later poll.
+// ALTER SEQUENCE waits for every open transaction that has called nextval. While it waits, new nextval calls queue
+// behind it. Two rules keep this from delaying inserts or the work on other sequences:
+//   - The polling goroutine waits for a lock no longer than quickWait. A job that needs longer runs in the
+//     background, on its own connections.
+//   - A job is postponed to a later poll if a blocking transaction is older than the job's maximum wait. Such a
+//     transaction would probably outlast the wait.
 const (
 	quickWait         = 100 * time.Millisecond
 	maxBackgroundJobs = 8
 )
 
-// maxWait returns how long the job may wait for a lock. The wait grows as the block runs out, because delaying inserts
-// is better than failing them.
+// maxWait returns how long the job may wait for a lock. The fewer values the sequence has left, the longer the
+// wait, because delaying inserts is better than failing them.
 func (j job) maxWait() time.Duration {
 	switch m := j[0]; {
 	case m.need == needFirst:
@@ -41,17 +42,18 @@ type background struct {
 
 	mu      sync.Mutex
 	jobs    int
-	holders map[string]bool // The members of those jobs; see member.holder.
+	holders map[string]bool // The sequences of the running jobs, keyed by member.holder.
 }
 
-// has reports whether a member of j belongs to a job that is running in the background.
+// has reports whether a background job is already working on one of the sequences of j.
 func (b *background) has(j job) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.ContainsFunc(j, func(m *member) bool { return b.holders[m.holder()] })
 }
 
-// start calls run in a goroutine, unless too many jobs are running. It reports whether it did.
+// start calls the function run in a new goroutine and returns true. If too many jobs are running, it only returns
+// false.
 func (b *background) start(j job, run func()) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,8 +97,9 @@ func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err err
 	return age, err
 }
 
-// runJobs runs the jobs, and sets the problem of every member that does not get its block. It reports whether another
-// poll could make further progress. An error means that seqd failed, which ends the poll early.
+// runJobs runs the jobs, and records an error for every sequence that does not get its block of values. It reports
+// whether another poll could make further progress. It returns an error only if seqd failed, which ends the poll
+// early.
 func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool, err error) {
 	known := blockers{}
 	for _, j := range jobs {
@@ -150,8 +153,8 @@ func (j job) snapshot() job {
 	return copies
 }
 
-// assignInBackground runs a job on connections of its own. It does not report a failure, because the next poll
-// finds that the members still need blocks, and reports that.
+// assignInBackground runs a job on connections of its own. It does not report a failure. The next poll will find
+// that the sequences still need values, and will report that.
 func (f *Feeder) assignInBackground(ctx context.Context, j job, wait time.Duration) {
 	src := source{dsn: f.From}
 	if src.connect(ctx) != nil {

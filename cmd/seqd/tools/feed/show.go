@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Table formats up to rows lines as a table. Options.Show receives the lines sorted by time left, so the table
-// shows the most urgent sequences.
+// Table formats the lines as a table. The argument rows limits the number of lines shown. The lines that
+// Options.Show receives are sorted by time left, so the most urgent sequences come first.
 func Table(lines []Line, rows int) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -49,7 +49,7 @@ func planTable(members []*member) string {
 	return b.String()
 }
 
-// action describes what a poll would do with the member.
+// action describes what a poll would do with the sequence.
 func (m *member) action() string {
 	a, d := m.assigned, m.direction()
 	switch {

@@ -12,18 +12,25 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// source is a connection to seqd, which stores the counters, their aliases and the records of the blocks.
+// source is a connection to seqd. For seqd feed, seqd stores three things:
+//   - the counters, which are the sequences from which blocks of values are allocated
+//   - the aliases of the counters
+//   - a record of the latest block of each target sequence
 type source struct {
 	dsn  string
 	conn *pginspect.Conn
 }
 
-// createTables creates the tables in seqd.
+// createTables is the SQL that creates the tables of seqd feed in seqd.
 //
-// The table blocks has a record of the latest block of each member. The column sequence is the counter, and server
-// is the member's holder (see member.holder). In version 1 of the format, server lacked the sequence's OID. The table
-// aliases maps the new name of a renamed sequence to its counter. A counter is never itself an alias. The table shards
-// lists the databases that seqd return has detached as shards.
+// The table seqd_feed.blocks records the latest block of values of each target sequence. Its column "sequence"
+// names the seqd sequence that supplied the block. Its column "server" identifies the target sequence; see
+// member.holder. In version 1 of the format, that column did not include the sequence's OID.
+//
+// The table seqd_feed.aliases maps the new name of a renamed sequence to its seqd sequence. An alias never refers
+// to another alias.
+//
+// The table seqd_feed.shards lists the databases that were detached with seqd return --shard.
 const createTables = `
 CREATE SCHEMA IF NOT EXISTS seqd_feed;
 CREATE TABLE IF NOT EXISTS seqd_feed.blocks (
@@ -41,7 +48,8 @@ type record struct {
 	aging           bool  // Whether the record must be renewed so that it does not expire.
 }
 
-// belongsTo reports whether the record is for a sequence of db, since the last start of its server.
+// belongsTo reports whether the record is for a sequence of db. It is false for records from before the server's
+// last restart.
 func (r record) belongsTo(db *database) bool {
 	return r.holder == db.server || strings.HasPrefix(r.holder, db.server+"/")
 }
@@ -51,7 +59,7 @@ type sourceState struct {
 	counters map[string]*pginspect.Sequence // By quoted, qualified name.
 	aliases  map[string]string
 	records  []record
-	byHolder map[string]record // The most recent record of each holder.
+	byHolder map[string]record // The most recent record of each target sequence.
 	byBlock  map[pginspect.Block][]record
 	complete bool // Whether all tables exist.
 	expired  bool // Whether any record has expired.
@@ -69,7 +77,8 @@ func (k *sourceState) add(r record) {
 	k.byBlock[r.block] = append(k.byBlock[r.block], r)
 }
 
-// resolve returns the name of the counter for a key or a sequence name.
+// resolve returns the name of the seqd sequence that the given name refers to. A name that is not an alias is
+// returned unchanged.
 func (k *sourceState) resolve(name string) string {
 	if counter, ok := k.aliases[name]; ok {
 		return counter
@@ -90,8 +99,8 @@ func (s *source) close() {
 	}
 }
 
-// Every restart of a PostgreSQL server leaves obsolete records, so records expire. A poll renews those that are
-// still in use long before that.
+// A PostgreSQL server gets a new identity at each restart, which makes its rows in seqd_feed.blocks obsolete. Rows
+// therefore expire after 30 days. A row that is still in use is renewed after 7 days.
 const (
 	isAging   = "taken < now() - interval '7 days'"
 	isExpired = "taken < now() - interval '30 days'"
@@ -146,14 +155,15 @@ func (s *source) readInto(ctx context.Context, k *sourceState) error {
 		return err
 	}
 	for _, c := range db.Sequences {
-		if c.Read { // An unreadable counter causes an error when it is used.
+		if c.Read { // A sequence that cannot be read causes an error later, if it is used.
 			k.counters[c.SQL()] = c
 		}
 	}
 	return nil
 }
 
-// sourceTimeout limits a transaction in seqd. A target's sequence may be locked meanwhile, which delays inserts.
+// sourceTimeout limits the duration of a transaction in seqd. It is short because a target's sequence may be locked
+// meanwhile, which delays inserts.
 const sourceTimeout = 3 * time.Second
 
 // prepare creates the tables if they are missing.
@@ -171,8 +181,8 @@ type sourceError struct{ reason string }
 
 func (e *sourceError) Error() string { return "seqd is unavailable: " + e.reason }
 
-// update runs f in a transaction that excludes all other feeders. It uses a table lock, because a newly elected
-// leader grants no advisory locks for several seconds.
+// update runs f in a transaction that excludes all other feeders. It uses a table lock rather than an advisory
+// lock, because seqd grants no advisory locks for several seconds after a failover.
 func (s *source) update(ctx context.Context, f func(context.Context, pginspect.Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -191,7 +201,8 @@ func (s *source) update(ctx context.Context, f func(context.Context, pginspect.T
 	return errors.New("in seqd: " + pginspect.Reason(err))
 }
 
-// link stores an alias. If the name has a counter of its own, the shared counter continues after both.
+// link stores the alias l. A sequence named l.from may already exist in seqd. In that case, the sequence l.into is
+// first advanced past the values of l.from.
 func (s *source) link(ctx context.Context, l link) error {
 	return s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
 		from, err := openCounter(ctx, tx, l.from, l.direction)
@@ -215,7 +226,8 @@ func (s *source) link(ctx context.Context, l link) error {
 	})
 }
 
-// restore records the block that m already has, and moves the counter past it.
+// restore records in seqd the block of values that m already has. It also advances the seqd sequence past that
+// block.
 func (s *source) restore(ctx context.Context, m *member, floor int64) error {
 	return s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
 		c, err := openCounter(ctx, tx, m.group.counter, m.direction())
@@ -243,7 +255,7 @@ func (s *source) deleteExpired(ctx context.Context) error {
 	})
 }
 
-// allocate returns a new block for each member of the job, in one transaction.
+// allocate returns a new block of values for each sequence of the job. It uses one transaction in seqd.
 func (s *source) allocate(ctx context.Context, j job) (blocks []span, err error) {
 	err = s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
 		g := j[0].group
@@ -271,11 +283,11 @@ func (s *source) allocate(ctx context.Context, j job) (blocks []span, err error)
 	return blocks, err
 }
 
-// freeze makes the member's counter allocate no more values, and registers the member's database as the given shard.
-// It returns the forward coordinate of the last allocated value.
+// freeze stops the seqd sequence that supplies m from allocating any more values. It also registers the database of
+// m as the given shard. It returns the last allocated value as a forward coordinate.
 //
-// Shards are disjoint only if they have the same increment. The first freeze therefore stores the member's increment
-// in the counter, and later ones check it.
+// The databases of different shards avoid each other's values only if their sequences have the same increment. The
+// first call therefore stores the increment of m in the seqd sequence, and later calls compare with it.
 func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64, err error) {
 	err = s.update(ctx, func(ctx context.Context, tx pginspect.Tx) error {
 		c, err := openCounter(ctx, tx, m.key, m.direction())
@@ -286,7 +298,8 @@ func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64
 			return fmt.Errorf("this sequence had INCREMENT %d in a database that was already detached with --shard, "+
 				"but has INCREMENT %d here; give it the same increment first", c.stride, m.s.Increment)
 		}
-		_, database, _ := strings.Cut(m.db.server, "/") // Without the start time, a retry after a restart is recognized.
+		// Omit the server's start time, so that the database can claim its shard again after a restart.
+		_, database, _ := strings.Cut(m.db.server, "/")
 		if err := c.claim(ctx, shard, database); err != nil {
 			return err
 		}

@@ -7,8 +7,9 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// direction converts between the values of a sequence and forward coordinates, in which every sequence ascends. All
-// decisions use forward coordinates, so that descending sequences need no separate code.
+// direction says whether a sequence ascends or descends, and converts its values to forward coordinates. A forward
+// coordinate is the value itself in an ascending sequence, and its bitwise complement in a descending one. Forward
+// coordinates therefore always increase, so descending sequences need no separate code.
 type direction bool
 
 const (
@@ -35,10 +36,11 @@ func (d direction) unit() int64 {
 	return 1
 }
 
-// nowhere is the forward coordinate before all values.
+// nowhere is less than every other forward coordinate. It stands for "no value".
 const nowhere = math.MinInt64
 
-// span is an inclusive range of forward coordinates. It is empty if last is less than first.
+// span is an inclusive range of sequence values, in forward coordinates (see direction). It is empty if its field
+// last is less than its field first.
 type span struct{ first, last int64 }
 
 func (d direction) span(b pginspect.Block) span { return span{d.convert(b.First), d.convert(b.Last)} }
@@ -64,7 +66,8 @@ func bounds(s *pginspect.Sequence) span {
 	return span{^s.Max, ^s.Min}
 }
 
-// position returns the forward coordinate after which all future values of s lie.
+// position returns how far s has advanced, as a forward coordinate. All future values of s are greater than the
+// result.
 func position(s *pginspect.Sequence) int64 {
 	at := directionOf(s).convert(s.Last)
 	if !s.Called && at != nowhere {
@@ -81,7 +84,7 @@ func stride(s *pginspect.Sequence) uint64 {
 	return -uint64(s.Increment)
 }
 
-// distance returns the number of integers after from, up to and including to.
+// distance returns to - from without overflow, or 0 if the difference is negative.
 func distance(from, to int64) uint64 {
 	if to <= from {
 		return 0
@@ -89,8 +92,8 @@ func distance(from, to int64) uint64 {
 	return uint64(to) - uint64(from)
 }
 
-// widthOf returns the number of integers that a block needs in order to give s the given number of values. It
-// includes one extra increment for a sequence that counts in larger steps; see firstValue.
+// widthOf returns how many consecutive integers s needs in order to return the given number of values. If the
+// increment is larger than 1, the result includes one extra increment, which firstValue may skip.
 func widthOf(s *pginspect.Sequence, values uint64) uint64 {
 	step := stride(s)
 	if step == 1 {
@@ -102,12 +105,12 @@ func widthOf(s *pginspect.Sequence, values uint64) uint64 {
 	return (values + 1) * step
 }
 
-// firstValue returns the value at which s restarts in the block b, in forward coordinates. It reports false if no
-// value fits.
+// firstValue returns the value at which s restarts in the block of values b, as a forward coordinate. It reports
+// false if no value fits.
 //
-// The value stays on the sequence's grid: it differs from the current value by a multiple of the increment. It is
-// also a full increment into the block. An ORM that treats the value v as the range v-increment+1 to v, as
-// Hibernate does, then stays within the block.
+// The result differs from the current value of s by a multiple of the increment. It is also at least increment-1
+// past the start of b. This matters for Hibernate, which turns each value v into the IDs v-increment+1 to v. All
+// those IDs must be within b.
 func firstValue(s *pginspect.Sequence, b span) (int64, bool) {
 	step, current := stride(s), directionOf(s).convert(s.Last)
 	offset := step - 1

@@ -13,34 +13,37 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// target is a database whose sequences receive blocks. Only the polling goroutine uses it, except for dsn.
+// target is a database whose sequences receive blocks of values. Background jobs read only its field dsn. All other
+// fields belong to the polling goroutine.
 type target struct {
 	dsn       string
 	name      string // Display name. It is "--to number N" until the first connection succeeds.
 	conn      *pginspect.Conn
 	err       error               // Why the last poll could not read the database.
 	histories map[uint32]*history // By sequence OID.
-	// blockerSeen holds the time at which each blocking transaction was first seen. It substitutes for the start of a
-	// transaction, which PostgreSQL does not show to other roles.
+	// blockerSeen holds the time at which each blocking transaction was first seen. It is used to estimate the
+	// transaction's age, which PostgreSQL hides from other roles.
 	blockerSeen map[string]time.Time
 }
 
-// readTimeout limits the reading of one server, so that a hung server does not stop the feeding of the others.
+// readTimeout limits the time for reading one server. Without it, one hung server would keep the other databases
+// from getting values.
 const readTimeout = time.Minute
 
-// identityQuery is an expression whose value identifies a running server and a database.
+// identityQuery is an SQL expression whose value identifies a running server and a database.
 //
-// A clone, a restored backup or dump, and a promoted standby all inherit the bounds of the original's block, and
-// must not keep using it. A restarted server cannot be distinguished from a clone, so a restart forfeits the rest
-// of the block. The network address is unsuitable because a server can have several.
+// A copy of a database inherits the original's blocks of values, and must not keep using them. Copies include
+// clones, restored backups or dumps, and promoted standbys. A restarted server cannot be distinguished from a
+// clone, so it also gets new blocks. The expression does not use the network address, because a server can have
+// several.
 const identityQuery = `(SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
   (SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system())`
 
 // runningName is the application_name of a feeder that keeps polling. seqd return looks for it.
 const runningName = "seqd feed"
 
-// connect opens a connection if there is none. If running is true, a direct connection gets the name runningName.
-// A connection through a pooler does not, because the pooler's server connection would keep the name after the feeder
+// connect opens a connection if there is none. If the argument running is true, it sets application_name to
+// runningName. It does not do so through a pooler, whose server connection would keep that name after the feeder
 // has exited.
 func (t *target) connect(ctx context.Context, running bool) (err error) {
 	if t.conn != nil && !t.conn.IsClosed() {
@@ -127,9 +130,9 @@ func (t *target) readCatalog(ctx context.Context) (*database, error) {
 	return db, err
 }
 
-// readBlockers returns, by sequence OID, the transactions that would block ALTER SEQUENCE. The Age of each one is at
-// least the time since this feeder first saw it. After an error the result is empty, and a lock timeout is then the
-// only protection against a long wait.
+// readBlockers returns, by sequence OID, the transactions that would block ALTER SEQUENCE. The Age of each one is
+// at least the time since this feeder first saw it. After an error, the result is empty. The caller's lock timeout
+// still limits the wait in that case.
 func (t *target) readBlockers(ctx context.Context) map[uint32][]pginspect.Blocker {
 	all, _ := t.conn.Blockers(ctx)
 	seen := map[string]time.Time{}
@@ -150,10 +153,12 @@ func (t *target) readBlockers(ctx context.Context) map[uint32][]pginspect.Blocke
 // errChanged means that a sequence was altered, renamed or dropped after it was read. The next poll tries again.
 var errChanged = errors.New("the sequence was changed concurrently")
 
-// lock locks the member's sequence against nextval and DDL until tx ends, and updates its position. It returns
-// errChanged if the poll's view of the sequence is outdated, because of another feeder, a migration or a failover.
+// lock locks the sequence against nextval and DDL until tx ends, and reads its position again. It returns
+// errChanged if the sequence or the server has changed since the poll read it. Another feeder, a migration or a
+// failover can cause that.
 func (m *member) lock(ctx context.Context, tx pginspect.Tx) error {
-	// A sequence cannot be named in LOCK. This statement takes the lock, and changes nothing in a fed sequence.
+	// LOCK does not accept sequences, so ALTER SEQUENCE takes the lock. A sequence that seqd feed manages already
+	// has NO CYCLE.
 	if err := tx.DDL(ctx, "ALTER SEQUENCE "+m.s.SQL()+" NO CYCLE"); err != nil {
 		if isUndefined(err) {
 			return errChanged

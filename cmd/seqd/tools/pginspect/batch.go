@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// batchLocks is the number of relations, including indexes, that one batch of tasks locks at most. All sessions
-	// share one lock table, which has room for 6,400 locks by default.
+	// batchLocks is the maximum number of relations, including indexes, that one batch of tasks locks. It is small
+	// because all sessions share one lock table, which has room for 6,400 locks by default.
 	batchLocks = 200
-	// batchBytes is how much the tasks of one batch scan at most. A larger scan has a transaction to itself.
+	// batchBytes is the maximum number of bytes that one batch of tasks scans. A task that scans more runs in its
+	// own transaction.
 	batchBytes = 8 << 20
-	// batchLockTimeout is how long a task waits for a lock that another session took after the last check.
+	// batchLockTimeout is how long a task waits for a lock. Tasks skip the relations that pg_locks shows as locked,
+	// so they wait only for locks that were taken a moment ago.
 	batchLockTimeout = 100 * time.Millisecond
-	// attempts is how often a task is tried if its relation is locked or is being renamed.
+	// attempts is the maximum number of times that a task is tried if its relation is locked or is being renamed.
 	attempts = 3
 )
 
@@ -32,15 +34,15 @@ var (
 type task struct {
 	// sql returns the query. It is called again for every attempt, because the relation may have a new name.
 	sql  func() string
-	into []any // receive the row; their values are valid only if err is nil
+	into []any // destinations for the row's columns; valid only if err is nil
 
-	// If the query refers to a relation by name, named is that relation. The query must then return the OID to which
-	// the name led, in an additional last column.
+	// The field named is set if the query refers to a relation by name. The query must then return that relation's
+	// OID in an additional last column, so that a concurrent rename is detected.
 	named *namedRelation
 
 	relations []uint32 // the tables, views or sequences that the query locks
 	indexes   int      // the number of indexes that it also locks
-	bytes     int64    // how much it may have to scan
+	bytes     int64    // the number of bytes that it may have to scan
 
 	err error
 }
@@ -87,7 +89,8 @@ func (c *Conn) attemptTasks(ctx context.Context, tasks []*task) error {
 		if IsLockTimeout(batch[done].err) {
 			batch[done].err, locked = errLocked, c.lockedRelations(ctx)
 		}
-		// The server has skipped the rest of the batch, so put it back. If many tasks fail, small batches waste less.
+		// The server has skipped the rest of the batch, so put those tasks back in the queue. Halve the batch size,
+		// so that less work is repeated if more tasks fail.
 		skipped := batch[done+1:]
 		queue, limit = queue[taken-len(skipped):], max(limit/2, 1)
 		copy(queue, skipped)
@@ -95,8 +98,9 @@ func (c *Conn) attemptTasks(ctx context.Context, tasks []*task) error {
 	return nil
 }
 
-// nextBatch takes tasks from the start of the list until they need more than limit locks or scan more than
-// batchBytes. It leaves out the tasks that need a locked relation, and sets their err. taken includes them.
+// nextBatch returns the first tasks of the list as a batch. The batch ends before it would need more locks than the
+// argument limit, or scan more than batchBytes. A task that needs a locked relation is left out and gets errLocked.
+// The result taken counts both the tasks in the batch and those left out.
 func nextBatch(tasks []*task, locked map[uint32]bool, limit int) (batch []*task, taken int) {
 	locks, bytes := 0, int64(0)
 	for i, t := range tasks {

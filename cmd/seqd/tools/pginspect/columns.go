@@ -9,8 +9,9 @@ import (
 	"seqd/engine/sql/parser"
 )
 
-// usesQuery lists the pairs of sequence and column that pg_depend records. See use.how for the letters.
-// OFFSET 0 makes the server read pg_depend once. Without it, a seqd server takes quadratic time for the joins.
+// usesQuery lists the dependencies between sequences and columns that pg_depend records. The field use.how explains
+// the letter in each row. OFFSET 0 makes the server read pg_depend only once. Without it, a seqd server takes
+// quadratic time for the joins.
 const usesQuery = `
   SELECT d.objid AS seq, d.refobjid AS tab, d.refobjsubid AS col, d.deptype::text AS how
   FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
@@ -49,7 +50,7 @@ type columnKey struct {
 	name  string
 }
 
-// useKey identifies a member of Sequence.Columns.
+// useKey identifies an element of Sequence.Columns.
 type useKey struct {
 	sequence uint32
 	columnKey
@@ -76,7 +77,7 @@ func (r *reader) readColumns(ctx context.Context) error {
 	columns := map[useKey]*Column{}
 	for _, u := range uses {
 		key := useKey{u.sequence.OID, columnKey{u.column.Table.OID, u.column.Name}}
-		inherited := false // A partition usually uses the same sequence as its parent, which then stands for it.
+		inherited := false // If a partition uses the same sequence as its parent, only the parent is listed.
 		for p := u.column.Table.relation.parent; p != nil && !inherited; p = p.parent {
 			inherited = listed[useKey{key.sequence, columnKey{p.oid, key.name}}]
 		}
@@ -157,8 +158,8 @@ WHERE CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) LIKE '%nextval(
 	return uses, err
 }
 
-// readUses reads the columns listed by query, which returns a sequence, a table, a column number and the letter for
-// their relationship.
+// readUses reads the columns that the given query lists. Each row of the query has a sequence, a table, a column
+// number and one of the letters of use.how.
 func (r *reader) readUses(ctx context.Context, query string) (uses []*use, err error) {
 	var sequence, table, kind uint32
 	var modifier int32

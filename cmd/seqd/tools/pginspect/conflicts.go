@@ -19,40 +19,43 @@ type Conflict struct {
 	Sequence *Sequence
 	Column   *Column
 
-	// First and Last are the first and the last value that the sequence will return and that collides: the column
-	// contains it or, if Pooled is set, a value of its pool. Calling setval with Last ends the conflict and keeps
-	// the sequence's offset. Both are 0 unless Collides is set.
+	// First and Last are the first and the last future value of the sequence that will collide. A value collides if
+	// the column contains it. If Pooled is set, a value also collides if the column contains any ID of its pool.
+	// Calling setval with Last ends the conflict and keeps the sequence's offset. Both fields are 0 unless Collides
+	// is set.
 	First, Last int64
 	// Furthest is the furthest value in the column within the sequence's bounds, even if the sequence would skip it.
 	Furthest int64
-	// Pooled reports whether the values in the column look like those of a pooled allocator, or like imported rows,
-	// and not like those of interleaved sites. See looksPooled for the rule.
+	// Pooled reports whether the column seems to use the values that the sequence skips, as a pooled allocator or
+	// an import does. It is false if the values seem to come from interleaved sites. See looksPooled for the rule.
 	Pooled bool
 	// Collides reports whether the sequence will produce a value that the column contains. It is always set in the
 	// results of ReadConflicts. See ReadValuesAhead for the other cases.
 	Collides bool
 }
 
-// PastFurthest returns the first value of the sequence that is at or past Furthest, or its last value if there is
-// none. After setval with this value, neither kind of pool contains a value of the column, whatever Pooled says.
+// PastFurthest returns the sequence's first value that is at or past Furthest. If the sequence ends earlier, it
+// returns the sequence's last value. After setval with the result, the column contains no future ID, even if the
+// application uses a pooled allocator.
 func (c Conflict) PastFurthest() int64 { return c.Sequence.roundUp(c.Furthest) }
 
-// ReadConflicts finds the columns that contain values that their sequence has yet to return. It checks the members of
-// Sequence.Columns that hold the sequence's values, for the sequences in db.Sequences. A caller may first narrow that
-// list or replace its members with modified copies. It reads the positions of suspicious sequences again.
+// ReadConflicts finds the columns that contain values that their sequence has yet to return. For each sequence in
+// db.Sequences, it checks the columns that hold the sequence's values. A caller may first shorten db.Sequences or
+// replace its elements with modified copies. If a sequence seems to have a conflict, its position is read again.
 //
-// If no index can be used, a table is scanned only if the partitions to scan have at most unindexed bytes in total.
-// Larger tables are recorded in db.Unread. Foreign tables are not checked, because their rows are on another server.
+// The argument unindexed is the maximum number of bytes to scan in a table that has no usable index. Larger tables
+// are recorded in db.Unread. Foreign tables are not checked, because their rows are on another server.
 func (db *Database) ReadConflicts(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
 	ahead, err := db.ReadValuesAhead(ctx, conn, unindexed)
 	return slices.DeleteFunc(ahead, func(c Conflict) bool { return !c.Collides }), err
 }
 
-// ReadValuesAhead is like ReadConflicts, but it also returns the columns that contain only values that the sequence
-// skips. For these, Collides is false, and one of the following holds:
+// ReadValuesAhead is like ReadConflicts, but it also returns a column if the sequence will skip all the values
+// found there. For such a column, Collides is false, and one of the following holds:
 //   - Pooled is false. The values appear to belong to interleaved sites.
-//   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value. That is healthy if the
-//     application uses the pool v..v+49, but causes duplicates if it uses v-49..v.
+//   - Pooled is true, and Furthest is less than one INCREMENT before the sequence's next value v. With INCREMENT
+//     50, that is harmless if the application uses the IDs v..v+49. It causes duplicates if the application uses
+//     v-49..v.
 func (db *Database) ReadValuesAhead(ctx context.Context, conn *Conn, unindexed int64) ([]Conflict, error) {
 	return db.readAhead(ctx, conn, unindexed, true)
 }
@@ -109,7 +112,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 		}
 		for _, column := range s.Columns {
 			if !column.HoldsValues() || !column.Formula.Plain() && !column.Table.Unique(column.Number) {
-				continue // in a non-unique column, a matching label need not come from the sequence
+				continue // in a non-unique column, a value that matches the formula may come from elsewhere
 			}
 			c := &check{Conflict: Conflict{Sequence: s, Column: column}}
 			c.parts, c.unread = column.parts(unindexed)
@@ -122,8 +125,8 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 // skips reports whether the column can contain values that the sequence skips, but that an allocator may use.
 func (c *check) skips() bool { return c.Column.Formula.Plain() && c.Sequence.step() > 1 }
 
-// from returns the first value that can be a conflict. If the sequence skips values, that is the first value of the
-// pool that ends with the sequence's next value.
+// The method from returns the first value that can be a conflict. Usually that is the sequence's next value v. With
+// a larger increment, a pooled allocator may use the values just before v, so the result is v-increment+1.
 func (c *check) from() int64 {
 	s := c.Sequence
 	next, _ := s.Next()
@@ -153,7 +156,8 @@ func findFurthest(ctx context.Context, conn *Conn, checks []*check) ([]*check, e
 	return slices.DeleteFunc(checks, func(c *check) bool { return len(c.parts) == 0 }), err
 }
 
-// examineSkipped sets exact and Pooled. That takes further queries only for the sequences that skip values.
+// examineSkipped sets the fields exact and Pooled of each check. It runs queries only for the sequences whose
+// increment skips values.
 func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
 	var searches []*search
 	var samples []*sample
@@ -190,19 +194,21 @@ func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
 }
 
 const (
-	// minPool is the smallest INCREMENT that is taken for the size of a pool. Smaller ones are usual for interleaving.
+	// minPool is the smallest INCREMENT that suggests a pooled allocator, such as Hibernate's. A smaller INCREMENT
+	// usually means that several sites interleave their values.
 	minPool = 20
 	// maxSites is the largest number of interleaved sites that is considered plausible.
 	maxSites = 32
-	// sampleSize is the number of a column's furthest values that decide whether it looks pooled.
+	// sampleSize is the number of values that looksPooled examines. They are the furthest values in the column.
 	sampleSize = 1000
 )
 
-// looksPooled decides from a sample of values whether a column is filled from pools of size step. offsets is the
-// number of different remainders that the values leave when divided by step.
+// looksPooled guesses from a sample whether a pooled allocator, such as Hibernate's, fills a column. A value's
+// offset is its remainder when divided by step. The arguments values and offsets count the distinct values and the
+// distinct offsets in the sample.
 //
-// Each interleaved site uses one offset again and again, and most offsets stay unused. Pools use all offsets. A few
-// values that all have different offsets count as pooled only if the column has a collision anyway.
+// A pooled allocator uses all offsets. Interleaved sites use only one offset each. A small sample in which all
+// offsets differ could be either. It counts as pooled only if the column has a collision anyway.
 func looksPooled(step uint64, values, offsets int64, collides bool) bool {
 	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || collides && values > 1 && offsets == values)
 }
@@ -256,7 +262,8 @@ func findFirst(ctx context.Context, conn *Conn, checks []*check) error {
 	})
 }
 
-// succeeded reports whether a task on p has a result. Otherwise it records the reason, unless p no longer exists.
+// succeeded reports whether err, the result of a query on p, is nil. If not, it records the error in c.unread,
+// unless p was dropped.
 func (c *check) succeeded(p tablePart, err error) bool {
 	if err != nil && err != errDropped && c.unread == "" {
 		c.unread = explain("the table", err)

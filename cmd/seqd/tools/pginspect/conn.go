@@ -110,22 +110,26 @@ type Tx struct {
 	conn *Conn
 }
 
-// Exec is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+// Exec is like pgx.Tx.Exec. It also converts the escapes that Identifier and Literal write, if the server's
+// encoding is not UTF8.
 func (tx Tx) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
 	return tx.Tx.Exec(ctx, tx.conn.encode(sql), args...)
 }
 
-// Query is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+// Query is like pgx.Tx.Query. It also converts the escapes that Identifier and Literal write, if the server's
+// encoding is not UTF8.
 func (tx Tx) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
 	return tx.Tx.Query(ctx, tx.conn.encode(sql), args...)
 }
 
-// QueryRow is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+// QueryRow is like pgx.Tx.QueryRow. It also converts the escapes that Identifier and Literal write, if the server's
+// encoding is not UTF8.
 func (tx Tx) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
 	return tx.Tx.QueryRow(ctx, tx.conn.encode(sql), args...)
 }
 
-// SendBatch is like the method of pgx.Tx, but accepts the results of Identifier and Literal in any server encoding.
+// SendBatch is like pgx.Tx.SendBatch. It also converts the escapes that Identifier and Literal write, if the
+// server's encoding is not UTF8.
 func (tx Tx) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResults {
 	for _, q := range batch.QueuedQueries {
 		q.SQL = tx.conn.encode(q.SQL)

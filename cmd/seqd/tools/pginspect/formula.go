@@ -81,8 +81,9 @@ func parseDefault(expression string) *part {
 // plainNextval matches a default that consists of a nextval call and an optional cast.
 var plainNextval = regexp.MustCompile(`^\(?nextval\('(?:[^']|'')*'::regclass\)\)?(?:::\w+)?$`)
 
-// part is an analyzed subexpression of a default. If hasNextval is set, Formula describes how it is derived from
-// the sequence value. Otherwise sql is an expression that computes it.
+// part is an analyzed subexpression of a column default. If it calls nextval, hasNextval is set, and Formula
+// describes how its result is derived from the sequence value. Otherwise, the field sql holds an expression that
+// computes the result.
 type part struct {
 	Formula
 	hasNextval bool
@@ -107,7 +108,7 @@ func (p *part) setType(t Type) {
 	p.fits = &interval{lowest, highest}
 }
 
-// numberTypes maps the names that the parser gives to types.
+// numberTypes maps the parser's names of numeric types to Type values.
 var numberTypes = map[string]Type{"int2": SmallInt, "int4": Integer, "int8": BigInt, "numeric": Numeric}
 
 // partOf analyzes an expression. It returns nil if the expression is unsupported.
@@ -254,8 +255,8 @@ func calculated(op string, left, right *part) *part {
 	return operand
 }
 
-// called analyzes a function call. An unqualified name belongs to pg_catalog, because with an empty search_path
-// pg_get_expr qualifies all other functions.
+// The function called analyzes a function call in a default. An unqualified name belongs to pg_catalog, because
+// with an empty search_path pg_get_expr qualifies all other functions.
 func called(f *parser.FuncCall) *part {
 	if len(f.Name) == 2 && f.Name[0] != "pg_catalog" || len(f.Name) > 2 ||
 		f.Over != nil || f.Distinct || f.Variadic || f.OrderBy != nil || f.Filter != nil {
@@ -355,8 +356,7 @@ func (f *Formula) invert(number int64) int64 {
 	return new(big.Int).Div(new(big.Int).Sub(big.NewInt(number), big.NewInt(f.Add)), big.NewInt(f.Factor)).Int64()
 }
 
-// valueRange returns the smallest and largest sequence values for which the column's number is between lowest and
-// highest.
+// valueRange returns the range of sequence values for which the stored number is within the given bounds.
 func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
 	quotient := func(n int64, up bool) int64 {
 		q, rest := new(big.Int).DivMod(new(big.Int).Sub(big.NewInt(n), big.NewInt(f.Add)), big.NewInt(f.Factor), new(big.Int))

@@ -13,7 +13,7 @@ type Gap struct {
 	Column *Column // the column that contains After; nil if no value follows Before
 }
 
-// walkSteps is the number of index lookups that one query of ReadGap makes at most.
+// walkSteps is the maximum number of index lookups in one query of ReadGap.
 const walkSteps = 10_000
 
 // walk is a task that follows the values in one part of a table up to a gap.
@@ -21,7 +21,8 @@ type walk struct {
 	task
 	check *check
 	part  tablePart
-	// before and after are the last number that the query reached and the next one, as the column stores them.
+	// The field "before" is the last number that the query reached, and "after" is the next one. Both are as the
+	// column stores them.
 	before, after *int64
 }
 
@@ -48,7 +49,7 @@ func (db *Database) ReadGap(ctx context.Context, conn *Conn, q GapSearch) (Gap, 
 		}
 	}
 	gap := Gap{Before: q.From}
-	// One column or partition can fill a gap in another, so the walks continue until none of them can advance.
+	// One column or partition can fill a gap in another, so all are searched repeatedly until no search advances.
 	for active := slices.Clone(walks); len(active) > 0; {
 		tasks := make([]*task, len(active))
 		for i, w := range active {
@@ -85,7 +86,7 @@ func (db *Database) ReadGap(ctx context.Context, conn *Conn, q GapSearch) (Gap, 
 	return gap, nil
 }
 
-// startAt prepares the task to continue after the sequence value first, and returns the task.
+// startAt prepares the task to continue after the given sequence value, and returns the task.
 func (w *walk) startAt(first int64, q GapSearch) *task {
 	s, c := w.check.Sequence, w.check.Column
 	begin, end := c.Formula.apply(first), c.Formula.apply(s.Limit(nil))

@@ -14,7 +14,7 @@ import (
 func (c *Conn) lockedRelations(ctx context.Context) map[uint32]bool {
 	locked := map[uint32]bool{}
 	var oid uint32
-	// An error is harmless: the caller's queries then time out on the locked relations, or fail for the same reason.
+	// An error can be ignored. The caller's own queries will then hit a lock timeout or report the same error.
 	_ = c.each(ctx, `
 SELECT coalesce(i.indrelid, l.relation) FROM pg_locks l LEFT JOIN pg_index i ON i.indexrelid = l.relation
 WHERE l.mode = 'AccessExclusiveLock' AND l.locktype = 'relation'
@@ -74,7 +74,8 @@ func (c *Conn) LockHolders(ctx context.Context, relations []uint32) (all []Block
 	return all, err
 }
 
-// holders returns, by relation OID, the other transactions that hold a lock l that meets the condition.
+// holders returns, by relation OID, the other transactions that hold a matching lock. The argument condition is an
+// SQL expression, in which "l" is a row of pg_locks.
 func (c *Conn) holders(ctx context.Context, condition string) (map[uint32][]Blocker, error) {
 	rows, err := c.Query(ctx, `
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted),

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// noteMark is the start of a Note within a sequence's comment. The brace begins the JSON.
+// noteMark is the text that starts a Note within a sequence's comment. Its final brace is the first character of
+// the JSON.
 const noteMark = "seqd feed: {"
 
 // Block is a range of values that seqd feed has assigned to one sequence. First is the value used first, so in a
@@ -28,24 +29,27 @@ func (b Block) Limits(s *Sequence) bool {
 // Note is the state that seqd feed stores for each sequence in the user's database.
 //
 // It is stored as JSON at the end of the sequence's comment. A comment follows a rename, is included in every dump,
-// and remains available without seqd. Unlike a table, it is not copied to other databases by logical replication.
-// Version 1 of the format has none of the fields from Key on.
+// and remains available without seqd. Unlike a table, a comment is not copied to other databases by logical
+// replication.
+//
+// Version 1 of the format lacks the fields Key, Type, Since, Floor and Previous.
 type Note struct {
 	Block
-	Start  int64  `json:"start"` // START, MINVALUE and MAXVALUE before the sequence was fed
+	Start  int64  `json:"start"` // The original START, MINVALUE and MAXVALUE of the sequence.
 	Min    int64  `json:"min"`
 	Max    int64  `json:"max"`
 	Ends   int64  `json:"ends"`   // Last value that fitted the sequence and its columns when Block was assigned.
 	Server string `json:"server"` // Identity of the server and database to which Block was assigned.
 
-	Key      string `json:"key,omitempty"`      // Permanent identity: the sequence's name when it was first fed.
+	Key      string `json:"key,omitempty"`      // The sequence's name when seqd feed began to manage it. It never changes.
 	Type     string `json:"type,omitempty"`     // Data type to which Min and Max refer.
 	Since    *int64 `json:"since,omitempty"`    // First value that the sequence can have returned.
-	Floor    *int64 `json:"floor,omitempty"`    // Furthest value that it used outside of its own blocks.
-	Previous *Block `json:"previous,omitempty"` // The block before Block.
+	Floor    *int64 `json:"floor,omitempty"`    // Furthest value that the sequence used although it was not assigned.
+	Previous *Block `json:"previous,omitempty"` // The block of values that the sequence had previously.
 }
 
-// SplitComment separates a sequence's comment into the user's text and the note, which is nil if there is none.
+// SplitComment separates a sequence's comment into the user's text and the Note of seqd feed. The Note is nil if
+// the comment has none.
 func SplitComment(comment string) (text string, n *Note, err error) {
 	i := strings.LastIndex(comment, noteMark)
 	if i < 0 {
@@ -59,14 +63,15 @@ func SplitComment(comment string) (text string, n *Note, err error) {
 	return strings.TrimSuffix(comment[:i], "\n") + rest[d.InputOffset():], n, nil
 }
 
-// CommentSQL returns the statement that sets the comment of s to text, followed by n unless it is nil.
+// CommentSQL returns the statement that sets the comment of s. The comment consists of the given text and, if n is
+// not nil, the JSON form of n.
 func CommentSQL(s *Sequence, text string, n *Note) string {
 	if n != nil {
 		encoded, _ := json.Marshal(n) // cannot fail for integers and strings
 		if text != "" {
 			text += "\n"
 		}
-		// A key that contains the mark must not be mistaken for the start of the note.
+		// A sequence name can contain noteMark. Escape it, so that it is not mistaken for the start of the Note.
 		text += noteMark + strings.ReplaceAll(string(encoded[1:]), noteMark, `seqd feed: \u007b`)
 	}
 	if text == "" {
@@ -75,11 +80,12 @@ func CommentSQL(s *Sequence, text string, n *Note) string {
 	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + Literal(text)
 }
 
-// Unfed returns s as it would be defined without seqd feed: at the same position, but with its original START,
-// MINVALUE and MAXVALUE in place of the bounds of its block. If s is not fed, Unfed returns s itself.
+// Unfed returns s as it would be defined without seqd feed. The result has the same position, but the original
+// START, MINVALUE and MAXVALUE. If seqd feed does not manage s, Unfed returns s itself.
 //
-// A bound that was the limit of the original data type follows a change of the type, as it does in ALTER SEQUENCE
-// … AS. A bound that the user has widened since the sequence was fed stays widened.
+// The user may have altered s since seqd feed took it over. If the data type has changed, a bound that was the
+// limit of the old type becomes the limit of the new type, as in ALTER SEQUENCE … AS. A bound that the user has
+// widened stays widened.
 func (s *Sequence) Unfed() *Sequence {
 	n := s.Note
 	if n == nil {

@@ -7,9 +7,12 @@ import (
 
 // Patterns selects sequences by name, as the flags --only and --except do.
 //
-// A pattern is "name", which matches in every schema, or "schema.name". An asterisk matches any text. Case is
-// significant. Within double quotes, a dot or an asterisk is an ordinary character and "" is one double quote, so
-// a quoted name can be copied from the output of a command.
+// A pattern has one of two forms. An unqualified pattern, such as "users_id_seq", matches in every schema. A
+// qualified pattern, such as "public.users_id_seq", matches only in that schema. An asterisk matches any text, and
+// case is significant.
+//
+// Within double quotes, dots and asterisks are ordinary characters, and a doubled quote stands for one quote. A
+// quoted name can therefore be copied from the output of a command.
 type Patterns []string
 
 // Match reports whether any of the patterns matches s. An empty list matches nothing.

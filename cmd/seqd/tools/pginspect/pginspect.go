@@ -48,11 +48,12 @@ type Sequence struct {
 	InExtension bool      // whether the sequence belongs to an extension, which manages its definition
 	Users       []string  // roles other than the owner that were granted USAGE or UPDATE
 	Columns     []*Column // columns that use or own the sequence
-	// References are the columns that hold the sequence's values through foreign keys, directly or through other
-	// members of References. A foreign key in a partitioned table counts once, at the root table.
+	// References are the columns that hold the sequence's values through a foreign key or a chain of foreign keys.
+	// A foreign key in a partitioned table is listed once, for the root table.
 	References []*Column
 	Comment    string
-	// Note is nil unless seqd feed manages the sequence. Min and Max are then the bounds of its block; see Unfed.
+	// Note is set only if seqd feed manages the sequence. In that case, Min and Max are the bounds of the assigned
+	// block of values. The method Unfed returns the original bounds.
 	Note *Note
 
 	commentErr error // why Comment could not be read
@@ -71,7 +72,7 @@ type Column struct {
 	Owner      bool     // whether the column owns the sequence (OWNED BY)
 	Capacity   int      // maximum digits before the decimal point, or characters, of the type; 0 means unlimited
 	Formula    *Formula // how the value is derived from the sequence value; nil if unknown
-	Referenced *Column  // for a member of Sequence.References, the column that its foreign key references
+	Referenced *Column  // the column that this column's foreign key references; set only in Sequence.References
 
 	cast *interval // sequence values that fit the casts in Default; nil if it has no narrowing cast
 }
@@ -175,8 +176,9 @@ func (c *Column) HasNarrowingCast() bool { return c.cast != nil }
 // default.
 func (c *Column) UsesSequence() bool { return c.Identity || c.Default != "" }
 
-// HoldsValues reports whether the column is taken to hold the sequence's values, as its Formula describes. A column
-// that only owns the sequence holds them unless it has another default or a type that is not numeric.
+// HoldsValues reports whether the column is assumed to hold the sequence's values, in the form that its Formula
+// describes. A column can own a sequence without using it in a default. Such a column is assumed to hold the values
+// if it has a numeric type and no other default.
 func (c *Column) HoldsValues() bool { return c.Formula != nil }
 
 // Ascending reports whether the sequence counts up.
@@ -259,8 +261,8 @@ func (t *Table) Unique(column int16) bool {
 	return false
 }
 
-// Key reports whether column is the first column of a unique index. In a later position its values may repeat, for
-// example if they are numbered per year.
+// Key reports whether the column is the first column of a unique index. The values of the index's other columns may
+// repeat, as invoice numbers do if they restart every year.
 func (t *Table) Key(column int16) bool {
 	return slices.ContainsFunc(t.Indexes, func(i Index) bool {
 		return i.Unique && !i.Partial && i.Columns[0] == column

@@ -49,7 +49,7 @@ func (db *Database) readPositions(ctx context.Context, conn *Conn, sequences []*
 	dropped = map[*Sequence]bool{}
 	for i, s := range sequences {
 		switch err := tasks[i].err; {
-		case s.commentErr != nil: // the sequence may have a note, so its bounds cannot be interpreted
+		case s.commentErr != nil: // without the comment, it is unknown whether seqd feed has set the bounds
 			db.Unread = append(db.Unread, Unread{s.SQL(), "cannot read the sequence's comment: " + Reason(s.commentErr)})
 		case err == nil:
 			s.Last, s.Called, s.Read = positions[i].last, positions[i].called, true
@@ -62,7 +62,7 @@ func (db *Database) readPositions(ctx context.Context, conn *Conn, sequences []*
 	return dropped, nil
 }
 
-// explain returns the reason for the error of a task. subject names the task's relation, as in "the table".
+// explain formats the error of a task for users. The argument subject names the task's relation, as in "the table".
 func explain(subject string, err error) string {
 	switch {
 	case errors.Is(err, errLocked):

@@ -79,8 +79,8 @@ FROM used u JOIN pg_class c ON c.oid = u.rel JOIN pg_namespace n ON n.oid = c.re
 }
 
 // GrantsToAlter returns the statements that let the role alter the sequences. Only the owner can alter a sequence,
-// so they make the role a member of each owning role. Membership in a superuser role would let it become a
-// superuser, so that case is explained in notes and left to the user.
+// so the statements make the role a member of each owning role. They omit owners that are superusers, because a
+// member could become a superuser. The result notes explains such cases to the user.
 func (r *Role) GrantsToAlter(ctx context.Context, conn *Conn) (sql, notes []string, err error) {
 	rows, err := conn.Query(ctx, `
 SELECT o.rolname, o.rolsuper, count(*)

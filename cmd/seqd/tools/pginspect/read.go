@@ -110,8 +110,8 @@ func (c *Conn) each(ctx context.Context, sql string, into []any, row func()) err
 	return err
 }
 
-// readSequences reads the definitions and the comments of the sequences. One query reads both, so that the note of
-// seqd feed in a comment matches the bounds of its sequence.
+// readSequences reads the definitions and the comments of the sequences. A comment can hold a Note, which must be
+// consistent with the sequence's bounds, so one query reads both.
 func (r *reader) readSequences(ctx context.Context) error {
 	err := r.readDefinitions(ctx, "coalesce(d.description, '')")
 	if !hasCode(err, "22P05") { // untranslatable_character
@@ -151,7 +151,7 @@ WHERE c.relpersistence <> 't' ORDER BY n.nspname, c.relname`,
 			&s.Unlogged, &s.Alterable, &s.Comment}, func() {
 			found := s
 			found.Type = builtinTypes[kind]
-			_, found.Note, _ = SplitComment(s.Comment) // seqd feed reports a damaged note
+			_, found.Note, _ = SplitComment(s.Comment) // seqd feed itself reports a comment that cannot be parsed
 			r.sequences[s.OID] = &found
 			r.db.Sequences = append(r.db.Sequences, &found)
 		})

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// readForeignKeys returns, for each referenced column, the columns that reference it. A partition's column is
-// replaced by that of its root table on both sides.
+// readForeignKeys returns, for each referenced column, the columns that reference it. At both ends of a foreign
+// key, a column of a partition is reported as the column of its root table.
 func (r *reader) readForeignKeys(ctx context.Context) (map[columnKey][]Column, error) {
 	keys := map[columnKey][]Column{}
 	var from, to, kind uint32

@@ -13,8 +13,8 @@ type tablePart struct {
 	members []*relation // the relations that the query reads: either the relation alone, or with all its descendants
 }
 
-// parts divides the column's table into the parts to search. If it leaves rows out, it also returns the reason.
-// unindexed is the number of bytes that may be scanned.
+// parts divides the column's table into the parts to search. If some rows cannot be searched, it also returns the
+// reason. The argument unindexed is the maximum number of bytes to scan without an index.
 func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 	root := c.Table.relation
 	family := root.family()
@@ -26,7 +26,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 			continue
 		}
 		if c.needsScan(r) {
-			if !r.measured { // without its size, a scan is not known to be affordable
+			if !r.measured { // the size is unknown, so a scan could exceed the limit
 				unread = explain("the table", errLocked)
 				continue
 			}
@@ -54,8 +54,8 @@ func (c *Column) needsScan(r *relation) bool {
 	return c.Formula.Text || !slices.Contains(r.ordered, c.Name)
 }
 
-// task returns a task that reads the numbers in the column c of p. query receives an item for a FROM clause and the
-// name of the column in it, and returns the query. filtered says that the query may have to skip many index entries.
+// task returns a task that reads the numbers in the column c of p. The function argument query builds the SQL from
+// a FROM item and a column name. The argument filtered says that the query may have to skip many index entries.
 func (p tablePart) task(c *Column, filtered bool, query func(from, column string) string, into ...any) task {
 	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}}
 	for _, r := range p.members {
@@ -75,7 +75,8 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column string
 		if c.Formula.Text {
 			from, column = fmt.Sprintf("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
 		}
-		// The server resolves the regclass after it has locked the table, so both names lead to the same table.
+		// The server resolves the regclass after it has locked the table, so the OID is that of the table that was
+		// read.
 		return fmt.Sprintf("SELECT found.*, %s::regclass::oid FROM (%s) AS found", regclassLiteral(p.schema, p.name), query(from, column))
 	}
 	return t
@@ -89,8 +90,8 @@ type search struct {
 	number *int64 // the result, as the column stores it; nil if the range is empty
 }
 
-// searches returns a search for each of c.parts. The range extends from the sequence value first to the sequence's
-// limit. If exact is set, it contains only the values that the sequence reaches from first with its INCREMENT.
+// searches returns a search for each of c.parts. The searched range extends from the argument first to the
+// sequence's limit. If exact is set, the search ignores the values that the sequence's INCREMENT skips.
 func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 	s, f := c.Sequence, c.Column.Formula
 	begin, end := f.apply(first), f.apply(s.Limit(nil))
@@ -137,7 +138,8 @@ func runSearches(ctx context.Context, conn *Conn, searches []*search, found func
 	return nil
 }
 
-// sample is a task that counts the furthest values of a column and their different offsets. See looksPooled.
+// sample is a task that examines the furthest values of a column. It counts the distinct values, and their distinct
+// remainders when divided by the increment. See looksPooled.
 type sample struct {
 	task
 	check           *check

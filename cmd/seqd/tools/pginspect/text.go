@@ -38,9 +38,10 @@ var laterKeywords = map[string]bool{
 	"json_value": true, "merge_action": true, "system_user": true,
 }
 
-// byteEscapes is the code point that stands for byte 0 in an identifier. SQL has no escape for a byte that is not
-// valid UTF-8 in an identifier, so Identifier writes a lone surrogate, which no real name contains. Conn
-// restores the byte. If a user pastes such an identifier, the server rejects it.
+// byteEscapes is added to an invalid byte in order to escape it in an identifier. SQL has no escape for a byte that
+// is not valid UTF-8. Identifier therefore writes the code point byteEscapes+b for the byte b. That is a lone
+// surrogate, which no real name contains. Conn converts it back to the byte. If a user pastes such an identifier,
+// the server rejects it.
 const byteEscapes = 0xdc00
 
 // Identifier quotes name for SQL. Unprintable characters are escaped, because a name could contain terminal escape
@@ -84,7 +85,8 @@ func Printable(text string) string {
 func unicodeEscape(r rune) string { return fmt.Sprintf(`\u%04x`, r) }
 func byteEscape(b byte) string    { return fmt.Sprintf(`\x%02x`, b) }
 
-// escape replaces the unprintable characters and the invalid bytes of text with the results of the two functions.
+// escape replaces each unprintable character of text with the result of the function "character". It replaces each
+// invalid byte with the result of the function "invalid".
 func escape(text string, character func(rune) string, invalid func(byte) string) string {
 	var b strings.Builder
 	for text != "" {
@@ -120,9 +122,9 @@ var (
 	identifierEscape = regexp.MustCompile(`\\\\|\\[0-9a-f]{4}`)
 )
 
-// unescapeNonASCII replaces the escapes that Identifier and Literal write for characters above U+007F, and for invalid
-// bytes in identifiers, with the characters and bytes themselves. PostgreSQL 12 accepts these escapes only in a UTF8
-// database, and no version accepts them in an SQL_ASCII database.
+// unescapeNonASCII undoes some of the escaping of Identifier and Literal. It restores the characters above U+007F,
+// and the invalid bytes in identifiers. This is necessary because PostgreSQL 12 accepts such escapes only in a UTF8
+// database. No version accepts them in an SQL_ASCII database.
 func unescapeNonASCII(sql string) string {
 	if !strings.Contains(sql, `\`) {
 		return sql

@@ -69,8 +69,9 @@ func (v *view) task(locks []uint32) *task {
 	}}
 }
 
-// readSimpleViews returns, for each relation, the views without security_invoker, rules or triggers that mention it.
-// It leaves out the views that mention more relations than one query may lock.
+// readSimpleViews returns, for each relation, the simple views that mention it. A view is simple if it has no
+// rules, no triggers and no security_invoker option. A view is omitted if it mentions more relations than one query
+// may lock.
 func readSimpleViews(ctx context.Context, conn *Conn) (map[uint32][]*view, error) {
 	dependents := map[uint32][]*view{}
 	var oid uint32

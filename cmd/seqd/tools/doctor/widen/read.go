@@ -232,7 +232,8 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	return nil
 }
 
-// dependsOn returns the condition for the rows of pg_depend d that record a dependency on c.
+// dependsOn returns an SQL condition that selects the dependencies on the column c. The query must give pg_depend
+// the alias "d".
 func dependsOn(c *column) string {
 	return fmt.Sprintf("d.refclassid = 'pg_class'::regclass AND d.refobjid = %d AND d.refobjsubid = %d", c.Table.OID, c.Number)
 }

@@ -52,7 +52,8 @@ func (t *table) function() string {
 
 func (i index) newName() string { return fmt.Sprintf("seqd_widen_%d", i.oid) }
 
-// join formats each column of t, with the new name as argument 1 and the old name as argument 2.
+// join formats each column of t and joins the results with the separator. The format receives the column's new name
+// and then its old name.
 func (t *table) join(format, separator string) string {
 	var parts []string
 	for _, c := range t.columns {
@@ -107,8 +108,9 @@ func (p *Plan) Script() []string {
 	return *w
 }
 
-// begin starts a transaction that has exclusive locks on the tables, and on the objects that the statement also
-// locks. The first LOCK blocks no reads or writes, so it can wait long enough to make autovacuum yield.
+// begin writes SQL that starts a transaction and locks the tables exclusively. The argument "also" is an optional
+// statement that locks further objects in the same attempt. The SQL first takes a weaker lock, which blocks no
+// reads or writes. It can therefore wait until autovacuum has yielded.
 func begin(w *script, tables []string, also string) {
 	list := strings.Join(tables, ", ")
 	w.add("BEGIN;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;", list)
@@ -145,11 +147,15 @@ func (p *Plan) addColumns(w *script) {
 	w.add("COMMIT;")
 }
 
-// backfill goes through each table by page, so it needs no index. The trigger has filled every row that is in a
-// later page. The UPDATE never waits for a row lock, so it cannot deadlock with the application. A tuple takes at
-// least 28 bytes of a page. Wrapping the array in a subquery hides its size, which makes the planner choose a TID scan.
+// backfill writes the SQL that copies the existing values to the new columns. The SQL goes through each table page
+// by page, so it needs no index. Pages that are added meanwhile are skipped, because the trigger has filled their
+// rows. The UPDATE never waits for a row lock, so it cannot deadlock with the application.
 //
-// If a row that the transaction has locked is still pending after the UPDATE, a retry would not change it either.
+// A tuple takes at least 28 bytes, which limits the number of TIDs in a page. The array of TIDs is wrapped in a
+// subquery to hide its size, so that the planner chooses a TID scan.
+//
+// The SQL raises an error if the UPDATE has not filled a row that it had locked, because a retry would not fill that
+// row either.
 func (p *Plan) backfill(w *script) {
 	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.", batchPages)
 	for _, t := range p.tables {
@@ -289,7 +295,7 @@ func (p *Plan) lockSequenceSQL() string {
 	switch {
 	case p.replacesSequence():
 		return fmt.Sprintf("ALTER SEQUENCE %s RENAME TO %s", s.SQL(), p.oldSequence())
-	case s.Note != nil: // The bounds are those of a block of seqd feed.
+	case s.Note != nil: // seqd feed has set the bounds, so they must not change.
 		return fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())
 	}
 	sql := fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())
@@ -301,7 +307,8 @@ func (p *Plan) lockSequenceSQL() string {
 	return sql
 }
 
-// widenedBounds returns the bounds of s after the change. The final bound is removed if it is the limit of a type.
+// widenedBounds returns the bounds of s after the change to bigint. If s ends at the limit of smallint or integer,
+// that bound becomes the limit of bigint.
 func widenedBounds(s *pginspect.Sequence) (lowest, highest int64) {
 	switch {
 	case s.Ascending() && (s.Max == math.MaxInt16 || s.Max == math.MaxInt32):
@@ -341,7 +348,8 @@ func (p *Plan) swapColumn(w *script, c *column) {
 	comment(w, "COLUMN "+c.SQL(), c.comment)
 }
 
-// attach gives the copy of i the name and the roles of i, which was dropped with the old column.
+// attach writes the SQL that makes the new copy of the index i take the place of the original, including its name.
+// The original was dropped with the old column.
 func (i index) attach(w *script, t *table) {
 	name := pginspect.Identifier(i.name)
 	w.add("ALTER INDEX %s RENAME TO %s;", pginspect.Name(t.Schema, i.newName()), name)
