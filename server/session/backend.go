@@ -118,9 +118,9 @@ type Sequence interface {
 	// Replaced returns the position that a setval call overwrote, for the audit log. The call is identified by the
 	// epoch that SetVal returned. The second result is false if that position is unknown.
 	Replaced(epoch uint64) (sequence.State, bool)
-	// Unused records in the usage statistics that allocated values were discarded before they reached a client. The
-	// last argument says whether the statistics included the allocation. They do not include allocations from an
-	// uncommitted version of the sequence.
+	// The session calls Unused when it discards values before they have reached a client, so that the usage statistics
+	// count them as skipped. The last argument is true if the statistics have counted the values as allocated. It is
+	// false for values from an uncommitted version of the sequence.
 	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
 	// Took records, for auditing, that the block of values b was allocated to the given session. It is called only
 	// for sequences with audit=blocks.

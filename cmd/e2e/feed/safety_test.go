@@ -233,6 +233,25 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 			t.Errorf("--shard %s: want %q, got %v", c.shard, c.want, err)
 		}
 	}
+	fails(t, feedArgs(from, a), "name all of them in --to")
+}
+
+// TestOutliersDoNotStarveAFedSequence checks two sources of very large values: a placeholder row that a copy of the
+// database contains, and a wider sequence in a database that joins later.
+func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
+	a, source := emptyBase(t, servers(t)[0], "narrow"), startSource(t)
+	run(t, a.dsn(), "CREATE TABLE t (id serial PRIMARY KEY)")
+	once(t, feedArgs(source.DSN(), a))
+	run(t, a.dsn(), "INSERT INTO t VALUES (2147483647)")
+	run(t, a.DSN("postgres"), "CREATE DATABASE narrow_copy TEMPLATE narrow")
+	t.Cleanup(func() { run(t, a.DSN("postgres"), "DROP DATABASE narrow_copy WITH (FORCE)") })
+	clone, wide := base{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
+	run(t, wide.dsn(), "CREATE SEQUENCE t_id_seq START 3000000000")
+	fails(t, feedArgs(source.DSN(), a, wide), "would leave no room")
+	once(t, feedArgs(source.DSN(), a, clone))
+	if got := run(t, clone.dsn(), "SELECT nextval('t_id_seq')"); got != "301" {
+		t.Errorf("the copy continues at %s", got)
+	}
 }
 
 // TestOverlapIsRepaired feeds two databases from different seqd servers, which has the same effect as a restore of

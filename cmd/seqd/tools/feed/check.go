@@ -11,6 +11,10 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
+// inspectTimeout limits the reading of one database's catalog, and also of its tables. Without it, a server that
+// stops responding would stop the feeding of all other databases.
+const inspectTimeout = 5 * time.Minute
+
 // inspection is the full catalog of a database: its sequences with their columns and foreign keys. Reading it is
 // expensive, so a poll reads it only if a sequence needs a block of values.
 type inspection struct {
@@ -22,6 +26,8 @@ type inspection struct {
 // inspect reads the catalog for the given sequences, which must all belong to the database of conn.
 func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *inspection {
 	in := &inspection{sequences: map[uint32]*pginspect.Sequence{}}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
 	if in.db, in.err = pginspect.Read(ctx, conn); in.err != nil {
 		return in
 	}
@@ -49,6 +55,8 @@ func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, member
 			byOID[s.OID], in.db.Sequences = m, append(in.db.Sequences, s)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
 	var conflicts []pginspect.Conflict
 	conflicts, in.err = in.db.ReadValuesAhead(ctx, conn, scan)
 	for _, c := range conflicts {
@@ -89,9 +97,9 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	}
 	holdBackFirstRun(members, failed)
 	for db, candidates := range candidatesByDatabase(members) {
-		// A sequence that only needs more values is already ahead of the rows that it has written, so its tables
-		// are not read.
-		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need == needMore })
+		// The tables of a sequence that has stayed within its blocks are not read. They can contain a placeholder ID
+		// such as 2147483647, which must not use up the range or keep the sequence from getting values.
+		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need != needFirst && m.need != needBounds })
 		inspections[db].readRows(ctx, db.target.conn, candidates, f.Scan)
 		for _, m := range candidates {
 			if m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
@@ -216,6 +224,15 @@ func (f *Feeder) checkRoom(j job) {
 				"change the sequence and its columns to bigint, or raise MAXVALUE", d.convert(at), d.convert(m.limit))
 		}
 		at += int64(min(room, width))
+	}
+	if j[0].need != needFirst {
+		return
+	}
+	for _, other := range j[0].group.members { // A database that joins must leave values for those that are already fed.
+		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
+			j.fail(fmt.Errorf("the sequence's values would leave no room for %s, whose limit is %d; change that sequence and its columns to bigint first",
+				other, other.direction().convert(other.limit)))
+		}
 	}
 }
 

@@ -152,9 +152,19 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, floor = $5, 
 func (c *counter) frozen() bool { return c.exists && c.at == c.end }
 
 // unfreeze undoes source.freeze. It is needed when seqd feed manages a database again after seqd return --shard.
-func (c *counter) unfreeze(ctx context.Context) error {
+//
+// The argument databases is the number of databases that are about to get blocks. unfreeze fails if there are more
+// shards than that, because the remaining shards would return values from the new blocks.
+func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	if !c.frozen() {
 		return nil
+	}
+	var shards int
+	if err := c.tx.QueryRow(ctx, "SELECT count(*) FROM seqd_feed.shards WHERE sequence = $1", c.name).Scan(&shards); err != nil {
+		return err
+	}
+	if shards > databases {
+		return fmt.Errorf("%d databases were detached as shards of this sequence; name all of them in --to", shards)
 	}
 	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err

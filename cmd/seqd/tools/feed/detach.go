@@ -152,7 +152,10 @@ func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (er
 		if after, err = seqd.freeze(ctx, m, o.Shard); err != nil {
 			return err
 		}
-		after = max(after, m.rows)
+		// All shards must keep the same offset within the increment, or the pools of an ORM would overlap.
+		if past := distance(after, m.rows); past > 0 {
+			after += int64((past-1)/stride(m.s)+1) * int64(stride(m.s))
+		}
 	}
 	for attempt := 1; ; attempt++ {
 		err := m.db.target.conn.Transact(ctx, time.Second, func(tx pginspect.Tx) error {

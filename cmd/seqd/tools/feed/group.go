@@ -21,6 +21,7 @@ type group struct {
 
 // link is a new alias. The name in the field "from" will refer to the seqd sequence that the field "into" names.
 type link struct {
+	renamed    *member // The sequence whose rename requires the alias.
 	from, into string
 	direction  direction
 }
@@ -30,7 +31,7 @@ type link struct {
 // shares the counter. linkRenamed updates src.aliases, and returns the aliases that must be stored in seqd.
 func linkRenamed(members []*member, src *sourceState) (links []link) {
 	for _, m := range members {
-		l := link{from: src.resolve(counterName(m.s)), into: src.resolve(m.key), direction: m.direction()}
+		l := link{renamed: m, from: src.resolve(counterName(m.s)), into: src.resolve(m.key), direction: m.direction()}
 		if l.from == l.into || !l.possible(members, src) {
 			continue
 		}

@@ -80,8 +80,9 @@ func (m *member) holder() string { return holderOf(m.db.server, m.s) }
 
 func holderOf(server string, s *pginspect.Sequence) string { return fmt.Sprint(server, "/", s.OID) }
 
-// ownsBlock reports whether the sequence is limited to a block of values that was assigned to this server. It is
-// false in a clone or a restored backup, and after a restart.
+// ownsBlock reports whether the sequence is limited to a block of values that was assigned to its own PostgreSQL
+// server. It is false in a clone or a restored backup. It is also false after PostgreSQL restarts, because a
+// restart cannot be distinguished from a clone.
 func (m *member) ownsBlock() bool {
 	n := m.s.Note
 	return n != nil && n.Server == m.db.server && n.Limits(m.s)

@@ -112,7 +112,7 @@ func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool, err error
 		if failure != nil {
 			j.fail(failure)
 		}
-		if _, ok := errors.AsType[*sourceError](failure); ok {
+		if isSourceError(failure) {
 			err = failure
 		}
 	}

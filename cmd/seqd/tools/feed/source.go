@@ -181,6 +181,11 @@ type sourceError struct{ reason string }
 
 func (e *sourceError) Error() string { return "seqd is unavailable: " + e.reason }
 
+func isSourceError(err error) bool {
+	_, ok := errors.AsType[*sourceError](err)
+	return ok
+}
+
 // update runs f in a transaction that excludes all other feeders. It uses a table lock rather than an advisory
 // lock, because seqd grants no advisory locks for several seconds after a failover.
 func (s *source) update(ctx context.Context, f func(context.Context, pginspect.Tx) error) error {
@@ -264,7 +269,7 @@ func (s *source) allocate(ctx context.Context, j job) (blocks []span, err error)
 			return err
 		}
 		if j[0].need == needFirst {
-			if err := c.unfreeze(ctx); err != nil {
+			if err := c.unfreeze(ctx, len(j)); err != nil {
 				return err
 			}
 		}
@@ -298,9 +303,7 @@ func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64
 			return fmt.Errorf("this sequence had INCREMENT %d in a database that was already detached with --shard, "+
 				"but has INCREMENT %d here; give it the same increment first", c.stride, m.s.Increment)
 		}
-		// Omit the server's start time, so that the database can claim its shard again after a restart.
-		_, database, _ := strings.Cut(m.db.server, "/")
-		if err := c.claim(ctx, shard, database); err != nil {
+		if err := c.claim(ctx, shard, m.db.server); err != nil {
 			return err
 		}
 		if err := c.advance(ctx, m.direction().span(m.s.Note.Block).last); err != nil {

@@ -134,6 +134,8 @@ func (t *target) readCatalog(ctx context.Context) (*database, error) {
 // at least the time since this feeder first saw it. After an error, the result is empty. The caller's lock timeout
 // still limits the wait in that case.
 func (t *target) readBlockers(ctx context.Context) map[uint32][]pginspect.Blocker {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	all, _ := t.conn.Blockers(ctx)
 	seen := map[string]time.Time{}
 	for _, blockers := range all {

@@ -172,7 +172,7 @@ func (c *Conn) Transact(ctx context.Context, lockTimeout time.Duration, f func(T
 }
 
 // DDL runs statements with the role's own search_path and row_security, because the user's event triggers may
-// depend on them. Every name in sql must therefore be schema-qualified.
+// depend on them. That search_path can contain any schema, so every name in sql must be schema-qualified.
 func (tx Tx) DDL(ctx context.Context, sql string) error {
 	_, err := tx.Exec(ctx, "SET LOCAL search_path TO DEFAULT; SET LOCAL row_security TO DEFAULT;\n"+sql+
 		";\nSET LOCAL search_path = ''; SET LOCAL row_security = off")

@@ -261,8 +261,8 @@ func (t *Table) Unique(column int16) bool {
 	return false
 }
 
-// Key reports whether the column is the first column of a unique index. The values of the index's other columns may
-// repeat, as invoice numbers do if they restart every year.
+// Key reports whether the column is the first column of a unique index. Only the first column counts. For example,
+// with an index on (year, number), the same number can occur in every year.
 func (t *Table) Key(column int16) bool {
 	return slices.ContainsFunc(t.Indexes, func(i Index) bool {
 		return i.Unique && !i.Partial && i.Columns[0] == column
