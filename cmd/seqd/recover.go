@@ -111,8 +111,8 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 			continue
 		case p.err != nil:
 			fmt.Fprintf(out, "ACCEPTS CONNECTIONS, but the handshake failed: %v\n", p.err)
-			hint = "\nA running node fails the handshake if it is paused, runs as another user, or has other TLS settings. To see its state, " +
-				"pass the node's --config file, or its --cluster-cert, --cluster-key and --cluster-ca (omit these flags if the cluster does not use TLS)."
+			hint = "\nThat node may still be running. The handshake can fail because the node is paused, or because its user or TLS settings differ from this command's. To see the node's state, " +
+				"run this command with that node's --config file. Alternatively, pass its --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
 		case p.status.ClusterID == "":
 			fmt.Fprintln(out, "is RUNNING, and is waiting to join a cluster")
 		default:

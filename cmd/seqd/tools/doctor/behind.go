@@ -92,7 +92,7 @@ func (f *Finding) moveTo(value int64) {
 	}
 }
 
-const otherRangeRisk = "if these rows come from another database that has its own range of IDs, both databases will generate the same IDs. " +
+const otherRangeRisk = "these rows may come from another database that has its own range of IDs. If so, the fix makes both databases generate the same IDs. " +
 	"In that case, limit this sequence to its own range with MINVALUE and MAXVALUE instead."
 
 // checkCollision returns a finding for the values that start at b.First. If more values follow after a large gap, it
@@ -127,7 +127,7 @@ func checkCollision(b collision) []Finding {
 		return []Finding{f}
 	}
 	rest := newFinding(Behind, Warning, s, c)
-	rest.Text = fmt.Sprintf("%s has not reached a second range of values in %s, which follows a gap after %d and ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
+	rest.Text = fmt.Sprintf("%s can also repeat a second range of values in %s. The first range ends at %d. After a gap, the second range ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
 	if rest.moveTo(b.Last); rest.SQL != nil {
 		rest.Risk = otherRangeRisk
 	}
@@ -164,11 +164,11 @@ func checkPool(p pginspect.Conflict) []Finding {
 	s := p.Sequence
 	next, _ := s.Next()
 	f := newFinding(Pooled, Warning, s, p.Column)
-	f.Text = fmt.Sprintf("%s returns %d next, and %s contains %d, which is less than one increment before the next value: "+
-		"inserts fail if the application uses the values before the result of nextval, as Hibernate's pooled optimizer does",
+	f.Text = fmt.Sprintf("%s returns %d next, and %s already contains %d. These values are less than one INCREMENT apart. "+
+		"Hibernate's pooled optimizer treats each result of nextval as the last ID of a range. If your application does that, it can repeat an ID, and the insert fails",
 		s.SQL(), next, p.Column.SQL(), p.Furthest)
 	if f.moveTo(next); f.SQL != nil && f.Risk == "" {
-		f.Risk = "this skips one increment's worth of IDs. The fix is unnecessary if the application uses the values after the result of nextval, as the pooled-lo optimizer does."
+		f.Risk = "this skips one increment's worth of IDs. No fix is needed if the application treats each result of nextval as the first ID of a range. Hibernate's pooled-lo optimizer does that."
 	}
 	return []Finding{f}
 }

@@ -94,7 +94,7 @@ func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
 }
 
 const (
-	rewriteRisk = "this rewrites each table and blocks reads and writes until it finishes. Applications must be able to store the larger values. " +
+	rewriteRisk = "this rewrites each table, and blocks reads and writes until the rewrite finishes. Applications must be able to store the larger values. " +
 		"If a view, a rule or a policy uses a column, the statement fails: drop that object first, and create it again afterward."
 	largerRisk = "the sequence will return larger values. Those values can overflow application variables that still have the old type. " +
 		"They can also overflow columns that copy the IDs without a foreign key."

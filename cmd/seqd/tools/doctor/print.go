@@ -111,7 +111,7 @@ func (p *printer) finding(f Finding) {
 		p.line("%s%s%s;", indent, comment, statement)
 	}
 	if len(f.Steps) > 0 {
-		p.line("%s-- The following steps change the columns to bigint online instead. To print them as a script, run seqd doctor with --widen and the name of the sequence.", indent)
+		p.line("%s-- Alternatively, the following steps change the columns to bigint while the tables stay in use. To print them as a script, run seqd doctor with --widen and the name of the sequence.", indent)
 		for _, line := range f.Steps {
 			p.line("%s--   %s", indent, line)
 		}

@@ -14,7 +14,7 @@ var gauges = [][2]string{
 	{"up", "Whether the database could be checked (1) or not (0)."},
 	{"findings", "Number of findings, by level and kind."},
 	{"unchecked_objects", "Number of objects that could not be checked."},
-	{"sequence_used_ratio", "Fraction of the sequence's range that is used. The range ends at the limit of the sequence or of its narrowest column, whichever comes first."},
+	{"sequence_used_ratio", "Fraction of the sequence's range that is used. The range ends at the sequence's limit, or earlier if a column cannot store values up to that limit."},
 	{"sequence_remaining_values", "Number of nextval calls until the sequence or one of its columns is exhausted."},
 	{"block_used_ratio", "Used fraction of the block of values that seqd feed has assigned to the sequence."},
 }

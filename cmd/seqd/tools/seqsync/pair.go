@@ -246,7 +246,7 @@ func (p *pair) checkLimit() {
 	case by != nil:
 		p.failure = fmt.Sprintf("%s, but column %s on the target cannot store values beyond %d; change the column's type", cause, by.SQL(), limit)
 	case t.Note != nil:
-		p.failure = fmt.Sprintf("%s, but the target's block from seqd feed ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
+		p.failure = fmt.Sprintf("%s, but the target can use only its block from seqd feed, a range of IDs that ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
 	case t.Ascending():
 		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE%s", cause, limit, widen)
 	default:

@@ -125,7 +125,7 @@ func (r *Report) describe(source, target *database, pairs []*pair) {
 	r.describeUnread(source, "source", sources)
 	r.describeUnread(target, "target", targets)
 	if source.Standby && !source.isSeqd { // A seqd follower gets the positions from the leader.
-		r.add(Note, r.Source, "the source is a standby, so it does not show values that the primary has returned but not yet replicated")
+		r.add(Note, r.Source, "the source is a standby and may lag behind its primary, so the target may repeat values that the primary returned recently")
 	}
 }
 
@@ -165,7 +165,7 @@ func (r rows) describeGap(t *pginspect.Sequence, side string) string {
 		bound = "a MINVALUE above"
 	}
 	return fmt.Sprintf("%s after a gap of %d values, so the sequence is not moved past that value. "+
-		"If the value is one of this sequence's IDs, raise --max-gap to at least %[2]d. If it belongs to another site, give the %[3]s's sequence %[4]s %[5]d",
+		"If the value is one of this sequence's IDs, raise --max-gap to at least %[2]d. If another database generated the value, give the %[3]s's sequence %[4]s %[5]d",
 		r.far.describe(t, side), r.gap, side, bound, r.far.at.value(t))
 }
 
@@ -184,20 +184,20 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 	}
 	if p.cycles() && s != nil {
 		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the source is at %d, the target at %d); "+
-			"the target is never moved backward, and it can return values that were already used", s.Last, t.Last))
+			"this command never moves the target backward. The target may return values that were already used", s.Last, t.Last))
 	}
 	switch {
 	case s == nil || s.Note == nil:
 	case t.Note == nil && !targetIsSeqd:
-		r.add(Note, t.SQL(), "seqd feed manages the source but not the target, so the target can return values from the blocks of other databases")
+		r.add(Note, t.SQL(), "seqd feed manages the source but not the target, so the target may generate IDs that seqd feed has assigned to other databases")
 	case t.Note != nil && p.comparable():
-		r.add(Note, t.SQL(), "the target uses a block of IDs that seqd feed assigned to the source; run seqd feed for the target before you write to both databases")
+		r.add(Note, t.SQL(), "the target uses a block of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; if you will write to both, first run seqd feed for the target")
 	}
 	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
-		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, and only the sequence's owner can discard them; reconnect the applications")
+		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. Only the sequence's owner can discard cached values, so reconnect the applications instead")
 	}
 	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
-		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but cannot store values beyond %d; change the column's type", by.SQL(), limit))
+		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but the column cannot store values beyond %d; change the column's type", by.SQL(), limit))
 	}
 }
 

@@ -157,18 +157,18 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 	t.trigger = pginspect.Identifier(name)
 	add(&p.Unsupported, name <= lastTrigger, "The script needs a trigger name that sorts after %s on %s. Rename that trigger.", pginspect.Identifier(lastTrigger), t.SQL())
 	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
-	add(&p.Obstacles, published, "%s is published for logical replication. Add the new columns on the subscribers before step 1, and replace the old columns there too.", t.SQL())
-	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, which can hide rows from step 2. Run the script as a role with BYPASSRLS.", t.SQL())
+	add(&p.Obstacles, published, "%s is published for logical replication. Add the new bigint columns on each subscriber before you run step 1. You must also replace the old columns on each subscriber.", t.SQL())
+	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, so step 2 may miss rows when it copies the values. Run the script as a role with BYPASSRLS.", t.SQL())
 	return p.readTableObstacles(ctx, conn, t)
 }
 
 // tableObstacles maps the kinds that readTableObstacles finds to their texts. Argument 1 is the object, and argument 2
 // is its table.
 var tableObstacles = map[string]string{
-	"trigger": "The trigger %s on %s sees rows with an extra column from step 1, and with a different column order from step 4. " +
-		"Make sure that it does not depend on the number or order of columns, as NEW.*, OLD.* and SELECT * do.",
+	"trigger": "The trigger %s on %s sees rows whose columns change: step 1 adds a column, and step 4 changes the column order. " +
+		"The trigger may break if it depends on the number or order of columns. Check it for NEW.*, OLD.* and SELECT *.",
 	"update trigger": "The trigger %s on %s can fire for every row that step 2 updates. Make sure that it does not skip or reject these updates, and that its side effects are acceptable.",
-	"rule":           "The rule %s on %s can redirect or repeat the statements of the script or of the application. Drop it before step 1, and create it again after step 4.",
+	"rule":           "The rule %s on %s can redirect or repeat statements that the script or the application runs. Drop the rule before you run step 1, and create it again after step 4.",
 	"constraint":     "The constraint %s on %s is NOT VALID, so step 2 fails if an existing row violates it. Validate or drop the constraint, and print the script again.",
 	"index":          "The index %s on %s is invalid or is still being built, so the script does not copy it. Drop it or wait until it is valid, and print the script again.",
 }
@@ -298,6 +298,6 @@ WHERE %s AND d.classid <> 'pg_constraint'::regclass
 AND NOT (d.classid = 'pg_class'::regclass AND (d.objid = %d OR d.objid IN (SELECT indexrelid FROM pg_index WHERE indrelid = d.refobjid)))
 AND NOT (d.classid = 'pg_attrdef'::regclass AND d.objid IN (SELECT oid FROM pg_attrdef WHERE adrelid = d.refobjid AND adnum = d.refobjsubid))
 ORDER BY 1`, dependsOn(c), p.sequence.OID), []any{&object}, func() {
-		add(&p.Obstacles, true, "The %s depends on %s. In step 4, drop it after the tables are locked, and create it again before COMMIT.", object, c.SQL())
+		add(&p.Obstacles, true, "The %s depends on %s. Edit step 4: drop the dependent object after the tables are locked, and create it again just before COMMIT.", object, c.SQL())
 	})
 }

@@ -76,9 +76,9 @@ func (p *Plan) Script() []string {
 	}
 	w := &script{}
 	w.add("-- Save this script and try it on a copy of the database. Run it with psql as the owner of the tables, without a statement_timeout.")
-	w.add("-- If a step fails, correct the cause and continue with the transaction or statement that failed. The SQL that undoes steps 1 to 3 is at the end.")
+	w.add("-- If a step fails, correct the cause. Then rerun the failed transaction or statement, and continue. The SQL that undoes steps 1 to 3 is at the end.")
 	w.add("-- Do not change the schema of these tables until the script has finished.")
-	w.add("-- From step 1 until step 4, SELECT * and NEW.* return an extra column for each changed column.")
+	w.add("-- The first step adds a bigint copy of each column that is being changed. Until step 4, SELECT * and NEW.* return both columns.")
 	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
 	w.add("-- Make sure that every INSERT and COPY has a column list. Without a column list, the statement would store its values in the wrong columns.")
 	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
@@ -129,7 +129,7 @@ func (p *Plan) tableNames() (names []string) {
 }
 
 func (p *Plan) addColumns(w *script) {
-	w.add("-- Step 1: Add the bigint columns, and triggers that keep them up to date. This blocks the tables briefly.")
+	w.add("-- Step 1: Add the bigint columns, and triggers that keep them up to date. This briefly blocks reads and writes.")
 	begin(w, p.tableNames(), "")
 	for _, t := range p.tables {
 		for _, c := range t.columns {
@@ -189,7 +189,7 @@ func (p *Plan) undo(w *script) {
 		sql.add("ALTER TABLE %s %s;", t.SQL(), t.join("DROP COLUMN %[1]s", ", "))
 	}
 	sql.add("COMMIT;")
-	w.add("-- To undo steps 1 to 3 before step 4 has committed, run the following SQL without the leading dashes:")
+	w.add("-- If step 4 has not committed, you can undo steps 1 to 3. Run the following SQL without the leading dashes:")
 	for _, line := range *sql {
 		w.add("-- %s", line)
 	}
@@ -244,7 +244,7 @@ func (i index) createSQL(t *table, renamed map[string]string) string {
 }
 
 func (p *Plan) swap(w *script) {
-	w.add("-- Step 4: Replace the old columns. This blocks the tables briefly, and scans none of them.")
+	w.add("-- Step 4: Replace the old columns. This briefly blocks reads and writes, but does not scan any table.")
 	tables := p.tableNames()
 	for _, k := range p.constraints {
 		for _, name := range []string{k.table, k.referenced} {
