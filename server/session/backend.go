@@ -71,8 +71,8 @@ type Backend interface {
 	// RowNumbers allocates n consecutive row numbers in a table that the transaction has locked, and returns the
 	// first.
 	RowNumbers(ctx context.Context, owner uint64, table engine.LockKey, n uint32) (uint32, error)
-	// UnlockRows releases locks that LockRows acquired, newest first, until only the given number remains. A
-	// transaction that has called LockRows must call UnlockRows(owner, 0) when it ends.
+	// UnlockRows releases locks that LockRows acquired, newest first. The parameter "kept" is the number of oldest
+	// locks to keep. A transaction that has called LockRows must call UnlockRows(owner, 0) when it ends.
 	UnlockRows(owner uint64, kept int)
 	// Locks returns the locks that sessions on any node hold or are waiting for. Only the leader has this
 	// information; other nodes return an empty list. An Owner value that does not fit in 32 bits identifies a
@@ -82,10 +82,9 @@ type Backend interface {
 	// calls it before reporting that an object does not exist, because the object may just have been created on
 	// another node. It returns an error if no leader is available before a timeout.
 	CatchUp(ctx context.Context) error
-	// Current reports whether this node is known to be up to date. It is cheap. A node is up to date if it has
-	// applied all of the following that clients have seen succeed:
-	//   - DDL statements
-	//   - commands that change Sequence.Epoch, such as setval
+	// Current reports whether this node is known to be up to date. The call is cheap. A node is up to date if it
+	// has applied every DDL statement that has been acknowledged to a client. It must also have applied every
+	// acknowledged command that invalidates cached values, such as setval.
 	Current() bool
 	// TryCurrent is like AwaitCurrent, but it returns false quickly if the node cannot reach the leader.
 	TryCurrent(ctx context.Context) bool
@@ -115,27 +114,28 @@ type Sequence interface {
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
 	// SetVal sets the sequence's position. The change is committed before SetVal returns.
 	SetVal(ctx context.Context, owner uint64, state sequence.State) (epoch uint64, err error)
-	// Replaced returns the position that a setval call overwrote, for the audit log. The call is identified by the
-	// epoch that SetVal returned. The second result is false if that position is unknown.
+	// Replaced returns the position that the sequence had just before a setval call. The audit log records this
+	// position. To identify the setval call, pass the epoch that SetVal returned. The second result is false if the
+	// position is unknown.
 	Replaced(epoch uint64) (sequence.State, bool)
-	// The session calls Unused when it discards values before they have reached a client, so that the usage statistics
-	// count them as skipped. The last argument is true if the statistics have counted the values as allocated. It is
-	// false for values from an uncommitted version of the sequence.
+	// Unused tells the usage statistics to count the values in b as skipped. A session calls this method when it
+	// discards values that never reached its client. The parameter "counted" says whether the statistics had
+	// counted the values as allocated. Pass false if they came from an uncommitted version of the sequence.
 	Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool)
-	// Took records, for auditing, that the block of values b was allocated to the given session. It is called only
-	// for sequences with audit=blocks.
+	// Took adds an audit record saying that the values in b were allocated to the given session. This method is
+	// called only for sequences that have the option audit=blocks.
 	Took(session uint32, b sequence.Block)
 	// Position returns the sequence's current position, as shown by SELECT * FROM seq. It does not wait for locks.
 	Position(ctx context.Context) (engine.Position, error)
 	// Epoch returns a counter that changes whenever cached values of the sequence become invalid, for example after
 	// setval. It costs one atomic load.
 	Epoch() uint64
-	// Free returns false if another session may have the sequence locked. The calling session must then return no
-	// values to its client, not even cached ones. Free is cheap.
+	// Free reports whether the sequence is known not to be locked by another session. If the result is false, the
+	// calling session must not return any of the sequence's values, not even cached ones. The call is cheap.
 	//
-	// The order of calls matters: first Backend.AwaitCurrent, then Free, then Epoch.
+	// To validate cached values, call Backend.AwaitCurrent, Free and Epoch, in that order.
 	Free(owner uint64) bool
-	// AwaitFree waits until no other session has the sequence locked. Afterward, the caller must call AwaitCurrent
-	// and Free again.
+	// AwaitFree waits until no other session has the sequence locked. Afterward, the caller must repeat its calls
+	// of Backend.AwaitCurrent and Sequence.Free.
 	AwaitFree(ctx context.Context, owner uint64) error
 }

@@ -48,12 +48,12 @@ type fastEntry struct {
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type fastPath struct {
 	order           fastOrder
-	outside, inside replayEntries // Responses that the replay fast path has cached, for use outside and inside a transaction block.
+	outside, inside replayEntries // Cached responses to whole requests, for use outside and inside a transaction block respectively.
 	portal          *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
 	named           namedSequences
 	byName          *fastEntry // The latest cached Query response that can be reused for other sequence names, or nil.
-	// The values for several pipelined statements are allocated together. These fields hold those values and the
-	// number that have not been sent yet.
+	// The values for several pipelined nextval statements are allocated in one call. The field "taken" holds those
+	// values, and the field "left" counts the ones that have not been sent yet.
 	taken  sequence.Block
 	left   uint64
 	values []int64 // Current row of a statement with several columns.
@@ -123,9 +123,9 @@ func (s *Session) learnFast(p *portal, text string) {
 	s.findName(h, p)
 }
 
-// match reports whether the input starts with the entry's message. A message that differs only in the sequence name
-// also matches. The result n is the length of the matched message. The result "name" is the differing sequence
-// name, or nil if the messages are identical.
+// match reports whether the input starts with h.message, the Query or Bind message whose response h caches. If h
+// can be reused for other sequences, the input may name a different sequence. The result n is the length of the
+// message in the input. The result "name" is its sequence name, or nil if the two messages are identical.
 func (h *fastEntry) match(in []byte) (n int, name []byte, ok bool) {
 	switch {
 	case bytes.HasPrefix(in, h.message):
@@ -182,8 +182,8 @@ func (s *Session) fastReady() bool {
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
-	// A Query commits any implicit transaction that is still waiting for Sync. Only the slow path handles that
-	// case.
+	// Track whether an implicit transaction is open and waiting for Sync. A Query message would have to commit that
+	// transaction, which only the slow path can do.
 	open := s.tx.state == txStarted
 	queries := false
 	n, done := 0, 0
@@ -232,7 +232,7 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 // NUL-terminated.
 const bindNames = 5
 
-// unnamed reports whether the entry's message, which must be a Bind, refers to the unnamed statement.
+// unnamed reports whether the Bind message in h.message refers to the unnamed prepared statement.
 func (h *fastEntry) unnamed() bool { return h.message[bindNames+1] == 0 }
 
 // scanParse fills in u from a Parse message and the Bind that follows it. It accepts the Parse only if an identical
@@ -333,8 +333,9 @@ func (s *Session) scanQuery(u *fastUnit, in []byte) {
 	s.resolveUnit(u, h, in, name)
 }
 
-// matchStatement returns the statement's cached response if it matches the first message of the input, and nil
-// otherwise. Like fastEntry.match, it also returns the message's length and any differing sequence name.
+// matchStatement returns the prepared statement's cached response if that response answers the first message of the
+// input, and nil otherwise. It also returns the message's length. If the message names a different sequence than
+// the cached one, that name is returned too.
 func matchStatement(p *prepared, in []byte) (h *fastEntry, n int, name []byte) {
 	if p == nil || p.fast == nil {
 		return nil, 0, nil

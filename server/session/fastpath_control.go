@@ -37,8 +37,8 @@ func controlOf(stmt parser.Statement) txControl {
 	return noControl
 }
 
-// learnControl caches the response to a BEGIN, COMMIT or ROLLBACK for the fast path. The last argument is the start
-// of that response: BindComplete for a Bind message, and empty for a Query message.
+// learnControl caches the response to a BEGIN, COMMIT or ROLLBACK for the fast path. The parameter "answer" holds
+// the first bytes of that response. They are a BindComplete if the client sent Bind, and empty if it sent Query.
 func (s *Session) learnControl(p *portal, text string, control txControl, answer []byte) {
 	tag := map[txControl]string{begins: "BEGIN", commits: "COMMIT", rollsBack: "ROLLBACK"}[control]
 	if p.stmt.stmt.(*parser.TransactionStmt).Kind == parser.TxStart {

@@ -28,8 +28,9 @@ type namedSequences struct {
 // namedSequence is the result of resolving a sequence name.
 type namedSequence struct {
 	oid engine.OID
-	// text caches the SQL of the last Query message that used this name, for pg_stat_activity. It is valid only for
-	// messages that match the fastEntry in this struct.
+	// The field "text" caches the SQL of the last Query message that used this sequence name, so that
+	// pg_stat_activity can show it. The field "entry" is the cached response that answered that message. The text
+	// is valid only for messages that get the same cached response.
 	text  string
 	entry *fastEntry
 }
@@ -85,8 +86,8 @@ func lengthOf(in []byte) int {
 	return 1 + int(binary.BigEndian.Uint32(in[1:]))
 }
 
-// matchNamed reports whether the input starts with the entry's message, ignoring the sequence name. It also returns
-// the length of the message and the sequence name in it.
+// matchNamed reports whether the first message of the input equals h.message in everything but the sequence name.
+// It also returns the length of that first message and the sequence name in it.
 func (h *fastEntry) matchNamed(in []byte) (n int, name []byte, ok bool) {
 	n = lengthOf(in)
 	from, tail := h.nameFrom, h.message[h.nameTo:]
@@ -103,8 +104,9 @@ func (h *fastEntry) matchNamed(in []byte) (n int, name []byte, ok bool) {
 	return n, in[from:to], bytes.Equal(in[5:head], h.message[5:head])
 }
 
-// findName locates the sequence name in the entry's message, and sets nameFrom and nameTo. It does nothing unless
-// the statement returns a single value and the name satisfies plainName.
+// findName locates the sequence name in h.message, a Query or Bind message, and stores its byte range in h.nameFrom
+// and h.nameTo. It does nothing unless the statement returns a single value and the name needs no case folding or
+// unquoting.
 func (s *Session) findName(h *fastEntry, p *portal) {
 	if h.single == 0 || s.cachedSettings().encoding != nil && !charset.IsASCII(h.text) {
 		return // Non-ASCII SQL text would need an encoding conversion for each new name.

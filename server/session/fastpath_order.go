@@ -8,12 +8,12 @@ package session
 // statement.
 type fastOrder struct {
 	list []*fastEntry
-	at   int // Index of the entry that is expected next.
+	at   int // Index in the list of the cached response that the client is expected to need next.
 }
 
-// expected returns the cached response for the first message of the input, or nil. It tries two candidates: the
-// response that came next last time, and the first one of the pipeline. Like fastEntry.match, it also returns the
-// message's length and any differing sequence name.
+// expected returns the cached response that answers the first message of the input, or nil. It tries only two
+// candidates from the client's previous pipeline: the next response in order, and the first one. The results n and
+// "name" are those of fastEntry.match.
 func (o *fastOrder) expected(in []byte) (h *fastEntry, n int, name []byte) {
 	for _, at := range [...]int{o.at, 0} {
 		if at >= len(o.list) {
@@ -27,7 +27,8 @@ func (o *fastOrder) expected(in []byte) (h *fastEntry, n int, name []byte) {
 	return nil, 0, nil
 }
 
-// learn records an entry at the current position, and discards the recorded entries after it.
+// learn records that the client's pipeline used the cached response h at the current position. It forgets the order
+// that was recorded for later positions.
 func (o *fastOrder) learn(h *fastEntry) {
 	if o.at >= maxFastUnits {
 		o.at = 0
@@ -36,9 +37,10 @@ func (o *fastOrder) learn(h *fastEntry) {
 	o.at++
 }
 
-// resetFastPath clears the replay fast path's responses and the recorded order of the client's statements (see
-// fastOrder). It is called before every slow-path message. Such a message can invalidate both, for example by
-// dropping a prepared statement.
+// resetFastPath forgets what the session has learned about the client's repeated requests: the cached responses to
+// whole requests (replayEntry) and the usual order of statements (fastOrder). It is called before any message is
+// handled on the slow path, because such a message can invalidate both, for example by dropping a prepared
+// statement.
 func (s *Session) resetFastPath() {
 	w := s.fast
 	if w == nil {

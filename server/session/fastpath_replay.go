@@ -23,8 +23,9 @@ import (
 type replayEntry struct {
 	catalog *engine.Catalog // The catalog that the entry is valid for; nil if the entry is invalid.
 	request []byte
-	// The field "separator" holds the bytes between two rows, and "end" holds the bytes after the last row. The
-	// bytes before the first row are separator[head:].
+	// These are the constant parts of the encoded response. The field "separator" holds the messages between two
+	// DataRow messages, and the field "end" holds the messages after the last one. The response begins with
+	// separator[head:].
 	separator, end []byte
 	head           int
 	binary         bool
@@ -41,8 +42,8 @@ type replayEntries struct{ values, control *replayEntry }
 // maxReplayRequest is the size in bytes of the largest request that the replay fast path caches.
 const maxReplayRequest = 16 << 10
 
-// replayEntries returns the entries for the current transaction state, or nil if the replay fast path cannot be
-// used in that state.
+// replayEntries returns the cached whole-request responses that apply in the current transaction state. It returns
+// nil if responses cannot be replayed in that state.
 func (s *Session) replayEntries() *replayEntries {
 	switch {
 	case s.tx.state == txNone:
@@ -53,9 +54,11 @@ func (s *Session) replayEntries() *replayEntries {
 	return nil
 }
 
-// learnReplay caches the response to a request that the ordinary fast path has just answered, if the request can be
-// replayed. Each transaction state has its own cache, and the first argument is the cache for the state in which
-// the request started. The last argument is all input that had arrived.
+// learnReplay caches the complete response to a request that has just been answered, so that the response can be
+// reused if the same bytes arrive again. It does nothing if the request is not eligible.
+//
+// The parameter "to" is the cache to fill. There is one for requests that start inside a transaction block, and one
+// for those that start outside. The parameter "in" is all of the buffered input.
 func (s *Session) learnReplay(to *replayEntries, units []fastUnit, in []byte) {
 	u, last := &units[0], &units[len(units)-1]
 	if to == nil || !last.synced || last.end != len(in) || len(in) > maxReplayRequest || !replayable(units) ||
@@ -97,7 +100,8 @@ func replayable(units []fastUnit) bool {
 	}
 	for i := 1; i < len(units); i++ {
 		b := &units[i]
-		// Comparing the cached responses also detects different result formats, and a mix of Query and Bind.
+		// Result formats and message types (Query or Bind) need no comparison of their own. If they differ, the
+		// encoded responses in the "answer" fields differ too.
 		if b.single != a.single || b.parsed != a.parsed || b.described != a.described || units[i-1].synced != a.synced ||
 			!bytes.Equal(b.answer, a.answer) {
 			return false

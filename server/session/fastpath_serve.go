@@ -88,8 +88,8 @@ func (s *Session) failFast(u *fastUnit, err error) error {
 const fastAnswerSize = 80
 
 // writeFastAnswers appends the responses to the output, and returns the number of statements that it answered
-// completely. An error belongs to the statement after those. The output then already holds that statement's
-// response up to its first row.
+// completely. If it returns an error, units[answered] is the statement that failed. The output then already holds
+// the messages that precede that statement's first row.
 func (s *Session) writeFastAnswers(units []fastUnit) (answered int, err error) {
 	reported := false
 	var pattern int8Pattern
@@ -198,7 +198,9 @@ func (s *Session) allocateForUnits(units []fastUnit) error {
 
 // sendFastSeries sends the rows of a generate_series statement, followed by CommandComplete.
 func (s *Session) sendFastSeries(u *fastUnit) error {
-	defer s.slice.Begin() // Reset the time slice, or the next statement would count as long-running.
+	// Afterward, restart the CPU time slice. Otherwise the time spent here would make the next statement count as
+	// long-running.
+	defer s.slice.Begin()
 	s.unpublished = u.text
 	u.series.left = u.series.count
 	if _, err := u.series.send(&u.portal, 0); err != nil {

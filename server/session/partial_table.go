@@ -28,9 +28,11 @@ func (s *state) notePartial(table engine.OID) {
 	}
 }
 
-// Refused implements query.Session. It is called when a table has no memory for a row, and it marks the table as
-// incomplete. It does not mark the table if this session has just allocated the row's key from the table's own
-// sequence. The sequence is already past that key, so losing the row cannot lead to duplicates.
+// Refused implements query.Session. The executor calls this method when a row does not fit in table memory. The
+// table is then marked as missing rows, so that its largest key is not trusted for setval.
+//
+// There is one exception: the session has just allocated the row's key from the table's own sequence. The sequence
+// is then already past that key, so losing the row cannot lead to duplicates.
 func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Value) {
 	allocated := false
 	e.s.db().OwnedSequences(table, func(seq *engine.Sequence) bool {

@@ -88,8 +88,8 @@ func (p *int8Pattern) put(b []byte, at int, v int64) int {
 	return at
 }
 
-// repeat writes one row to b[at:] for each three-digit group in the last argument. Each row is a copy of the
-// template that ends in those digits. The result is the offset after the last row.
+// repeat writes one DataRow to b[at:] for each element of the slice "ends". Each row is a copy of the template,
+// with the value's last three digits replaced by that element. The result is the offset after the last row.
 func (p *int8Pattern) repeat(b []byte, at int, ends [][3]byte) int {
 	size := p.size
 	for i := range ends {

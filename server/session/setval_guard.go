@@ -41,7 +41,8 @@ func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	return e
 }
 
-// SetVal implements query.Session. It rejects the call if the value may have been computed from incomplete data.
+// SetVal implements query.Session. It always fails if the statement reads a table that is missing imported rows. If
+// the statement reads a table that has never had rows, it fails only if the sequence would move backward.
 func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
 	m, err := e.s.entryFor(oid)
 	if err == nil {
