@@ -54,8 +54,9 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 	return err
 }
 
-// runBy returns a note that names the OS user who runs the node. It returns "" if that is the current user. The
-// note is for root, who can back up any user's node and must know whose data the backup contains.
+// runBy returns a note for the output of "seqd backup" that names the OS user who runs the node. It returns "" if
+// that is the current user. Root can back up any user's node, so the note tells root whose data the backup
+// contains.
 func runBy(u loopback.User) string {
 	if u == loopback.Self() {
 		return ""

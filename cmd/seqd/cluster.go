@@ -75,11 +75,12 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 	return err
 }
 
-// dialer returns a transport that an administrator uses to connect to cluster ports. Call it as dialer(c.TLS()),
-// where c is a config.Certificates. If the error argument is not nil, dialer just returns that error.
+// dialer returns the transport with which administrative commands connect to a node's cluster port. Its arguments
+// are the two results of config.Certificates.TLS, so it can be called as dialer(c.TLS()). If err is not nil, dialer
+// just returns it.
 //
-// The result named runs identifies the OS user who runs the contacted node. It is initially the current user. The
-// transport updates it on connecting to another user's node.
+// The second result points to the OS user who runs the node. It starts out as the current user, and the transport
+// updates it if the node turns out to belong to someone else.
 func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopback.User, err2 error) {
 	if err != nil {
 		return nil, nil, err

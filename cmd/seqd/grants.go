@@ -10,7 +10,8 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// grantTarget is a database for --print-grants, with the function that generates the SQL for it.
+// grantTarget is a database for which --print-grants prints GRANT statements. It includes the function that
+// generates them.
 type grantTarget struct {
 	dsn   string
 	grant func(context.Context, *pginspect.Conn, *pginspect.Role) (sql, notes []string, err error)
@@ -20,7 +21,9 @@ type grantTarget struct {
 func printGrants(role string, databases []grantTarget, out io.Writer) error {
 	ctx, stop := untilSignal()
 	defer stop()
-	made := map[string]bool{} // Servers for which the role's own SQL was printed. Roles are per server, not per database.
+	// Roles are per server, not per database, so the SQL that sets up the role is printed only once for each
+	// server. This map holds the servers for which it has been printed.
+	made := map[string]bool{}
 	for i, d := range databases {
 		conn, err := pginspect.Connect(ctx, d.dsn)
 		if err != nil {
@@ -73,8 +76,8 @@ func doctorGrants(fix bool) func(context.Context, *pginspect.Conn, *pginspect.Ro
 	}
 }
 
-// feedGrants returns the grant targets for seqd feed and seqd return: the seqd server, if from is set, and each
-// database in to.
+// feedGrants lists the databases in which "seqd feed" and "seqd return" need privileges. These are the seqd server
+// given by --from, if any, and each database given by --to.
 func feedGrants(from string, to []string) (all []grantTarget) {
 	if from != "" {
 		all = append(all, grantTarget{from, feed.SourcePrivileges})

@@ -51,7 +51,8 @@ func syncSequences(c *config.Sync, out io.Writer) (exit int, err error) {
 	return exitOK, err
 }
 
-// syncGrants returns the grant targets for seqd sync. It needs to read the source, and to read and alter the target.
+// syncGrants lists the databases in which "seqd sync" needs privileges. The command must be able to read the source
+// database, and to read and alter the target database.
 func syncGrants(c *config.Sync) (all []grantTarget) {
 	if c.From != "" {
 		all = append(all, grantTarget{c.From, doctorGrants(false)})

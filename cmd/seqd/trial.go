@@ -100,8 +100,8 @@ func startTrialNode(self, dir string, port, i int, out io.Writer) (*trialNode, e
 		args = append(args, "--join", fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, 0)))
 	}
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
-	// Put the node in its own process group, so that Ctrl-C reaches only this process. This process then signals
-	// each node exactly once.
+	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
+	// signals each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed, for example when its terminal is closed.
 	pipe, err := n.StderrPipe()

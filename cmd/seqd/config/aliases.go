@@ -6,9 +6,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// renamedFlags maps the old name of each renamed flag to its current name. The map keeps the old name working as a
-// configuration key and as an environment variable. For the command line, the flag's "aliases" struct tag does the
-// same. The help does not show old names.
+// renamedFlags maps the old name of each renamed flag to its current name, so that the old name still works in the
+// configuration file and as an environment variable. On the command line, old names work through the flag's
+// "aliases" struct tag instead. The help does not show old names.
 var renamedFlags = map[string]string{"rights": "print-grants"}
 
 // acceptOldVariables makes the command-line parser (kong) accept the old environment variable of each renamed flag.

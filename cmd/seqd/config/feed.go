@@ -54,7 +54,8 @@ type Return struct {
 	Of     int64 `kong:"-"` // N in --shard K/N.
 }
 
-// requireDatabase checks that --print-grants was given at least one database.
+// requireDatabase returns an error if neither --from nor --to is set. The flag --print-grants needs at least one of
+// them.
 func requireDatabase(from string, to []string) error {
 	if from == "" && len(to) == 0 {
 		return errors.New("--print-grants: requires --to or --from")

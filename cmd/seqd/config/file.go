@@ -217,8 +217,9 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		}
 		return nil, nil
 	case flag.Name == "node-id" || flag.Name == "data-dir":
-		// Let the YAML parser convert the node ID and the data directory, so that 007 becomes 7. Release 0.1.0 did
-		// that, and existing nodes must keep their IDs and directories.
+		// Parse the node ID and the data directory as YAML values rather than as plain text, so that 007 becomes 7,
+		// for example. seqd 0.1.0 parsed them this way, and a node created by that release must keep its ID and
+		// directory.
 		var value any
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err

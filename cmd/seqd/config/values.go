@@ -60,7 +60,8 @@ var otherLevels = map[string]string{
 	"notice": "info", "warning": "warn",
 }
 
-// dirFlags lists the flags whose value is a directory. It omits --data-dir, which is handled separately.
+// dirFlags lists the flags whose value is a directory. It omits --data-dir, whose value goes through expandDataDir
+// instead.
 var dirFlags = []string{"dir", "own-dir", "socket-dir"}
 
 func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
@@ -73,7 +74,7 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 		text = expandUnlessExists(text)
 	case value.Flag == nil: // The shell has already unquoted a positional argument.
 	case value.Name == "node-id": // Keep any quotes, because release 0.1.0 stored them as part of the node ID.
-	case value.Name == "widen": // Double quotes are part of an SQL name.
+	case value.Name == "widen": // The value of --widen is an SQL name, so its double quotes must be kept.
 		text = strings.TrimSpace(text)
 	case value.Name == "data-dir":
 		text = expandDataDir(text)
@@ -232,7 +233,9 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		if !list {
 			texts = splitSQLNames(fmt.Sprint(token.Value))
 		}
-		if slices.Contains(texts, "") { // Ignoring an empty --only would select every sequence.
+		// Reject an empty name instead of dropping it. Otherwise --only="" would act like no --only flag and select
+		// every sequence.
+		if slices.Contains(texts, "") {
 			return errors.New("a name in the list is empty")
 		}
 		target.Set(reflect.AppendSlice(target, reflect.ValueOf(texts)))
@@ -255,7 +258,8 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	return nil
 }
 
-// sqlNameLists holds the placeholders of the flags that take SQL names, in which double quotes are significant.
+// sqlNameLists identifies the list flags that take SQL names, whose double quotes must be kept. A flag is
+// recognized by the placeholder that the help shows for its value.
 var sqlNameLists = []string{"PATTERN", "SOURCE=TARGET"}
 
 // splitSQLNames splits text at the commas that are outside of double quotes. It keeps the quotes.

@@ -28,7 +28,7 @@ type adminServer struct {
 	waits   atomic.Pointer[string] // Description of what the node is waiting for; set only if startup is slow.
 }
 
-// running holds the parts of a started server that the admin port reports on.
+// The type "running" holds the components of a started server, from which the admin port gets its data.
 type running struct {
 	node      *node.Node
 	server    *server.Server

@@ -38,10 +38,11 @@ type fillLevel struct {
 	engine.Room
 	database, schema, name string
 	seq                    *engine.Sequence
-	by                     string        // Source of the limit: MAXVALUE, MINVALUE or a column.
-	lasts                  time.Duration // Estimated time until exhaustion; 0 if unknown.
-	nearlyExhausted        bool          // The sequence has passed a warning threshold.
-	exhausted              bool          // The sequence has no values left.
+	// What limits the sequence: its MAXVALUE, its MINVALUE, or the type of a column that stores its values.
+	by              string
+	lasts           time.Duration // Estimated time until exhaustion; 0 if unknown.
+	nearlyExhausted bool          // The sequence has passed a warning threshold.
+	exhausted       bool          // The sequence has no values left.
 }
 
 const (
@@ -51,9 +52,9 @@ const (
 	levelsMaxAge  = 5 * time.Second
 	// minRateHistory is how long a sequence must be observed before its rate is used to predict exhaustion.
 	minRateHistory = time.Hour
-	// These constants limit the number of sequences that get their own metrics. The shownSequences most used
-	// sequences get metrics, and so do the shownSequences busiest ones. So do up to shownEnding sequences that have
-	// passed a warning threshold.
+	// These constants limit how many sequences get their own Prometheus metrics. The first is the size of two top
+	// lists: the sequences with the largest fraction of values used, and the busiest sequences. The second
+	// (shownEnding) is the limit for sequences that have passed a warning threshold.
 	shownSequences = 10
 	shownEnding    = 1000
 	// maxWarnings is the maximum number of sequences for which one periodic check logs an individual warning.
@@ -96,8 +97,8 @@ func (f *exhaustionMonitor) levels() []fillLevel {
 	return f.known()
 }
 
-// known returns how close each sequence in use is to exhaustion. Unlike exhaustionMonitor.levels, it also works on
-// a follower, where it uses the statistics received from the leader.
+// The method "known" returns how close each sequence in use is to exhaustion. Unlike the method "levels", it also
+// works on a follower, where it uses the statistics received from the leader.
 func (f *exhaustionMonitor) known() []fillLevel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,13 +134,14 @@ func (f *exhaustionMonitor) known() []fillLevel {
 	return f.list
 }
 
-// full reports whether a sequence has used enough of its values for a warning, regardless of its rate.
+// The method "full" reports whether the used fraction of a sequence's values has reached the warning threshold. It
+// does not consider how fast the sequence is being used.
 func (f *exhaustionMonitor) full(r engine.Room) bool {
 	return r.Ends && (f.used > 0 && r.Used >= f.used || r.Left == 0 && f.within > 0)
 }
 
-// gone returns the fraction of the sequence's values that is permanently used up. It is 0 for a sequence with
-// CYCLE, which reuses its values.
+// The method "gone" returns the fraction of the sequence's values that is permanently used up. It is 0 for a
+// sequence with CYCLE, which reuses its values.
 func (l *fillLevel) gone() float64 {
 	if !l.Ends {
 		return 0
@@ -194,8 +196,8 @@ func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
 		return "change the type of the column to bigint in every database that has the column, and change the sequence to bigint"
-	// ALTER SEQUENCE … AS bigint helps only if the sequence's limit is that of its data type. The statement
-	// leaves any other limit unchanged.
+	// Suggest ALTER SEQUENCE … AS bigint only if the sequence ends at the maximum or minimum of its data type. If
+	// it has a custom MAXVALUE or MINVALUE, changing the type would not move that limit.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
 		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:

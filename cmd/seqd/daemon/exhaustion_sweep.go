@@ -39,9 +39,9 @@ all:
 		}
 	}
 	if found > 0 {
-		// The scan used the positions in the Raft log, which include values that are reserved but not yet
-		// allocated. That overstates the usage of a sequence that has just come into use. Get the actual positions
-		// from the allocator.
+		// The scan read each sequence's position from the Raft log. That position includes values that were
+		// reserved in advance but not yet returned by nextval, so it can overstate how much of the sequence is
+		// used. Update the statistics with the last values that were really allocated.
 		m.usage.Count(m.node.Uses)
 		f.mu.Lock()
 		f.list = nil

@@ -11,9 +11,9 @@ import (
 	"seqd/server/audit"
 )
 
-// refusals writes an audit log entry when a port refuses a local OS user. That happens when the user requests
-// something that is restricted to the server's own OS user. At most one entry per minute is written for each user
-// and port.
+// The type "refusals" writes audit log entries for refused requests. The admin port and the cluster port allow some
+// requests only from the OS user who runs the server, and refuse them from other local users. At most one entry per
+// minute is written for each user and port.
 type refusals struct {
 	audit    audit.Sink
 	now      func() time.Time

@@ -28,8 +28,8 @@ type startupListener struct {
 	served sync.WaitGroup // Tracks the accept loops.
 }
 
-// borrowed wraps a listener so that a temporary server can use it during startup. Its Close method interrupts
-// Accept but leaves the socket open. The real server then takes over the socket.
+// The type "borrowed" wraps a listener for the temporary server that rejects logins during startup. Its Close
+// method interrupts Accept but leaves the socket open, so that the real server can take it over.
 type borrowed struct{ net.Listener }
 
 // Close implements net.Listener.

@@ -41,8 +41,8 @@ type State struct {
 	Errors               map[string]uint64
 	LogEntries, LogBytes int64 // Written to the Raft log since startup.
 	LogSyncs             int64
-	// Refills counts the reservations of sequence values that this node made as leader. Reserved is the total
-	// number of values in them.
+	// The field Refills counts how many times this node, as leader, has reserved a range of sequence values in the
+	// Raft log. The field Reserved is the total number of values in those ranges.
 	Refills, Reserved uint64
 	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
@@ -90,8 +90,8 @@ type Sequence struct {
 type Config struct {
 	Version string
 	State   func() State
-	// TurnedAway is called when a request for a profile or the console is refused. Such requests must come from the
-	// server's OS user or from root.
+	// TurnedAway is called when a request for a pprof profile or the web console is refused because it comes from
+	// neither root nor the OS user who runs the server.
 	TurnedAway func(from string, why error)
 	Logger     *slog.Logger
 	// Console is the web console; nil disables it.
@@ -174,8 +174,8 @@ func trust(r *http.Request) error {
 	return loopback.Trust(ctx, socket(r))
 }
 
-// ownerOnly restricts the handler h to root and the OS user who runs the server. It protects the profiles and the
-// command line, which can reveal the process's memory. Only those two users may see that memory.
+// ownerOnly restricts the handler h to root and the OS user who runs the server. It guards the /debug/pprof
+// endpoints, which reveal the process's command line and can reveal its memory.
 func ownerOnly(h http.HandlerFunc, turnedAway func(string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := trust(r); err != nil {

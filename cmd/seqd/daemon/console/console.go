@@ -27,7 +27,8 @@ type Login struct{ User, Password string }
 // Denied is the error for a request that may not see the page. Text is the reason that is shown to the user.
 type Denied struct {
 	Text string
-	// Again makes the browser prompt for a user name and password. It is set if a different login could succeed.
+	// If the field Again is true, the browser prompts for a user name and password. It is set if a different login
+	// could succeed.
 	Again bool
 }
 

@@ -25,7 +25,8 @@ type Data struct {
 	Sequences []Sequence // The sequences that have been used.
 	Defined   int        // Total number of sequences.
 	Waits     []Wait
-	// Unanswered is the message to show if the lock waits could not be queried; "" on success.
+	// The field Unanswered holds the message to show if the query for lock waits failed. It is "" if the query
+	// succeeded.
 	Unanswered string
 	// Psql is a psql command that connects to this server.
 	Psql   string

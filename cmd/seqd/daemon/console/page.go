@@ -21,8 +21,8 @@ type page struct {
 	Unanswered         string
 	Sequences          []sequenceRow
 	Waits              []waitRow
-	// The leader's ID if this node is a follower. Only the leader knows all lock waits, so the page refers the user
-	// to that node.
+	// WaitsElsewhere is the leader's node ID if this node is a follower. Only the leader knows all lock waits, so
+	// the page tells the user to look for them on the leader.
 	WaitsElsewhere string
 	Events         []eventRow
 	Psql           string
@@ -161,7 +161,8 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	return list
 }
 
-// state rates how close the sequence is to exhaustion, as "good", "warn" or "bad".
+// The method "state" classifies the sequence as "good", "warn" or "bad", depending on how close it is to
+// exhaustion.
 func (s *Sequence) state(now time.Time) string {
 	switch seconds, _ := s.lasts(now); {
 	case s.exhausted(), s.Ending && (s.Used >= badUsed || seconds < badEnds.Seconds()):
@@ -184,9 +185,9 @@ func (s *Sequence) concern(now time.Time) int {
 // exhausted reports whether the sequence has no values left and does not cycle.
 func (s *Sequence) exhausted() bool { return !s.Cycle && s.Left < 1 }
 
-// lasts returns the number of seconds until the sequence is exhausted, or +Inf if there is no prediction. The
-// prediction uses the current rate. For an idle sequence, it uses the average rate of the last day. The second
-// result is a phrase for the page that says which rate was used.
+// The method "lasts" predicts the number of seconds until the sequence is exhausted, or returns +Inf if it cannot.
+// It uses the current allocation rate or, for an idle sequence, the average rate of the last day. The second result
+// is a phrase that tells the user which rate was used.
 func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	switch {
 	case s.exhausted():

@@ -14,8 +14,9 @@ import (
 //	seqd 0.1.0 ready: listening on 127.0.0.1:5433, data in ./seqd-data; try: psql -h 127.0.0.1 -p 5433 -U postgres
 var readyLine = regexp.MustCompile(`^seqd \S+ ready: listening on ([^\s,]+),`)
 
-// StartSeqd starts a seqd process with the environment returned by the function Environment. The child is killed if
-// this process exits first. When the server is ready, its client address is sent on the returned channel.
+// StartSeqd starts a seqd process, setting its environment variables to the result of Environment(). The child is
+// killed if this process exits first. When the server is ready, the address on which it accepts clients is sent on
+// the returned channel.
 func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 	cmd.Env = Environment()
 	addr := make(chan string, 1)

@@ -20,7 +20,7 @@ import (
 // conn is a client connection with its read buffer.
 type conn struct {
 	net  net.Conn
-	in   io.Reader // reads from the connection; the comment in dial explains why it is separate
+	in   io.Reader // pgconn's reader for the connection, used for all reads because it may hold bytes that it has read ahead
 	buf  []byte    // buf[r:w] holds the bytes not yet parsed
 	r, w int
 }
@@ -34,9 +34,9 @@ const (
 func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	// Keep pgconn's reader, and use it for all later reads. pgconn may have started a read-ahead goroutine during
-	// authentication, which it does after a slow write. That goroutine can still consume bytes, so reading directly
-	// from the connection could miss them.
+	// Capture the reader that pgconn wraps around the connection, and use it for all later reads. If a write during
+	// authentication is slow, pgconn starts a goroutine that reads ahead into that reader's buffer. Reading
+	// directly from the connection could miss those bytes.
 	var in io.Reader
 	server = server.Copy()
 	server.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
@@ -54,9 +54,9 @@ func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	return &conn{net: h.Conn, in: in, buf: make([]byte, bufferMin)}, h.Conn.SetDeadline(time.Time{})
 }
 
-// close terminates the session and waits for the server to close the connection. The session's lost values can be
-// counted only after the server has ended the session. Letting the server close first also keeps local ports out of
-// TIME_WAIT.
+// close terminates the session and waits for the server to close the connection. The wait ensures that the server
+// has discarded the session's cached sequence values before the benchmark counts them as lost. Letting the server
+// close first also keeps local ports out of TIME_WAIT.
 func (c *conn) close(deadline time.Time) {
 	if c.net.SetDeadline(deadline) == nil {
 		if _, err := c.net.Write([]byte{'X', 0, 0, 0, 4}); err == nil {

@@ -33,9 +33,9 @@ type Load struct {
 	Depth    int    // statements sent before the first response is read
 	Batch    int    // values per statement
 	Session  string
-	// Every is the average number of statements after which a client reconnects or runs DISCARD ALL. The actual
-	// number is random, uniformly distributed from 1 to 2·Every-1. A fixed number would distort the results. If it
-	// were a multiple of CACHE, every session would use up its cache exactly and lose no values.
+	// The field Every is the average number of statements after which a client reconnects or runs DISCARD ALL. The
+	// actual number is random, uniformly distributed from 1 to 2·Every-1. A fixed number could distort the
+	// results: if it were a multiple of CACHE, each session would use up its cache exactly and lose no values.
 	Every int
 }
 
@@ -358,8 +358,8 @@ func (c *client) discard(deadline time.Time) error {
 	return nil
 }
 
-// end closes the session. If the workload uses DISCARD ALL, that statement is run first. All lost values are then
-// due to DISCARD ALL, and none to the disconnect.
+// end closes the session. If the workload uses DISCARD ALL, it runs that statement first. The session's unused
+// cached values are then attributed to DISCARD ALL rather than to the disconnect.
 func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return

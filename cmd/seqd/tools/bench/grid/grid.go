@@ -194,11 +194,12 @@ const (
 type Plan struct {
 	Rounds           int
 	Duration, Warmup time.Duration
-	Kill             bool // whether to kill the servers that the benchmark started after each measurement
+	Kill             bool // whether each measurement ends by killing the server; applies only to servers that the benchmark started
 }
 
-// Estimate returns the expected duration of the plan for the given number of servers under test. The last argument
-// describes the clusters that the benchmark starts itself, by their number of nodes.
+// Estimate returns the expected duration of the plan for the given workloads and number of servers under test. The
+// last argument has one element for each cluster that the benchmark starts itself. The element is that cluster's
+// number of nodes.
 func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Duration {
 	var sum time.Duration
 	for _, at := range points {

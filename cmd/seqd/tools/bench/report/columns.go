@@ -79,7 +79,7 @@ func groups(first string, targets int) []group {
 	}
 }
 
-// shown returns a copy of the column groups, leaving out each column that has no measured value in any row.
+// The function "shown" returns a copy of the column groups without the columns that would be empty in every row.
 func shown(list []group, cells []cell) []group {
 	var out []group
 	for _, g := range list {

@@ -62,7 +62,8 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 	c.Max.Y -= 17
 	p := newPlot(f)
 	if f.x.label != "" {
-		// Draw the label by hand to center it. gonum/plot positions it as if the axis were linear.
+		// Draw the x-axis label here instead of leaving it to gonum/plot, which centers it correctly only on a
+		// linear axis.
 		below := small
 		below.XAlign = draw.XCenter
 		plotted := p.DataCanvas(c)

@@ -232,8 +232,8 @@ func (v *page) tradeOff(f family) figure {
 	return fig
 }
 
-// flat returns a data point without an error bar. It is for values that are computed from the totals of all rounds.
-// Such values have no minimum or maximum to show.
+// The method "flat" returns a data point without an error bar. It is used for a value that is computed once from
+// the totals of all rounds, and so has no minimum or maximum to show.
 func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 	return mark{x: float64(v.Points[c.point].Cache), y: y, low: y, high: y, tip: v.tip(c, what)}, true
 }

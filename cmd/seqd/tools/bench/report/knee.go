@@ -17,11 +17,11 @@ var kneeRule = fmt.Sprintf("A CACHE setting is called sufficient if it is the sm
 // CACHE that reaches 90% (kneeShare) of the best throughput.
 type knee struct {
 	at int // index of the knee in the list of measured CACHE settings; -1 if there is no knee
-	// These fields show how uncertain the result is. The same CACHE index is also computed for each round
-	// separately. They hold the smallest and the largest of those indexes.
+	// These fields show how much the best CACHE setting varies between rounds. It is computed again for each round
+	// alone, and low and high are the smallest and the largest index found.
 	low, high int
-	// This field is true if the result is the largest CACHE that was measured. An even larger CACHE might then be
-	// faster.
+	// This field is true if the chosen CACHE setting is the largest one that was measured. An even larger CACHE
+	// might then be faster.
 	open bool
 }
 

@@ -7,9 +7,9 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// tags is a plotter that draws the labels of all data points without overlaps. It tries to place each label above
-// its point, then below it, then beside it. It omits a label that fits nowhere. The labels of circled points are
-// placed first.
+// The type "tags" is a plotter that draws the labels of data points so that they do not overlap. It tries to place
+// each label above its point, then below it, then beside it, and omits a label that fits nowhere. Points that are
+// highlighted with a circle get their labels first.
 type tags []series
 
 func tagStyle() text.Style {

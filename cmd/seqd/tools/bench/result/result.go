@@ -33,7 +33,8 @@ type Settings struct {
 	Rounds         int     `json:"rounds"`
 	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one measurement, excluding the warm-up
 	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each measurement
-	Kill           bool    `json:"kill,omitempty"`   // whether the benchmark killed its own servers after each measurement
+	// whether each measurement ended by killing the server; applies only to servers that the benchmark started
+	Kill bool `json:"kill,omitempty"`
 }
 
 // Machine describes the machine that ran the load generator. Servers whose Target.Local is true ran on the same
@@ -103,8 +104,8 @@ type Sample struct {
 	Round  int `json:"round"`  // round number, starting at 1
 
 	Values int64 `json:"values"` // number of values received, excluding the warm-up
-	// Drawn is the number of values received, including those received during the warm-up. The fields SessionEnds,
-	// Discards, Lost, LogRecords and LogSyncs also include the warm-up.
+	// The field Drawn is the number of sequence values that the clients received. It includes the warm-up period,
+	// as do the fields SessionEnds, Discards, Lost, LogRecords and LogSyncs.
 	Drawn      int64   `json:"drawn"`
 	Statements int64   `json:"statements"` // statements that completed without an error
 	Seconds    float64 `json:"seconds"`    // wall-clock time under load

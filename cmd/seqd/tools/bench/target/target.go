@@ -116,9 +116,9 @@ func (t *Target) NewSequence(ctx context.Context, name string, cache int64) (str
 	return name, err
 }
 
-// create runs a CREATE statement and reports whether the object may have been created. After an error response the
-// result is false. After a lost connection it is true, because the outcome is unknown. To avoid further unknown
-// outcomes, canceling ctx does not interrupt a statement that has been sent.
+// create runs a CREATE statement and reports whether the object may exist as a result. That is the case after
+// success, and also after a lost connection, which leaves the outcome unknown. Once the statement is sent,
+// canceling ctx does not interrupt it, because that would leave the outcome unknown too.
 func (t *Target) create(ctx context.Context, sql string) (made bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -239,7 +239,7 @@ func (t *Target) Close(ctx context.Context) error {
 		errs = append(errs, t.spawned.Close())
 	} else if t.created {
 		for name := range t.sequences {
-			_ = t.DropSequence(ctx, name) // a failure is reported by DROP SCHEMA below
+			_ = t.DropSequence(ctx, name) // if this fails, the DROP SCHEMA below fails too and reports the error
 		}
 		// No CASCADE: objects that other users created in the schema must survive.
 		if _, err := t.query(ctx, "DROP SCHEMA "+t.schema); err != nil {
