@@ -254,10 +254,10 @@ func (f *FSM) advance(index uint64) {
 	}
 }
 
-// trimResult shortens the result of a chunked transaction before it is sent to the proposer and stored for retries.
-// A chunked transaction can have a million effects, which is too many to keep. Only the effects that reset a
-// sequence to a position with IsCalled set are kept. For example, a transaction has such an effect if it creates a
-// sequence and calls nextval on it.
+// trimResult shortens the result of a transaction that was logged in chunks. The result is sent to the proposer and
+// stored for retries, but it can have a million engine.Effect values, which is too many to keep. An effect is kept
+// only if it resets a sequence and marks it as already used (IsCalled). For example, a transaction has such an
+// effect if it creates a sequence and calls nextval on it.
 func (t *task) trimResult(r engine.Result) engine.Result {
 	if !t.chunked {
 		return r

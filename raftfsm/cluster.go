@@ -36,9 +36,9 @@ func putMember(c *codec.Cluster, m *codec.PutMember) {
 	c.Members = list
 }
 
-// remembered looks up the result of an already executed request, so that a retry is not executed again. If the
-// stored result has been evicted, remembered returns a result with an "outcome unknown" error. Executing the
-// request a second time could cause duplicate values.
+// The function remembered looks up the result of an already executed request, so that a retry is not executed
+// again. If the stored result has been evicted, the returned result has an "outcome unknown" error. The request is
+// not executed in that case either, because that could cause duplicate values.
 func remembered(c *codec.Cluster, id codec.Request) (engine.Result, bool) {
 	g := gateway(c, id.Gateway)
 	if g == nil {

@@ -24,7 +24,7 @@ func ChangesCatalog(c engine.Command) bool {
 }
 
 // invalidates reports whether the leader must wait for the other nodes to apply a command before acknowledging it.
-// The first argument is the catalog as it was before the command.
+// The parameter "before" is the catalog as it was before the command.
 func invalidates(before *engine.Catalog, index uint64, c engine.Command, r engine.Result) bool {
 	if r.Err == nil && ChangesCatalog(c) {
 		return true

@@ -36,8 +36,8 @@ func (n *Node) Commit(ctx context.Context, owner uint64, c *engine.Commit) (engi
 	return r, err
 }
 
-// Execute proposes a command for a session, and returns the result of applying the command. The argument h lists
-// the locks that the session must still hold. If a lock was lost, the result's error is allocator.ErrLocksLost.
+// Execute proposes a command for a session, and returns the result of applying the command. The session must still
+// hold the locks that h lists. If a lock was lost, the result's error is allocator.ErrLocksLost.
 //
 // The request may be retried, even on another leader. The state machine executes it once and returns the same
 // result every time. If the command is an engine.Commit, the caller must first convert it to the cluster's log
@@ -143,7 +143,8 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 	if unheard {
 		r, err := n.propose(ctx, codec.Request{}, allocator.Held{}, &engine.Recheck{})
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-			// An engine.Recheck entry changes no data, so the caller can safely retry even if it was committed.
+			// The engine.Recheck entry may or may not have been committed. It changes no data, so return an error
+			// that lets the caller retry.
 			return allocator.ErrNotServing
 		}
 		if err != nil {
@@ -164,7 +165,7 @@ func (n *Node) awaitRecheck(ctx context.Context, id engine.SequenceID) error {
 // Restoring a snapshot also advances the index, because the snapshot may cover an engine.Recheck entry.
 func (n *Node) Rechecked() uint64 { return n.rechecked.Load() }
 
-// AwaitUnlock waits until no other session holds the sequence's lock. The argument owner identifies the calling
+// AwaitUnlock waits until no other session holds the sequence's lock. The parameter "owner" identifies the calling
 // session.
 func (n *Node) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
@@ -305,9 +306,10 @@ func (n *Node) LockRows(ctx context.Context, owner uint64, q allocator.RowReques
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
 
-// Announce tells the followers promptly that the log is committed up to index. By default, Raft sends the commit
-// index with the next entry, or after the delay Timing.Commit. That delay matters when a session on a follower
-// holds a row lock and waits for the commit. Other sessions would be blocked for the whole delay.
+// Announce tells the followers promptly that the log is committed up to index. Without this call, Raft would send
+// the commit index only with the next entry, or after the delay Timing.Commit. A session on a follower keeps its
+// row locks until that follower learns of the commit. The delay would therefore also block every session that waits
+// for those locks.
 func (n *Node) Announce(index uint64) {
 	if last := n.announced.Load(); index > last && n.announced.CompareAndSwap(last, index) {
 		go n.raft.Barrier(n.timing.Commit) // Append an empty entry without waiting for it.

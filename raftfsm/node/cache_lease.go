@@ -13,18 +13,18 @@ import (
 // IssueCacheLease issues a cache lease to another node. The lease lets that node use its catalog and cached values
 // without contacting the leader. This node must hold the leader lease.
 //
-// The argument gateway is the ID of the requesting node's process. The argument applied is the last log index that
-// the requesting node has applied.
+// The parameter "gateway" is the ID of the requesting node's process. The parameter "applied" is the last log index
+// that the requesting node has applied.
 //
-// The cache lease takes effect once the requesting node has applied the returned index. It lasts slightly less than
-// the returned duration, counted from when the request was sent (see lease.UsableFor).
+// The cache lease takes effect once the requesting node has applied the log up to the returned index. The lease is
+// counted from when the request was sent, and lasts slightly less than the returned duration (see lease.UsableFor).
 func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
-	// The cache lease must be registered first, for two reasons:
-	//   - Registration must precede reading the index of the last change. Any later change then waits for the
-	//     requesting node.
-	//   - Registration must precede confirming the leader lease. The next leader waits only for cache leases that
-	//     were issued under a valid leader lease.
+	// Register the cache lease before doing anything else. The order matters for two later steps:
+	//   - Reading the index of the last change that invalidated caches. A change made after that read must find the
+	//     requesting node registered, so that the leader waits for that node to apply the change.
+	//   - Checking that this node holds the leader lease. The next leader waits out only those cache leases that
+	//     were registered before the leader lease ended.
 	if n.gate.current() == 0 || !n.grants.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
@@ -62,8 +62,8 @@ func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
 	n.grants.SetDisabled(alone)
 	if alone {
-		// No other node can have a cache lease. Before the last other node is removed from a cluster, the leader
-		// waits for all cache leases to expire.
+		// This node is the only member, so there is no cache lease to wait for. Former members have none either,
+		// because the leader lets all cache leases expire before it shrinks a cluster to one node.
 		return
 	}
 	n.grants.Open(n.waiter.Ended() + n.timing.Lease)

@@ -82,9 +82,9 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	}
 }
 
-// otherCluster returns the error for a node that holds data and finds another running cluster at addr. The argument
-// fromCluster is true if the node's data came from a multi-node cluster, a restore or a recovery. In that case the
-// error warns against removing --join, because the two clusters could return the same values.
+// otherCluster returns the error for a node that holds data and finds another running cluster at addr. The
+// parameter "fromCluster" is true if the node's data came from a multi-node cluster, a restore or a recovery. In
+// that case the error warns against removing --join, because the two clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
 		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over from a cluster. Do not remove --join: this node and the running cluster could then return the same values. To keep the running cluster, start this node "+
@@ -108,15 +108,15 @@ func (n *Node) expected(s probeResult) int {
 	return s.others + 1
 }
 
-// hadOthers reports whether this node's cluster ever had other voters. The evidence is a leader lease in the
-// replicated state, because a cluster with a single voter writes none. The result is also true for a recovered
-// cluster, because a recovery stores a lease on purpose.
+// hadOthers reports whether this node's cluster ever had other voters. It checks whether a leader lease was ever
+// written to the Raft log, because a cluster with a single voter never writes one. A cluster that was recovered
+// from the last surviving node also counts, because the recovery stores a lease for this purpose.
 func (n *Node) hadOthers() bool {
 	if n.fsm.Lease().Holder != "" {
 		return true
 	}
-	// Release 0.1.0 stored no lease during a recovery. Detect such a recovery by the subdirectory that holds its
-	// old files.
+	// In release 0.1.0, a recovery stored no leader lease. It did leave a subdirectory with the old data files, so
+	// look for that subdirectory.
 	_, err := os.Stat(filepath.Join(n.config.DataDir, beforeRecovery(n.identity.Cluster)))
 	return err == nil
 }

@@ -56,12 +56,13 @@ func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	return logs.DeleteRange(from, to)
 }
 
-// entrySizes describes the Raft log entries that remain after the cleanup at startup. It returns the index of the
-// last entry, and the size of each entry in bytes.
+// entrySizes returns the index of the last Raft log entry, and the size of each entry in bytes. It leaves out the
+// obsolete entries that cleanUpLog deletes at startup.
 func (c *contents) entrySizes() (last uint64, sizes []int) {
 	if c == nil || c.first == 0 {
 		return 0, nil
 	}
-	// The max call guards against an empty c.sizes, which occurs with a simulated disk.
+	// Take one size for each entry from c.first to c.last. With a simulated disk, c.sizes is empty, so max keeps
+	// the slice index from becoming negative.
 	return c.last, c.sizes[max(0, len(c.sizes)-int(c.last-c.first+1)):]
 }

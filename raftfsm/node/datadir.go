@@ -174,8 +174,8 @@ func (d *dataDir) isFresh() bool { return d.fresh }
 
 func (d *dataDir) setIdentity(id identity) { d.identity = id }
 
-// finish makes a new data directory valid by writing its identity file. The argument joining is true if the node
-// has just joined an existing cluster. A joining node may have an empty Raft log until markJoined is called.
+// finish makes a new data directory valid by writing its identity file. The parameter "joining" is true if the node
+// has just joined an existing cluster. Such a node is allowed to have an empty Raft log until markJoined is called.
 func (d *dataDir) finish(joining bool) error {
 	if joining {
 		if err := os.WriteFile(d.file(joiningFile), nil, 0o600); err != nil {

@@ -36,8 +36,8 @@ func freeSpace(dir string) (free, total uint64, err error) {
 	return st.Bavail * size, st.Blocks * size, nil
 }
 
-// Space returns the free and total bytes of the file system that holds the data directory. The result ok is false
-// if the node has no data directory or the file system cannot be queried.
+// Space returns the free and total bytes of the file system that holds the data directory. The third result is
+// false if the node has no data directory or the file system cannot be queried.
 func (n *Node) Space() (free, total uint64, ok bool) {
 	if n.disk == nil {
 		return 0, 0, false

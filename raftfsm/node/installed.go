@@ -67,8 +67,9 @@ func (s *installable) IsMonotonic() bool {
 	return true
 }
 
-// endsWith reports whether the installed snapshot ends with the entry of the given index and term. That entry is
-// not in the log, so the raft library would fail to look it up. The transport calls endsWith to avoid the lookup.
+// endsWith reports whether the last entry covered by the installed snapshot has the given index and term. An
+// AppendEntries request may name that entry as its predecessor, but the raft library would not find the entry in
+// the log. The transport uses endsWith to detect such a request and bypass the library's lookup.
 func (s *installable) endsWith(index, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -83,8 +83,8 @@ func Forget(path string) error {
 		return err
 	}
 	defer d.close()
-	// With this marker and no identity file, the next start treats the directory as half initialized and removes
-	// the remaining files.
+	// Create the marker file initFile, and then remove the identity file. The next start then treats the directory
+	// as half initialized and removes the remaining files.
 	err = os.WriteFile(d.file(initFile), nil, 0o600)
 	if err == nil {
 		err = os.Remove(d.file(identityFile))

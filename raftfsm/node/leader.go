@@ -95,8 +95,8 @@ func (n *Node) serve() {
 		return // The node lost leadership or is shutting down.
 	}
 	waited := time.Now()
-	// Find out whether the previous leader stopped cleanly. Such a leader releases its lease in the same log entry
-	// that saves the exact sequence positions.
+	// Find out whether the previous leader stopped cleanly. If it did, it released its leader lease, so the last
+	// lease in the log has a duration of 0.
 	last := n.waiter.Record()
 	released := last.Holder != "" && last.Millis == 0 && !n.onlyVoter()
 	n.allocator.SetPredecessor(n.succession.began.Load())
@@ -258,12 +258,13 @@ func (n *Node) stopServing() (term uint64) {
 	return term
 }
 
-// release gives up the leader lease. It also commits the exact position of every sequence, so that no reserved
-// values are skipped. The node must already have stopped serving, or two leaders could serve at once. If the disk
-// is full, release does not wait for the commit.
+// release gives up the leader lease. The same log entry saves the last used value of every sequence, so that the
+// next leader does not skip values that were reserved but unused. The node must already have stopped serving, or
+// two leaders could serve at once. If the disk is full, release does not wait for the commit.
 //
 // The returned channel is closed when Raft has finished processing the log entry. The node must not resume serving
-// before then. A late entry would move the sequences back, and values would be returned twice.
+// before then. Otherwise the entry could commit after new values had been returned. It would move the sequences
+// back, and those values would be returned again.
 func (n *Node) release(term uint64) (over <-chan struct{}) {
 	done := make(chan struct{})
 	e := codec.Entry{Term: term}

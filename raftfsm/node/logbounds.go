@@ -51,8 +51,8 @@ type logSlot struct {
 	cached     *raft.Log // The entry, or nil if it is not cached.
 }
 
-// newBoundedLog wraps a log store that may already have entries. The argument last is the index of the store's last
-// entry. The argument sizes lists the sizes of the newest entries in bytes, in log order.
+// newBoundedLog wraps a log store that may already have entries. The parameter "last" is the index of the store's
+// last entry. The parameter "sizes" holds the sizes of the newest entries in bytes, in log order.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int) *boundedLog {
 	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, first: last + 1 - uint64(len(sizes))}
 	for _, size := range sizes {
@@ -74,8 +74,8 @@ func (b *boundedLog) position(index uint64) int {
 	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
 }
 
-// older returns how many of the oldest log entries must be dropped so that the rest fit in the given number of
-// bytes. It never counts the newest entry, because the raft library needs that entry for every message that it
+// The method older returns how many of the oldest log entries must be dropped so that the rest fit in the given
+// number of bytes. The newest entry is always kept, because the raft library reads it for every message that it
 // sends.
 func (b *boundedLog) older(limit int64) int {
 	last := len(b.slots) - 1
@@ -98,8 +98,8 @@ func (b *boundedLog) overBudget(index uint64) bool {
 	return n > 0 && b.slots[n-1].end-b.slots[0].start > b.budget
 }
 
-// changed updates the number of entries that Raft keeps after a snapshot, and requests a snapshot if the log is too
-// large. It must be called, with mu held, after every change to b.slots or b.budget.
+// The method changed must be called, with mu held, after every change to b.slots or b.budget. It updates the number
+// of entries that Raft keeps after a snapshot, and requests a snapshot if the log is too large.
 func (b *boundedLog) changed() {
 	if n := b.trailing(); n != b.reported && b.onChange != nil {
 		b.reported = n

@@ -191,8 +191,8 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	for _, x := range n.servers() {
 		switch {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
-			// A voter that asks to join has lost its data, including the record of its votes. If it were accepted,
-			// it could vote twice in one term.
+			// Only a node with an empty data directory asks to join, so this voter has lost its data, including the
+			// record of its votes. If it were accepted, it could vote twice in one term.
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is already a member", r.ID).
 				WithHint("If it has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
@@ -254,8 +254,8 @@ func (a admin) Remove(ctx context.Context, id string) error {
 	if n.onlyVoter() {
 		return sqlstate.New(sqlstate.ObjectInUse, "cannot remove the only voter")
 	}
-	// A leader does not remove itself. It transfers leadership, and the error redirects the caller to the new
-	// leader.
+	// A leader does not remove itself. It transfers leadership, and then returns an error that tells the caller to
+	// repeat the request on the new leader.
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
 		return err
 	}

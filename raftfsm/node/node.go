@@ -261,8 +261,9 @@ func newNode(c Config) *Node {
 	}
 	n.holder, n.grants = lease.NewHolder(n.clock), lease.NewCacheLeases(n.clock)
 	if n.boot = cmp.Or(c.Seams.Boot, lease.BootID()); n.boot == "" || c.Ephemeral {
-		// A new leader does not wait for a lease that carries its own node ID and boot ID. A random boot ID never
-		// matches, so this node waits for the lease of any earlier process to expire.
+		// A new leader normally waits for the previous leader's lease to expire. It skips the wait if that lease
+		// has its own node ID and boot ID. Use a random boot ID here, which never matches, so that this node always
+		// waits for the lease of an earlier process.
 		n.boot = rand.Text()
 	}
 	return n
@@ -298,8 +299,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 	return n.joinOrBootstrap(ctx)
 }
 
-// stalled is a callback for the log store. The store passes an error when it starts waiting for disk space, and nil
-// when it stops waiting.
+// The method stalled is a callback for the log store. The store passes an error when it starts waiting for disk
+// space, and nil when it stops waiting.
 func (n *Node) stalled(err error) {
 	if err == nil {
 		n.config.Logger.Info("disk space is available again: resuming writes to the Raft log")
@@ -379,8 +380,8 @@ func (n *Node) compact() {
 	for db := range n.fsm.Catalog().Databases {
 		objects += db.SequenceCount()
 	}
-	// Skip the snapshot if writes are actually failing. A disk that is merely almost full is no obstacle, because
-	// its remaining space is reserved for snapshots.
+	// Skip the snapshot if log writes are already blocked by a full disk. If the disk is only almost full, the
+	// snapshot is still taken, because the remaining space is reserved for snapshots.
 	_, stalled := n.stall.state()
 	if s := n.Status(); n.storage == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
 		return

@@ -127,11 +127,13 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 		if !n.holder.Exempted() {
 			e.Lease = n.newLease(term)
 		}
-		// Keep waiting even if the disk is full. The allocator reports that condition to the waiting sessions
-		// itself.
+		// Pass a nil channel, so that n.log keeps waiting even if the disk is full. Sessions that wait for these
+		// values get their disk-full error from the allocator instead.
 		r, err = n.log(e, nil)
 		if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
-			err = allocator.ErrNotServing // A lost reservation only causes a gap, so it is safe to retry.
+			// The reservation may or may not have been committed. Let the caller retry, because a duplicate
+			// reservation only leaves a gap in the sequence.
+			err = allocator.ErrNotServing
 		}
 		return r, err
 	case *engine.Commit:
@@ -142,8 +144,9 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 	return n.logPinned(e, h, c, stalled)
 }
 
-// logPinned proposes the log entry e if the session still holds the locks in h. The entry is the last or only entry
-// of the command c. The locks stay held until the entry commits or fails, even if the caller stops waiting.
+// logPinned proposes the log entry e if the session still holds the locks in h. The entry holds the command c, or
+// its final part if c was split into chunks. The locks stay held until the entry commits or fails, even if the
+// caller stops waiting.
 func (n *Node) logPinned(e codec.Entry, h allocator.Held, c engine.Command, stalled <-chan struct{}) (raftfsm.Response, error) {
 	unpin, err := n.allocator.Pin(h, c)
 	switch {

@@ -206,8 +206,9 @@ func (s *Survivor) Recover(steps *uint64) (Founded, error) {
 	return f.report(id, s.DataDir), nil
 }
 
-// dataFiles lists the files that a recovery replaces as a set. The identity file must come first, because removing
-// it marks the directory as invalid.
+// dataFiles lists the files that a recovery replaces. The old files are moved away in this order, and the new files
+// are installed in reverse order. The identity file must be listed first, so that it is absent during the whole
+// swap. A node refuses to start without that file, and thus never runs on a mix of old and new files.
 var dataFiles = []string{identityFile, logFile, snapshotsDir, joiningFile}
 
 // finishRecovery completes a recovery that was interrupted after it had moved the old identity file away.

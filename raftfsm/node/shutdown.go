@@ -13,12 +13,13 @@ import (
 )
 
 // A clean shutdown skips no sequence values, even if all nodes of a cluster are stopped. To avoid a gap, the leader
-// must commit the exact position of every sequence, and that requires a quorum. A follower therefore asks the
-// leader before it stops. If the cluster keeps its quorum without that follower, the follower may stop immediately.
-// Otherwise the follower waits until the leader has stopped serving and committed the exact positions.
+// must commit the last used value of every sequence to the Raft log, and that requires a quorum. A follower
+// therefore asks the leader before it stops. If the cluster keeps its quorum without that follower, the follower
+// may stop immediately. Otherwise the follower waits until the leader has stopped serving and committed those
+// values.
 //
 // A leader that is told to stop keeps serving briefly. Other nodes may be stopping too, and need time to give back
-// their cached values and announce their shutdown. The leader then commits the exact positions. If the remaining
+// their cached values and announce their shutdown. The leader then commits the last used values. If the remaining
 // nodes form a quorum, it transfers leadership. Otherwise it allows all other nodes to stop.
 
 // departures records when other nodes notified this node that they are shutting down.
@@ -76,7 +77,9 @@ func (n *Node) requestShutdown(ctx context.Context) {
 				return // A leader of an older release does not support Leave, so stop anyway.
 			}
 			if missing, voters := n.unreachableVoters(); voters-len(missing) <= voters/2 {
-				return // The quorum is already lost, so waiting cannot save any values.
+				// Without a quorum, no leader can commit the sequences' last used values, so waiting would not
+				// prevent a gap.
+				return
 			}
 			if errors.Is(ask.Err(), context.DeadlineExceeded) {
 				noLeaderSince = time.Now() // The leader is reachable but busy.
@@ -149,7 +152,9 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 	switch {
 	case n.leadership == nil && n.paused == term && n.leads(term):
 		n.departures.add(id)
-		return nil // This leader has already stopped serving and committed the exact positions, for another node's shutdown.
+		// Another node asked to stop earlier. This leader then stopped serving and saved the last used value of
+		// every sequence, so nothing is left to do.
+		return nil
 	case n.leadership == nil:
 		return n.notLeader()
 	case n.quorumWithout(n.leadership.term, id, false):
@@ -167,7 +172,8 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 }
 
 // quorumWithout reports whether the cluster keeps a quorum if the node with the given ID stops. It counts only
-// voters that respond and are not shutting down. If the argument self is true, this node is not counted either.
+// voters that respond and are not shutting down. If the parameter "self" is true, it assumes that this node stops
+// too.
 func (n *Node) quorumWithout(term uint64, id raft.ServerID, self bool) bool {
 	voters, stay := 0, 0
 	for _, x := range n.servers() {
@@ -212,12 +218,13 @@ func (n *Node) othersStay(term uint64) bool {
 	return false
 }
 
-// resume makes this leader serve again after it paused to let the given node shut down. It has no effect if this
-// node has lost leadership.
+// resume makes this leader serve again after it stopped serving to let the given node shut down. It has no effect
+// if this node has lost leadership.
 //
-// First, resume waits until Raft has processed the exact sequence positions (the channel comes from Node.release).
-// Then it waits up to three election timeouts for the other node to return. If this node is still the leader after
-// that, it evidently has a quorum, so the other node probably never stopped.
+// When the leader stopped serving, Node.release proposed a log entry with the last used value of every sequence.
+// First, resume waits on the given channel until Raft has processed that entry. Then it waits up to three election
+// timeouts for the other node to restart. If this node is still the leader after that, it evidently has a quorum,
+// so the other node probably never stopped.
 func (n *Node) resume(term uint64, id raft.ServerID, over <-chan struct{}) {
 	<-over
 	for end := time.Now().Add(3 * n.timing.Election); time.Now().Before(end) && n.leads(term) && !n.stays(term, id); {

@@ -35,8 +35,9 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	return reply, nil
 }
 
-// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence. Skipping
-// fewer values of just that sequence is impossible, because the log entry holds one number for all sequences.
+// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence. That
+// sequence cannot be advanced by a smaller amount than the others, because the engine.SkipAll command has a single
+// amount for all sequences.
 func (n *Node) checkDefaultSkip(steps uint64) error {
 	h, store, _ := n.fsm.State()
 	_, before, _ := AtLimit(store)

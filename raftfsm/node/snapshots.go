@@ -106,8 +106,8 @@ func (s *snapshotSink) Close() error {
 // clients. The writer is therefore throttled: after working for the duration paceWork, it sleeps briefly.
 const (
 	paceWork = time.Millisecond
-	// paceRest is the longest that the snapshot writer sleeps. Up to this limit, it sleeps as long as it has just
-	// worked. If the work took longer, most of that time was spent waiting for a CPU.
+	// paceRest is the longest that the snapshot writer sleeps. The writer normally sleeps for as long as it has
+	// just worked. The sleep is capped because a longer period of work was mostly spent waiting for a CPU.
 	paceRest = 2 * time.Millisecond
 )
 

@@ -47,8 +47,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{
 		Path: path,
-		// Do not store bolt's freelist on every commit; bolt then rebuilds it from the tree at startup. This
-		// reduces writes, and the file has no freelist page that could become corrupt.
+		// Do not store bolt's list of free pages on every commit. Instead, bolt rebuilds the list at startup by
+		// scanning the file's B+tree. This reduces writes, and the file has no freelist page that could become
+		// corrupt.
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
 	})
 }

@@ -82,9 +82,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *ra
 // It limits how much must be resent if the connection breaks.
 const maxMessageBytes = 1 << 20
 
-// entriesToSend returns how many of the entries fit in one AppendEntries request. The caller may remove the other
-// entries from the request without losing them. The raft library continues after the last entry that is left in the
-// request.
+// entriesToSend returns how many of the entries fit in one AppendEntries request. The caller may safely cut the
+// remaining entries from the request. The raft library notices where the shortened request ends, and sends the rest
+// in later requests.
 func entriesToSend(entries []*raft.Log) int {
 	size := 0
 	for i, x := range entries {
@@ -124,8 +124,9 @@ func (t *transport) forward() {
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && a.PrevLogEntry > 0 && t.endsWith != nil && t.endsWith(a.PrevLogEntry, a.PrevLogTerm) {
 				known := *a
-				// The request refers to a preceding entry that is the snapshot's last entry. The raft library would
-				// fail to find that entry in the log. An index of 0 makes the library skip the lookup.
+				// The raft library would look up the entry PrevLogEntry in the log and fail, because that entry
+				// exists only as the end of the snapshot. Its index and term are known to match, so set them to 0,
+				// which makes the library skip the lookup.
 				known.PrevLogEntry, known.PrevLogTerm = 0, 0
 				rpc.Command = &known
 			}

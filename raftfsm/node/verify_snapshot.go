@@ -80,8 +80,8 @@ func openSnapshot(d *dataDir, store *raft.FileSnapshotStore, name string) (*raft
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
-// complete reports whether a snapshot has all of its files. The raft library deletes old snapshots file by file, so
-// a crash can leave only some of the files.
+// The function complete reports whether a snapshot has all of its files. The raft library deletes old snapshots
+// file by file, so a crash can leave only some of the files.
 func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 	list, err := store.List()
 	if err != nil {
@@ -112,8 +112,8 @@ func (c *contents) checkLogCoversBroken(s *logStore) error {
 	return nil
 }
 
-// missing extends an error about missing log entries. It appends the errors of any corrupt snapshots, because they
-// are the likely cause.
+// The method missing takes an error about missing log entries, and appends the errors of any corrupt snapshots. A
+// corrupt snapshot is the likely cause, because it held the data of those entries.
 func (c *contents) missing(err error) error {
 	for _, b := range c.broken {
 		err = fmt.Errorf("snapshot %s: %w; %w", b.name, b.err, err)

@@ -39,9 +39,9 @@ type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	flow  flow
-	// These two fields describe the message being sent. The field timeout is how long hashicorp/raft waits for the
-	// response; 0 means forever. The field sent counts the bytes written so far. No lock is needed, because only
-	// one goroutine uses a connection at a time.
+	// These two fields describe the message being sent: "timeout" is how long hashicorp/raft waits for the response
+	// (0 means forever), and "sent" is the number of bytes written so far. No lock is needed, because only one
+	// goroutine uses a connection at a time.
 	timeout time.Duration
 	sent    int
 }
@@ -74,8 +74,9 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// moved records that the given number of bytes of a large message were written. The first bytes of a message do not
-// count as progress, because the socket buffer accepts them even if the peer is unreachable.
+// The method moved is called after part of a large message has been written. It extends the time that
+// Transport.SendingUntil returns. The first bytes of a message do not extend it, because the socket buffer accepts
+// them even if the peer is unreachable.
 func (c *raftConn) moved(bytes int) {
 	if c.sent += bytes; c.sent > 2*minWindow {
 		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + MaxTransitTime(c.sent)).UnixNano())
@@ -83,8 +84,8 @@ func (c *raftConn) moved(bytes int) {
 }
 
 // SendingUntil returns the time until which a large Raft message may still be in transit. That time is extended
-// whenever the message makes progress. Commits may have to wait for the message, so the leader's health check
-// tolerates a lack of commits until then.
+// whenever the message makes progress. New log entries may be unable to commit until the message has arrived. Until
+// the returned time, the leader's health check therefore does not treat a lack of commits as a failure.
 func (t *Transport) SendingUntil() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -165,8 +165,8 @@ func (l *link) writeNow() {
 	}
 }
 
-// wrote reports whether the writer goroutine has more work. Call it after writing the frames that link.take
-// returned.
+// The method wrote must be called after writing the frames that link.take returned. It reports whether the writer
+// goroutine has more work.
 func (l *link) wrote() (more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -194,7 +194,9 @@ func (l *link) take() (_ []byte, last bool) {
 	l.out = l.spare[:0]
 	l.spare = nil
 	if cap(out) <= keepBuffer {
-		l.spare = out // The buffer is still about to be written, but it is not reused until that write has finished.
+		// Keep the buffer for reuse. The caller has yet to write it, but the next call of take cannot reuse it
+		// before that write has finished.
+		l.spare = out
 	}
 	if l.space != nil {
 		close(l.space)
@@ -250,8 +252,8 @@ func (l *link) err() error {
 
 var errSilent = errors.New("heartbeat timeout: no data received from the peer")
 
-// heartbeat breaks the link if the peer has been silent for too long. The first argument is the interval between
-// checks, and the second is the longest silence allowed.
+// heartbeat breaks the link if the peer has been silent for too long. The parameter "every" is the interval between
+// checks, and "dead" is the longest silence allowed.
 //
 // On the client side, heartbeat also sends a ping at each check. Without pings, an idle connection or a slow
 // handler would look like a dead peer.

@@ -38,8 +38,8 @@ type Config struct {
 	// the node joins a cluster.
 	Identity func() Identity
 	// NodeAt, if set, returns the ID of the node expected at an address, or "" if there is none. The Transport
-	// refuses a Raft connection if a different node responds. Without this check, a node that is reachable at two
-	// members' addresses could vote twice. The reason is that hashicorp/raft counts votes by dialed address.
+	// refuses a Raft connection if a different node responds. The check is needed because hashicorp/raft counts one
+	// vote for each address that it dials. A node that answered at two members' addresses would be counted twice.
 	NodeAt func(addr string) string
 	Logger *slog.Logger // If nil, nothing is logged.
 	// OnRefusedUser is called whenever a connection from another OS user is refused. If it is nil, the refusal is

@@ -113,8 +113,8 @@ func (s *spares) keepOnly(addrs []string) {
 	}
 }
 
-// missing returns the number of idle connections that the caller must open to addr to fill the pool. The caller
-// must report the result of each attempt by calling spares.put.
+// The method missing returns how many more idle connections to addr the pool needs. The caller must try to open
+// that many, and report the result of each attempt by calling spares.put.
 func (s *spares) missing(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

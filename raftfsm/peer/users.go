@@ -15,8 +15,8 @@ import (
 // The dialing side also checks which OS user owns the listening socket. Another user could have bound the port
 // first, in order to receive the Raft log or a backup, or to forge responses.
 
-// maxRefusals limits the number of open connections from other OS users. Such a connection is refused, but stays
-// open until the reason has been sent.
+// maxRefusals limits how many connections from other OS users may be open at once. Such a connection stays open
+// only long enough to tell the peer why it is refused.
 const maxRefusals = 16
 
 // certificateAdvice is appended to errors about a connection between different OS users.
