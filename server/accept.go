@@ -52,8 +52,8 @@ func (s *Server) Serve(ln net.Listener) error {
 		case <-s.ctx.Done():
 		}
 		if accept.Exhausted(err) {
-			// Close idle unauthenticated connections to free resources. Doing this after the delay gives a client
-			// that has just connected time to send its startup packet.
+			// Close idle unauthenticated connections to free resources. This comes after the backoff delay, so that
+			// a client that has just connected has time to send its startup packet and is not mistaken for idle.
 			s.pending.makeRoom()
 		}
 	}
@@ -76,7 +76,8 @@ func (s *Server) ServeConn(conn net.Conn) {
 }
 
 // start arranges for conn to be served when the client sends its first bytes. It does not block, and returns false
-// if the server is closing. If the channel argument is non-nil, it is closed when a started connection ends.
+// if the server is closing. Otherwise, the given channel is closed when the connection ends. The channel may be
+// nil.
 func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	c := &connection{Server: s, conn: wire.New(conn, s.cfg.Wire), ended: ended}
 	if !s.trackConn() {

@@ -14,11 +14,12 @@ import (
 // errQueueFull means that a client was refused because too many clients are already waiting.
 var errQueueFull = errors.New("too many clients are waiting to log in")
 
-// slotsPerCPU is the number of clients per CPU that may perform an expensive login step concurrently.
+// slotsPerCPU is the number of clients per CPU that may perform an expensive login step (a TLS handshake or a SCRAM
+// proof) concurrently.
 //
-// A client spends several milliseconds of CPU time on a SCRAM proof, and it may run on this machine. Without a
-// limit, a burst of clients would compete for the CPU, and all would finish late. The limit is high because remote
-// clients spend most of the step waiting for the network.
+// A client spends several milliseconds of CPU time on a SCRAM proof, and clients may run on the same machine as the
+// server. Without a limit, a burst of clients would compete for the CPU, and all would finish late. The limit is
+// high because remote clients spend most of the step waiting for the network.
 const slotsPerCPU = 32
 
 // answerTime is the expected time for a nearby client to answer a login message during a burst of logins. It
@@ -118,8 +119,8 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 	close(last.decided)
 }
 
-// shorten updates a network's queue after one request has left it. The second argument lists the remaining
-// requests. If there are none, the queue is deleted.
+// shorten replaces the requests in one client network's queue with the given slice, after a request has been
+// removed. If the slice is empty, it deletes the queue.
 func (q *authQueue) shorten(n *lane, rest []*slot) {
 	q.waiting--
 	n.slots = rest
@@ -146,7 +147,8 @@ func (q *authQueue) dispatch() {
 	}
 }
 
-// markLate stops counting the slot against the capacity, and admits the next client.
+// markLate is called when a client has held its slot for too long. The slot then stops counting against the queue's
+// capacity, so the next waiting client is admitted.
 func (s *slot) markLate() {
 	q := s.queue
 	q.mu.Lock()

@@ -77,7 +77,9 @@ func (s *Server) authenticate(l *login, client *Client) error {
 type handoffContext struct {
 	context.Context
 	client *Client
-	once   sync.Once // only the first call may hand off, because derived contexts call Done later from other goroutines
+	// Ensures that only the first call of Done calls HandOff. Later calls may come from derived contexts on other
+	// goroutines, and only the goroutine that serves the connection may call HandOff.
+	once sync.Once
 }
 
 // Done implements context.Context.
@@ -87,8 +89,8 @@ func (p *handoffContext) Done() <-chan struct{} {
 }
 
 const (
-	// maxProofTime caps the time that a client is given to compute its SCRAM proof before the next waiting client
-	// is admitted.
+	// maxProofTime limits how long a client that is computing its SCRAM proof can keep the next queued client from
+	// starting.
 	maxProofTime = 10 * time.Second
 	// crowdedDelay is how long the server waits before it refuses a client because the queue is full. The delay
 	// stops clients from retrying in a tight loop.

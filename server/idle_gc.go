@@ -13,7 +13,8 @@ import (
 // garbage collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may
 // be minutes away.
 const (
-	idleGCMinSessions = 100                    // collect only after this many sessions have started or released their caches
+	// force a garbage collection only after this many sessions have started or released their caches
+	idleGCMinSessions = 100
 	idleGCDelay       = 500 * time.Millisecond // a burst is over when no session has started or released its caches for this long
 )
 

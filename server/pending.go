@@ -34,7 +34,7 @@ type login struct {
 	conn     *wire.Conn
 	deadline time.Time // deadline for receiving the startup packet
 	// These fields are guarded by pending.mu.
-	spoke  int             // which list in pending.silent applies: 0 until the client has sent something, then 1
+	spoke  int             // index into pending.silent: 0 until the client has sent its first bytes, then 1
 	silent *list.Element   // element in pending.silent; nil if the connection is not waiting for client input
 	cause  *sqlstate.Error // reason for closing the connection; nil if it is not being closed
 }
@@ -86,9 +86,9 @@ func (p *pending) unlist(l *login) {
 	}
 }
 
-// maxEvictionCandidates is the maximum number of connections that are examined when one must be evicted. A
-// connection with unread input is skipped. If all examined connections have unread input, none is evicted: the
-// server is merely slow to read, and the list will soon shrink.
+// maxEvictionCandidates limits how many unauthenticated connections are examined when looking for an idle one to
+// close. A connection with unread input is not idle. If all examined connections have unread input, none is closed:
+// the server is merely slow to read, and will soon catch up.
 const maxEvictionCandidates = 8
 
 // enlist records that a connection is waiting for client input. If too many connections are then waiting, it evicts
@@ -167,8 +167,8 @@ func errCrowded() *sqlstate.Error {
 	return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many clients are logging in").WithHint("Try again in a moment.")
 }
 
-// evict interrupts the connection's goroutine, which then sends the reason to the client and closes the connection.
-// The caller must hold p.mu.
+// evict ends an unauthenticated connection by interrupting its reads. The goroutine that serves the connection then
+// sends the reason to the client and closes the connection. The caller must hold p.mu.
 func (p *pending) evict(l *login, why string) {
 	p.unlist(l)
 	if l.cause == nil {
@@ -178,7 +178,8 @@ func (p *pending) evict(l *login, why string) {
 	}
 }
 
-// logInterval is the minimum time between repeated log messages about evictions or Accept errors.
+// logInterval is the minimum time between repeated log messages about Accept errors or about evicted (forcibly
+// closed) unauthenticated connections.
 const logInterval = 5 * time.Second
 
 // countEviction counts an evicted connection. The first eviction is logged immediately, and later ones are
@@ -202,8 +203,8 @@ func (p *pending) logEvictions() {
 	clear(p.closes)
 }
 
-// closeAll closes all unauthenticated connections without sending an error. Later calls of the add method refuse
-// new connections.
+// closeAll closes all unauthenticated connections without sending an error. From then on, pending.add refuses new
+// connections.
 func (p *pending) closeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

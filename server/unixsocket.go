@@ -103,9 +103,9 @@ const (
 	probeInterval = 50 * time.Millisecond
 )
 
-// socketAbandoned reports whether the socket exists but keeps refusing connections for longer than startupGrace.
-// Such a socket has no server. The PID in the lock file cannot prove the opposite, because an unrelated process may
-// have that PID after a reboot.
+// socketAbandoned reports whether the socket file exists but keeps refusing connections for longer than
+// startupGrace. Its server is then assumed to be dead, even if a process with the PID in the lock file exists.
+// After a reboot, that PID may belong to an unrelated process.
 func socketAbandoned(socket string) bool {
 	for begun := time.Now(); ; time.Sleep(probeInterval) {
 		conn, err := net.DialTimeout("unix", socket, time.Second)

@@ -29,7 +29,8 @@ func makeTables(e *Encoding, differences []difference) *tables {
 		}
 	}
 	t.correct(differences, candidates)
-	for _, code := range candidates { // if several codes map to one character, the last code wins
+	// If several byte sequences decode to the same Unicode character, the last one is used to encode it.
+	for _, code := range candidates {
 		if r, ok := t.toRune[code]; ok {
 			t.fromRune[r] = code
 		}

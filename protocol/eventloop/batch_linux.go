@@ -27,13 +27,15 @@ type response struct {
 // returns true, part of b may remain unsent. The serve callback must therefore call Unsent before its next write.
 func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	p, generation := c.poller, c.generation
-	// The code below modifies the poller's fields, so the watchdog must not move the poller to another goroutine in
-	// the meantime. The compare-and-swap prevents that.
+	// The code below modifies the poller's fields, so no other goroutine may take over the poller in the meantime.
+	// The watchdog takes a poller over only while p.generation is odd, so make it even temporarily.
 	if p == nil || !c.drained || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
 	at := len(p.output)
-	taken := (p.next < p.n || at > 0) && at+len(b) <= batchMax // batching gains nothing if this is the only response of the round
+	// Batch the response only if it fits, and if other connections are being served in the same round of epoll
+	// events. Batching a single response gains nothing.
+	taken := (p.next < p.n || at > 0) && at+len(b) <= batchMax
 	if taken {
 		c.serve, c.poller = serve, nil
 		p.output = append(p.output, b...)
@@ -43,8 +45,8 @@ func (c *Conn) SendAndPark(b []byte, serve func()) bool {
 	return taken
 }
 
-// Unsent returns the bytes that the last SendAndPark could not send, and forgets them. The caller must write these
-// bytes before any other output.
+// Unsent returns the bytes that the last SendAndPark could not send. It returns them only once. The caller must
+// write them before any other output.
 func (c *Conn) Unsent() []byte {
 	if c.unsent == "" {
 		return nil
@@ -66,7 +68,7 @@ func (p *poller) send() {
 		if !together {
 			rest, _ = c.Send(rest)
 		}
-		if len(rest) > 0 { // After a send error, the retry in c.serve fails too and reports the error.
+		if len(rest) > 0 { // If the send failed, c.serve will write these bytes again, get an error too, and report it.
 			c.unsent = string(rest)
 		} else if c.Park(c.serve) {
 			continue

@@ -192,8 +192,9 @@ func (c *Conn) Borrow(f func()) bool {
 	return true
 }
 
-// ackEvents marks all pending events as seen, and the socket as possibly readable. A pending Wake is cleared too.
-// To avoid missing that Wake, the caller must check for work after calling ackEvents.
+// ackEvents records that the goroutine serving the connection has seen all events so far, and that the socket may
+// be readable. This also consumes any pending call of Wake. The caller must therefore check for work after
+// ackEvents returns, or it could miss that wake-up.
 func (c *Conn) ackEvents() {
 	if c.state.Load() == notified {
 		c.state.Store(owned)
@@ -315,8 +316,9 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 		w = &made
 		c.waiter.Store(w)
 	}
-	// No wake-up can be lost. This method stores c.waiter before it checks the condition, and the notify method
-	// updates the state before it loads c.waiter.
+	// A concurrent call of c.notify cannot be missed. An event is recorded before c.notify loads c.waiter, and this
+	// method stores c.waiter before it calls ready. So either ready sees the event, or c.notify wakes this
+	// goroutine.
 	for !ready() {
 		c.mu.Lock()
 		closed, end := c.closed, *until

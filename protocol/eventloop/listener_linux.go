@@ -101,7 +101,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			switch {
 			case err == nil:
 			case err != ErrWouldBlock:
-				l.socket.poller = nil // ownership of the socket returns to the caller of AcceptAll
+				l.socket.poller = nil // The caller of AcceptAll takes the socket back, so this poller is no longer serving it.
 				failed <- err
 				return
 			case l.socket.Park(serve):

@@ -58,7 +58,7 @@ type poller struct {
 	idle       atomic.Bool // the poller is blocked in epoll_wait
 	wanted     atomic.Bool // if false, the poller stops after its current batch of events
 	running    atomic.Bool
-	yield      atomic.Bool // set by the watchdog to make the wait method call runtime.Gosched
+	yield      atomic.Bool // set by the watchdog; makes the poller call runtime.Gosched before it next polls
 
 	// Only the goroutine that runs the poller may access these fields.
 	events    [eventsMax]unix.EpollEvent
@@ -98,9 +98,9 @@ func (p *poller) run() {
 	}
 }
 
-// replace moves the poller to another goroutine when one connection is holding up the current goroutine. The
-// argument is the value that p.generation had while that connection was being served. If p.generation has changed
-// since then, replace does nothing.
+// replace hands the polling loop to another goroutine, because the current goroutine is stuck serving one
+// connection. The argument is the value that p.generation had when that connection began to be served. If
+// p.generation has changed since then, replace does nothing.
 func (p *poller) replace(generation uint64) {
 	if p.generation.CompareAndSwap(generation, generation+1) {
 		p.spawn()

@@ -93,8 +93,8 @@ func (r *ring) mapQueues(p *ringParameters) bool {
 	return true
 }
 
-// probe is the payload of the test send in ring.works. It is a global variable because the kernel is given its
-// address, which must not change. A local variable could be on a goroutine stack, and stacks can move.
+// probe is the data that ring.works sends to test io_uring. The kernel is given its address, so it must not move in
+// memory. It is therefore global: a local variable could be on a goroutine stack, which the runtime may move.
 var probe = []byte{0}
 
 // works reports whether a test send succeeds. A sandbox may allow creating a ring but forbid using it.

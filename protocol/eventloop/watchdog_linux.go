@@ -14,9 +14,10 @@ const (
 	watchdogInterval = 5 * time.Millisecond
 	// checksPerPeriod is the number of times that the watchdog checks the pollers before it adjusts their number.
 	checksPerPeriod = 20
-	// Thresholds for adjusting the number of pollers; see pollersNeeded. In each period, the watchdog counts how
-	// many times it found all pollers busy. That count is compared with growAt and shrinkAt. The third constant is
-	// the CPU usage, in cores, at which one poller is fully loaded.
+	// Thresholds for adjusting the number of pollers; see pollersNeeded. In each period, the watchdog counts the
+	// checks in which all pollers were busy. It may add a poller if that count is at least growAt, and remove one
+	// if the count is at most shrinkAt. A poller is considered fully loaded if it uses the fraction of a CPU core
+	// given by the constant "saturated".
 	growAt, shrinkAt = 16, 1
 	saturated        = 0.8
 )
@@ -86,8 +87,9 @@ func adapt(busy []int, used float64) bool {
 			active++
 		}
 	}
-	// Low CPU usage normally discourages adding a poller, because fewer pollers send larger batches. Without
-	// io_uring, large batches save little. Disregard the CPU usage then, by treating every poller as fully loaded.
+	// While CPU usage is low, pollersNeeded prefers few pollers, because each then sends more responses per
+	// io_uring system call. Without io_uring there is no such benefit, so pretend that every poller uses a whole
+	// CPU core.
 	if !UsesIOUring() {
 		used = float64(active)
 	}

@@ -181,9 +181,10 @@ var errOutsider = errors.New("the user belongs to another user namespace")
 
 // checkMapped returns an error if uid could stand for more than one user.
 //
-// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
-// "nobody". For example, a container that shares the host's network sees the host's users that way. Outside users
-// cannot connect if our user namespace owns the network namespace. Only in that case is the overflow UID accepted.
+// The kernel reports all users from outside this process's user namespace as a single "overflow UID", usually that
+// of "nobody". For example, a container that shares the host's network sees the host's users that way. The overflow
+// UID is therefore accepted only if outside users cannot connect, which is the case if this process's user
+// namespace owns its network namespace.
 func checkMapped(uid uint32) error {
 	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {

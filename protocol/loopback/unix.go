@@ -15,9 +15,9 @@ func peerOfUnix(conn syscall.Conn) (u User, err error) {
 	return u, err
 }
 
-// SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace. Such a peer could
-// also have connected over loopback. A container with its own network gets an error, even though a shared directory
-// lets it reach the socket.
+// SameNetwork returns nil if the peer of a Unix socket is in this process's network namespace, and so could also
+// have connected over loopback TCP. Otherwise it returns an error. For example, the peer may be in a container that
+// has its own network and reaches the socket through a shared directory.
 func SameNetwork(conn net.Conn) error {
 	socket, ok := conn.(syscall.Conn)
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !ok || !local {

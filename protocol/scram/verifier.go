@@ -97,9 +97,9 @@ func (v Verifier) Matches(password string) bool {
 
 // Mock returns a fake verifier for a user who has no password or does not exist. The verifier matches no password.
 //
-// A client must not be able to tell that the verifier is fake. The salt is therefore derived from the secret and
-// the user name, so that it is the same on every login attempt. The secret must be private, must be the same on all
-// nodes, and must never change.
+// A client could tell that the verifier is fake if its salt changed between login attempts. The salt is therefore
+// derived from the secret and the user name. The secret must be private, must be the same on all nodes, and must
+// never change.
 func Mock(secret []byte, user string) Verifier {
 	salt := hmac.New(sha256.New, secret)
 	salt.Write([]byte(user))

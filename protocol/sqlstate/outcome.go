@@ -10,8 +10,8 @@ const (
 	Unknown                     // It is not known whether the change has been made, and it may still be made later.
 )
 
-// OutcomeOf returns the outcome of a change that ended with err. The outcome is Unknown if any error in err's tree
-// has SQLSTATE 40003 (statement_completion_unknown). Wrapping an error therefore cannot turn Unknown into
+// OutcomeOf returns the outcome of a change that ended with err. The outcome is Unknown if err, or any error that
+// it wraps, has SQLSTATE 40003 (statement_completion_unknown). Wrapping an error therefore cannot turn Unknown into
 // NotCommitted.
 func OutcomeOf(err error) Outcome {
 	switch {
@@ -24,8 +24,8 @@ func OutcomeOf(err error) Outcome {
 }
 
 // UnknownOutcome returns the error for a change that may or may not have been committed. The text of the cause, if
-// there is one, becomes the error's DETAIL. The cause is deliberately not wrapped. If it were a cancellation or a
-// retryable error, a caller could find it and wrongly conclude that nothing was changed.
+// there is one, becomes the error's DETAIL. The cause is deliberately not wrapped. Otherwise a caller could match
+// it with errors.Is as a cancellation or a retryable error, and wrongly conclude that nothing was changed.
 func UnknownOutcome(cause error) *Error {
 	if OutcomeOf(cause) == Unknown {
 		return From(cause)
@@ -38,7 +38,8 @@ func UnknownOutcome(cause error) *Error {
 	return e
 }
 
-// findUnknown returns the first error with SQLSTATE 40003 in err's tree, or nil if there is none.
+// findUnknown searches err and the errors that it wraps for SQLSTATE 40003 (statement_completion_unknown). It
+// returns the first match, or nil.
 func findUnknown(err error) *Error {
 	if e, ok := err.(*Error); ok && e.Code == StatementCompletionUnknown {
 		return e

@@ -39,7 +39,7 @@ type Conn struct {
 
 	desynced bool // an invalid header was received, so the start of the next message is unknown
 
-	woken     atomic.Bool // Wake has been called, and Next has not noticed yet
+	woken     atomic.Bool // set by Wake; cleared when Conn.Next returns because of that call
 	deadlines struct {
 		sync.Mutex
 		interrupted bool
@@ -83,8 +83,8 @@ func (c *Conn) NetConn() net.Conn { return c.net }
 func (c *Conn) LocalAddr() net.Addr { return c.net.LocalAddr() }
 
 // SetReadDeadline sets the time at which Receive stops waiting and returns os.ErrDeadlineExceeded. A zero time
-// means no deadline. A timeout loses no input: the next Receive resumes, even in the middle of a message.
-// SetReadDeadline has no effect after Interrupt.
+// means no deadline. No input is lost on a timeout: if part of a message has arrived, the next Receive continues
+// with that message. SetReadDeadline has no effect after Interrupt.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()

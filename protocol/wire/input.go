@@ -29,7 +29,7 @@ type input struct {
 	src    io.Reader
 	loop   *eventloop.Conn // the socket beneath src (or src itself without TLS); nil without an event loop
 	buf    []byte          // buf[r:w] holds the unconsumed bytes
-	lent   *[]byte         // pointer to return to the pool when buf is released; nil if buf is not from a pool
+	lent   *[]byte         // the pointer that sync.Pool.Get returned for buf, kept for Put; nil if buf is not from a pool
 	from   *sync.Pool
 	r, w   int
 	small  []byte // permanently owned small buffer; nil with an event loop
@@ -156,8 +156,8 @@ func (in *input) makeRoom(n int) {
 	}
 }
 
-// use moves the unconsumed bytes to buf and makes it the current buffer. If buf is pooled, the argument "from" is
-// its pool, and "lent" is the pointer to put back later. Otherwise both are nil.
+// use copies the unconsumed bytes to buf and makes buf the current buffer. If buf came from a sync.Pool, the last
+// two arguments are the pointer that the pool returned and the pool itself. Otherwise both are nil.
 func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	if &buf[0] == &in.buf[0] {
 		return

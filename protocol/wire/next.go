@@ -8,9 +8,9 @@ import (
 	"seqd/protocol/eventloop"
 )
 
-// First runs the serve callback once a new connection needs attention: the client has sent its first bytes or
-// disconnected, or Interrupt was called. Without an event loop, First runs the callback immediately in a new
-// goroutine. The callback takes over the connection, so the caller must not use the connection afterward.
+// First runs the serve callback when a new connection first needs attention: the client has sent its first bytes or
+// disconnected, or Interrupt was called. Without an event loop, the callback runs immediately in a new goroutine.
+// The callback takes over the connection, so the caller must not use the connection afterward.
 func (c *Conn) First(serve func()) {
 	if c.loop == nil || !c.loop.Park(serve) {
 		go serve()
@@ -51,8 +51,8 @@ func (c *Conn) Next(serve func()) bool {
 		if c.pollInput() {
 			return true
 		}
-		// Check c.woken again before parking. The read above may have consumed the event from a concurrent Wake,
-		// which would otherwise be lost.
+		// A concurrent Wake sets c.woken and then signals the event loop. The read above may have consumed that
+		// signal, so check c.woken again. Otherwise the connection could go idle and miss the wake-up.
 		if c.tls != nil && !c.woken.Load() && c.loop.Park(serve) {
 			return false
 		}
@@ -83,7 +83,8 @@ func (c *Conn) sendAndPark(serve func()) bool {
 		c.seal()
 	}
 	buf, lent, from := o.buf, o.lent, o.from
-	o.buf, o.lent, o.due = nil, nil, false // reset these first, because another goroutine may own c once it is parked
+	// Clear these fields now. If SendAndPark succeeds, another goroutine may start using c immediately.
+	o.buf, o.lent, o.due = nil, nil, false
 	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndPark(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
@@ -92,7 +93,7 @@ func (c *Conn) sendAndPark(serve func()) bool {
 	return taken
 }
 
-// sendRaw writes b directly to the socket, bypassing TLS. A write error also fails the next read.
+// sendRaw writes b directly to the socket, bypassing TLS. If the write fails, the next read returns an error too.
 func (c *Conn) sendRaw(b []byte) {
 	o := &c.out
 	if o.err == nil {

@@ -29,10 +29,10 @@ type output struct {
 	loop *eventloop.Conn // the same connection as dst if it supports nonblocking writes; otherwise nil, as with TLS
 	buf  []byte          // pending messages; nil if there are none
 	from *sync.Pool      // the pool that the buffer came from
-	lent *[]byte         // pointer to return to the pool when buf is released
+	lent *[]byte         // the pointer that sync.Pool.Get returned for buf, kept for Put
 	err  error           // the first write or encoding error; nothing is sent after it
 
-	due       bool // FlushSoon has postponed a flush until the Next method is called
+	due       bool // FlushSoon was called, and left the output for Conn.Next to send
 	sentFatal bool // a FATAL error was sent
 
 	onWait   func()        // callback set by OnWait; may be nil
@@ -75,7 +75,7 @@ func (o *output) flush() error {
 			o.wait(rest)
 		}
 	} else {
-		o.aboutToWait() // there is no way to know whether this Write will block
+		o.aboutToWait() // This Write may block, so run the callback that was set with OnWait.
 		o.extendDeadline()
 		_, o.err = o.dst.Write(o.buf)
 	}

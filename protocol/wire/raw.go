@@ -13,9 +13,9 @@ func (c *Conn) Skip(n int) { c.in.discard(n) }
 // Message returns the raw bytes of the last message returned by Receive. They are valid as long as that message is.
 func (c *Conn) Message() []byte { return c.message }
 
-// Output returns the unflushed output. The caller may append complete messages to it, and must then pass the result
-// to SetOutput. The argument is the number of bytes that the caller expects to append. If they do not fit, Output
-// first switches to the largest buffer size.
+// Output returns the buffer of unflushed output. The caller may append complete messages to it, and must then pass
+// the result to SetOutput. The argument is the number of bytes that the caller expects to append. If that many
+// bytes do not fit, Output first moves the output to a large buffer.
 func (c *Conn) Output(room int) []byte {
 	b := c.out.ensureBuffer()
 	if cap(b)-len(b) >= room || c.out.from == largeOutputs {

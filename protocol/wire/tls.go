@@ -115,9 +115,11 @@ func (c *Conn) sendCloseNotify() {
 	}
 }
 
-// seal encrypts the pending output without sending it. The output buffer then holds TLS records, which must be sent
-// before the next TLS read or write. A read can make the TLS layer write a reply, such as an alert. seal therefore
-// also polls for input now, so that any reply is queued after the records.
+// seal encrypts the pending output without sending it, and leaves the resulting TLS records in the output buffer.
+//
+// TLS records must be sent in the order in which they were encrypted, so the caller must send these before the next
+// TLS read or write. Reads matter because they can make crypto/tls write a record, such as an alert. seal therefore
+// polls for input itself, while any such record is still appended to the same buffer.
 func (c *Conn) seal() {
 	o, t := &c.out, c.tls.transport
 	lent := o.from.Get().(*[]byte)

@@ -15,8 +15,8 @@ import (
 // withoutRules authenticates a client when there is no pg_hba.conf.
 //
 // TCP clients are always accepted, because the listen addresses already restrict who can connect. A Unix socket
-// client must be in the server's network namespace, because such a client could also have connected over loopback.
-// If the client's namespace is unknown, the client must run as root or as the server's user.
+// client is accepted only if it could also have connected over loopback TCP, that is, if it is in the server's
+// network namespace. If its namespace is unknown, it must run as root or as the server's OS user.
 func (c *conversation) withoutRules(ctx context.Context) error {
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {

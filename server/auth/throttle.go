@@ -18,12 +18,12 @@ var errWrong = errors.New("wrong password")
 
 // limits configures the rate limit on password guessing.
 type limits struct {
-	free   int           // number of failures that are reported without a delay
+	free   int           // number of wrong passwords that are answered without a delay
 	step   time.Duration // additional delay for each further failure
 	max    time.Duration // maximum delay
 	forget time.Duration // interval at which the failure count decreases by one
 	slots  int           // maximum number of attempts being checked or delayed at once
-	queue  int           // maximum number of attempts that may wait; applies only once failures are being delayed
+	queue  int           // maximum number of attempts that may wait for a slot; enforced only after more than "free" failures
 }
 
 var (
@@ -144,7 +144,8 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 }
 
 // acquire waits for one of the bucket's slots, which limit concurrent login attempts. To keep attempts from piling
-// up, it fails immediately if there have been many failures and the queue is full.
+// up, it fails instead of waiting if both of these are true: more than b.free logins have failed recently, and
+// b.queue attempts are already waiting.
 func (b *bucket) acquire(ctx context.Context) error {
 	select {
 	case b.slot <- struct{}{}:

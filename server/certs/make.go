@@ -190,8 +190,9 @@ func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*
 	return x509.ParseCertificate(der)
 }
 
-// write writes a key and then its certificate. If a server reloads between the two writes, the key does not match
-// the certificate. The server then retries later (see Store.Config).
+// write saves a key and then its certificate, in two files. A server that reloads the files between the two writes
+// sees a key that does not match the certificate. It keeps its previous configuration and retries later (see
+// Store.Config).
 func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa.PrivateKey) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

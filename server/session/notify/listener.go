@@ -23,9 +23,10 @@ type Listener struct {
 	removed  bool              // The listener was closed or evicted, and cannot subscribe again.
 }
 
-// Listener returns a new listener for a database. The callback "wake" runs when notifications are available. A
-// listener that would miss a notification is evicted. The callback "end" then receives the reason, and Next returns
-// nothing more. Both callbacks run on other goroutines and must not block.
+// Listener returns a new listener for a database. The "wake" callback runs when notifications are available.
+//
+// If the listener would miss a notification, the queue evicts it and passes the reason to the "end" callback. After
+// that, Listener.Next returns no more notifications. Both callbacks run on other goroutines and must not block.
 func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqlstate.Error)) *Listener {
 	return &Listener{queue: q, database: database, wake: wake, end: end}
 }
@@ -33,7 +34,9 @@ func (q *Queue) Listener(database engine.OID, wake func(), end func(reason *sqls
 // Listen subscribes to channels. The listener does not receive notifications that were added before the call.
 func (l *Listener) Listen(names []string) {
 	q := l.queue
-	q.distribute(l) // Deliver the queued notifications first, so that the new subscriptions do not receive them.
+	// Assign the queued notifications to the existing subscriptions first. Otherwise the new subscriptions would
+	// receive notifications that were added before this call.
+	q.distribute(l)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if l.removed || len(names) == 0 {

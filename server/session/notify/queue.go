@@ -17,7 +17,7 @@ import (
 
 // Queue holds the notifications that this node's sessions have not read yet.
 type Queue struct {
-	node uint64 // Random node ID in the upper 32 bits. See Sender.
+	node uint64 // The upper 32 bits hold a random ID for this node. The Sender method puts a process ID in the lower 32 bits.
 
 	// This mutex guards the next three fields. Add runs while the Raft log is being applied, and must not be
 	// delayed. It therefore takes only this mutex, which is never held for long. Lock order: Queue.mu before
@@ -33,7 +33,7 @@ type Queue struct {
 	mu       sync.Mutex
 	reached  *entry                             // Last entry that has been announced to the listeners.
 	position atomic.Uint64                      // Queue offset of the end of that entry.
-	oldest   uint64                             // No listener has unread notifications before this queue offset.
+	oldest   uint64                             // Every listener has read all of its notifications up to this queue offset.
 	all      map[*Listener]struct{}             // Listeners with at least one channel.
 	channels map[channel]map[*Listener]struct{} // The same listeners, by channel.
 	stop     chan struct{}                      // Closed to stop the run goroutine; nil if it is not running.
@@ -49,7 +49,7 @@ type entry struct {
 	database engine.OID
 	sender   uint64
 	list     []engine.Notification
-	end      uint64 // Queue offset of the entry's end: the total bytes added up to and including it.
+	end      uint64 // Queue offset at which this entry ends: the total size in bytes of this entry and all earlier ones.
 	next     *entry // Guarded by Queue.adding.
 }
 
@@ -88,8 +88,8 @@ func (q *Queue) Add(c *engine.Commit) {
 		size += uint64(len(c.Notifications[i].Channel) + len(c.Notifications[i].Payload) + overhead)
 	}
 	if q.newest.end-q.position.Load() > Capacity {
-		// Drop the notifications, because the entries that listeners have not yet been told about exceed the
-		// capacity.
+		// The queue is full: the entries that have not yet been announced to the listeners exceed Capacity. Drop
+		// the new notifications. The distribute method will then evict all listeners.
 		q.lost = true
 	} else {
 		q.newest.next = &entry{database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
@@ -98,8 +98,8 @@ func (q *Queue) Add(c *engine.Commit) {
 	q.signal()
 }
 
-// Missed records that the node has skipped part of the Raft log without applying it, as when it installs a
-// snapshot. That part may have contained notifications, so all listeners are evicted.
+// Missed evicts all listeners because they may have missed notifications. It is called when the node skips part of
+// the Raft log without applying it, for example by installing a snapshot.
 func (q *Queue) Missed() {
 	q.adding.Lock()
 	defer q.adding.Unlock()
@@ -179,9 +179,12 @@ func (q *Queue) distribute(caller *Listener) {
 	}
 }
 
-// finishDistribute updates the flag Queue.undistributed, and must be the last step of the distribute method. While
-// the flag is set, a concurrent reader calls distribute too, and so waits until its listener has been updated. If
-// the flag were cleared earlier, the reader could wrongly find no notifications.
+// finishDistribute updates the flag Queue.undistributed. The distribute method must call it last, after it has
+// updated all listeners.
+//
+// A concurrent Listener.Next that sees the flag set calls distribute too, and so blocks on q.mu until the update is
+// complete. If the flag were cleared earlier, Listener.Next would not block, and could wrongly report that there
+// are no notifications.
 func (q *Queue) finishDistribute() {
 	q.adding.Lock()
 	defer q.adding.Unlock()

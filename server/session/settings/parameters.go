@@ -102,7 +102,8 @@ func init() {
 		parameters[p.key] = p
 	}
 	for key, p := range parameters {
-		p.min, _ = strconv.ParseFloat(p.minText, 64) // Non-numeric parameters have no bounds, so ignore errors.
+		// ParseFloat fails for non-numeric parameters, which have no bounds. That error can be ignored.
+		p.min, _ = strconv.ParseFloat(p.minText, 64)
 		p.max, _ = strconv.ParseFloat(p.maxText, 64)
 		p.complete()
 		sortedKeys = append(sortedKeys, key)

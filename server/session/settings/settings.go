@@ -19,9 +19,9 @@ type Set struct {
 	// ReadsAll reports whether the session may read restricted settings. If it is nil, only superusers can.
 	ReadsAll func() bool
 
-	// These fields hold the values that will apply after the transaction aborts or commits. They are valid only
-	// while inTransaction is true, which it becomes when the transaction first changes a setting. SET changes both
-	// the current values and onCommit. SET LOCAL changes only the current values.
+	// onAbort and onCommit hold the values that will apply if the transaction aborts or commits. SET changes both
+	// the current values and onCommit, whereas SET LOCAL changes only the current values. The two fields are valid
+	// only while inTransaction is true. That flag is set when the transaction first changes a setting.
 	onAbort, onCommit entries
 	inTransaction     bool
 
@@ -29,8 +29,10 @@ type Set struct {
 	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
 	placeholders map[string]string
 
-	reported        []string // Values last sent to the client, in the order of reportedNames; nil if none were sent.
-	reportedShared  bool     // The slice above is shared with other sessions, so it must be copied before it is changed.
+	// The parameter values last sent in ParameterStatus messages, indexed like reportedNames; nil if none were
+	// sent.
+	reported        []string
+	reportedShared  bool // Other sessions use the same Set.reported slice, so it must be copied before it is changed.
 	reportedVersion uint64
 
 	version uint64
@@ -161,7 +163,8 @@ func (s *Set) SetInternal(name, value string) {
 }
 
 // SetFact sets a parameter that describes the server's state, such as in_hot_standby. A rollback does not undo the
-// change. A value that is set before the first call of Report is not reported to the client.
+// change. If the Report method has not been called yet, the value is marked as already sent, so the client gets no
+// ParameterStatus message for it.
 func (s *Set) SetFact(key, value string) {
 	if s.facts == nil {
 		s.facts = map[string]string{}
@@ -174,8 +177,8 @@ func (s *Set) SetFact(key, value string) {
 	}
 }
 
-// notReported marks the elements of Set.reported that have not been sent to the client. No parameter can have this
-// value.
+// notReported is stored in Set.reported for a parameter whose value has not yet been sent to the client. It differs
+// from every real parameter value.
 const notReported = "\x00"
 
 func (s *Set) resetReported() {

@@ -40,8 +40,8 @@ func (s *Set) Share(with *Shared) {
 	s.reportedShared = true
 }
 
-// internList returns a stored list that equals the given list. If there is none, it stores and returns the given
-// list. The lists are stored in a map. The callback appends one element's contribution to the map key.
+// internList deduplicates lists. If the map "known" holds an equal list, internList returns that one. Otherwise it
+// adds the given list to the map and returns it. The map key is built by calling the callback on each element.
 func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, add func(*bytes.Buffer, E)) L {
 	if len(list) == 0 {
 		return list
