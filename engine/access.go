@@ -58,8 +58,8 @@ func (a Access) IsAdmin(member, role OID) bool {
 }
 
 // closure returns member and all roles that member directly or indirectly belongs to, in breadth-first order. If
-// the argument inherit is true, the memberships of NOINHERIT roles are not followed. The optional callback each is
-// called for every membership found.
+// the parameter "inherit" is true, the memberships of NOINHERIT roles are not followed. The last parameter is an
+// optional callback, which is called for every membership found.
 func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID {
 	list := []OID{member}
 	add := func(role OID) {
@@ -86,8 +86,8 @@ func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID 
 	return list
 }
 
-// Has checks the privileges in the argument want, and returns the subset that role holds on an object. The object
-// is described by its kind, owner and ACL. Superusers hold all privileges.
+// Has returns those of the requested privileges ("want") that the role holds on an object. The object is described
+// by its kind, owner and ACL. Superusers hold all privileges.
 func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.Privileges) acl.Privileges {
 	if a.Superuser(role) {
 		return want

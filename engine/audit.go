@@ -94,7 +94,7 @@ const headFormat = "%d %d %d %d\n"
 
 // ReadPageHead returns the header of an audit page.
 func ReadPageHead(l *SecurityLabel) (h PageHead) {
-	// If the header is unreadable, its times stay 0, so the page is treated as old.
+	// A parse error is ignored. The timestamps then stay 0, so the page looks older than any retention period.
 	_, _ = fmt.Sscanf(l.Label, headFormat, &h.Least, &h.Most, &h.From, &h.Until)
 	return h
 }

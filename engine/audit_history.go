@@ -57,11 +57,12 @@ func (f Fate) uncertain() bool {
 	return f == Unrecorded || f == Skipped(SkippedByCrash) || f == Skipped(SkippedByLeader)
 }
 
-// repeats reports whether r duplicates an earlier record. Both records must contain the value being looked up.
+// repeats reports whether r is a second copy of an earlier allocation record. The caller must pass two records that
+// have a sequence value in common.
 //
-// Duplicates can have different times, because either one may have been merged with an adjacent record. Records
-// whose times overlap therefore also count as duplicates, since distinct records of one session never overlap. This
-// rule does not apply to records that combine several sessions (PID 0).
+// Two copies can have different start or end times, because either one may have been merged with an adjacent
+// record. Distinct records of one session never overlap in time, so records that do overlap also count as copies.
+// Records that combine several sessions (PID 0) count as copies only if they start or end at the same time.
 func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
@@ -69,10 +70,9 @@ func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	return r.From == earlier.From || r.Until == earlier.Until || r.Taker.PID != 0 && r.From <= earlier.Until
 }
 
-// discards handles a record r which says that a session discarded its cached values. It searches the list for the
-// record in which that session allocated the values, and returns the index. It returns -1 if there is no match or r
-// is a different kind of record. Only values in a session cache are recorded twice, first as allocated and later as
-// skipped.
+// discards returns the index of the record in list that r supersedes, or -1 if there is none. Values in a session's
+// cache can be recorded twice: first as allocated, and again as skipped if the session discards them. If r is a
+// record of the second kind, it supersedes the same session's record of the first kind.
 func (r AllocationRecord) discards(list []AllocationRecord) int {
 	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
 		return -1

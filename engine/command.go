@@ -48,12 +48,12 @@ type SetVal struct {
 type Commit struct {
 	Database OID
 	Writes   []Write
-	// Exact holds the last value that the leader has allocated from some of the sequences in Writes. The leader
-	// fills in the list, sorted by OID. Apply ignores an item whose epoch is out of date. A sequence is listed if
-	// both conditions hold:
+	// Exact lists sequences that this commit changes, each with the last value that the leader has allocated from
+	// it. The leader fills in the list, sorted by OID. Store.Apply ignores an item whose epoch is out of date. A
+	// sequence in Writes is listed if both conditions hold:
 	//
-	//   - It has reserved values.
-	//   - It continues from its current position (its Move is MoveNone or MoveOn).
+	//   - The leader has reserved values of the sequence.
+	//   - The sequence continues from its current position (its Move is MoveNone or MoveOn).
 	//
 	// Invariant: after reading these positions, the leader allocates no values from these sequences to other
 	// sessions until the command is applied.
@@ -149,9 +149,10 @@ type PutSequence struct {
 	ResetLogCount bool           // used with MoveNone: reset log_cnt to 0
 }
 
-// Move specifies how a change to an existing sequence affects its position. It guards against one risk: if a
-// transaction loses its locks, other sessions can allocate values before it commits. The commit must not then move
-// the position backward, unless the client asked for that.
+// Move specifies what happens to the position of an existing sequence when a transaction that changed the sequence
+// commits. The distinction matters if the transaction has lost its lock on the sequence, because other sessions may
+// then have allocated values. Moving the position backward would repeat those values, so the commit does that only
+// if the client asked for it.
 type Move byte
 
 // Values of Move.

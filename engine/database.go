@@ -32,8 +32,8 @@ type Schema struct {
 type Database struct {
 	DatabaseInfo
 
-	// These trees hold the database's objects, keyed by OID. A database that was created from a template shares
-	// tree nodes with that template (see Part).
+	// These maps hold the database's objects, keyed by OID. Each is a copy-on-write radix tree, so a database that
+	// was created from a template shares tree nodes with that template (see Part).
 	schemas     dense[*Schema]
 	defaultACLs dense[*DefaultACL]
 	tables      dense[*Table]
@@ -69,7 +69,8 @@ func (p *pairs) add(a, b OID)    { p.put(pair(a, b), struct{}{}) }
 func (p *pairs) remove(a, b OID) { p.delete(pair(a, b)) }
 func (p *pairs) fork() pairs     { return pairs{p.table.fork()} }
 
-// The method "of" finds all pairs (a, x) in the set and yields each x, in ascending order.
+// The method "of" finds all pairs in the set that start with the given OID. It yields the second OID of each, in
+// ascending order.
 func (p *pairs) of(a OID, yield func(OID) bool) {
 	p.from(pair(a, 0), func(k uint64, _ struct{}) bool { return OID(k>>32) == a && yield(OID(k)) })
 }

@@ -9,8 +9,9 @@ import (
 // constant time. The map stays compact even with a million entries, because OIDs are allocated consecutively and
 // most leaves are nearly full.
 //
-// Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. Restore relies on
-// this to compare the tree of sequences with the tree of their positions, node by node.
+// Invariant: the shape of the tree depends only on the set of keys, not on the insertion order. The map of sequence
+// definitions and the map of their positions therefore have the same shape. When a snapshot is loaded, Restore
+// relies on this to compare the two maps node by node.
 type dense[V any] struct {
 	root  *node[V] // nil if the map is empty
 	owner *owner   // nil until the first modification

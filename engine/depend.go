@@ -49,8 +49,8 @@ type dependent struct {
 	via    OID  // ArrayTypes if the object uses an array of the dropped type, or 0 otherwise
 }
 
-// counterOID returns the OID as it was allocated from the OID counter, without the flag bits of a type OID. Sorting
-// by the result orders objects by creation time.
+// counterOID returns r.OID without the high bits that mark a type as an enum, domain or array. The remaining number
+// comes from the cluster's OID counter, so sorting by it orders objects by creation time.
 func (r Ref) counterOID() OID {
 	if r.Class == ClassType {
 		return r.OID & typeNumbers
@@ -113,7 +113,8 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 	}
 	p.seen[x.Ref] = 0
 	children := append(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref)...)
-	// PostgreSQL deletes the newest objects first and reports them in reverse order.
+	// Visit the newest dependent objects first, as PostgreSQL does when it deletes them. PostgreSQL's messages list
+	// them in the opposite order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
 		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.counterOID(), a.counterOID())) // PostgreSQL assigns the array type's OID first
 	})

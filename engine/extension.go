@@ -15,9 +15,9 @@ type Extension struct {
 	Owner   OID
 }
 
-// Extensions and their functions use a separate OID range, because a normal OID could later be given to a second
-// object. The reason is that an extension is stored as a security label, and storing a label does not advance
-// Catalog.NextOID.
+// Extensions and their functions get their OIDs from a separate range. An extension is stored as a security label,
+// and storing a label does not advance the OID counter (Catalog.NextOID). If an extension used an OID from that
+// counter, another object could later receive the same OID.
 const (
 	firstExtensionOID OID = 0xe0000000
 	extensionOIDs         = FirstTemporaryOID - firstExtensionOID

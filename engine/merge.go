@@ -6,9 +6,11 @@ import "reflect"
 // of the Store. Meanwhile the original Store applies later commands, as long as they are independent of the commit.
 // The function Conflicts tests for that. Finally, Store.Merge combines the two Stores.
 
-// Conflicts reports whether a change to the position of the given sequence must wait for an earlier command. It
-// must wait if the order of the two affects the result. The argument c is the catalog before the earlier command.
-// If that command is a Commit, the map argument must hold its writes, keyed by relation OID.
+// Conflicts reports whether a change to a sequence's position must wait until an earlier command has been applied.
+// It must wait if applying the two in the opposite order could give a different result.
+//
+// The parameter c is the catalog as it was before the earlier command. If that command is a Commit, the parameter
+// "writes" must hold the Commit's writes, keyed by relation OID.
 func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID) bool {
 	switch earlier := earlier.(type) {
 	case *Commit:
@@ -68,8 +70,9 @@ func (s *Store) Merge(start, next *Store) {
 	s.positions = positions
 }
 
-// changed compares an older and a newer version of a tree of positions, and yields the entries that were added or
-// modified in the newer one. The newer version must still contain every OID of the older one.
+// The function "changed" compares two versions of the radix tree that holds a database's sequence positions. It
+// yields the positions that were added or modified in the newer version. The newer version must still contain every
+// OID of the older one.
 func changed(was, now *node[packed], yield func(OID, packed)) {
 	if was == now {
 		return

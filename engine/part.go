@@ -1,10 +1,10 @@
 package engine
 
-// PartKind identifies the tree that a Part (a tree node) belongs to. A database has one tree for its schemas, one
-// for its sequences, and so on. The values are stored in snapshots and must never change.
+// PartKind identifies the radix tree that a Part (a tree node) belongs to. A database stores its schemas in one
+// such tree, its sequences in another, and so on. The values are stored in snapshots and must never change.
 type PartKind uint8
 
-// Values of PartKind, one for each kind of tree.
+// Values of PartKind, one for each of the radix trees that store a database.
 const (
 	SchemaParts PartKind = iota
 	DefaultACLParts
@@ -49,7 +49,8 @@ type Part interface {
 	childCount() int // number of children
 }
 
-// Parts returns the roots of a database's trees, indexed by kind. The root of an empty tree is nil.
+// Parts returns the root nodes of the radix trees that store a database, indexed by PartKind. The root of an empty
+// tree is nil.
 func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	positions, _ := s.positions.get(d.OID)
 	roots[SchemaParts] = partOf(d.schemas.root)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Fill populates a database from tree nodes. The database and the nodes must already have been added (see
-// Restore.Part). For each kind of tree, the argument roots holds the number of the root node, or 0 if the tree is
-// empty.
+// Fill populates a database from the nodes of its radix trees, as read from a snapshot. The database and the nodes
+// must already have been added (see Restore.Part). The last parameter holds the number of each tree's root node, or
+// 0 if the tree is empty.
 //
 // Snapshots do not contain lookup indexes, so Fill must build them. It copies the indexes of the most similar
 // database restored so far, and then applies the differences. Databases created from the same template therefore
@@ -40,8 +40,8 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	return nil
 }
 
-// tables builds a database from the root nodes of its trees. It does not build the lookup indexes. It also returns
-// the tree that holds the database's sequence positions.
+// The method "tables" builds a Database from the root nodes of the radix trees that store it. It does not build the
+// lookup indexes. The second result holds the positions of the database's sequences.
 func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[packed], err error) {
 	d = &Database{}
 	for _, ok := range []bool{
@@ -87,9 +87,10 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 	return ok
 }
 
-// switchTo changes the database being restored from one set of objects to another. The database must start as a
-// copy of the first argument, and it ends with the objects of the second. Only the objects that differ are indexed
-// and checked for dangling references. All others were already checked when the first argument was restored.
+// switchTo updates the database being restored so that it contains the objects of "next". The database must start
+// as a copy of "base", which is a similar database that has already been restored. Only the objects that differ
+// between the two are indexed and checked for dangling references. All others were checked when "base" was
+// restored.
 func (v *draft) switchTo(base, next *Database) error {
 	var failed error
 	unlink, link, check := v.unlink, func(o Object) {
@@ -195,9 +196,9 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 
 var errPositions = errors.New("the sequence positions in the snapshot do not match the database's list of sequences")
 
-// matches checks that a tree of sequences and a tree of positions agree. Every sequence must have a position within
-// its bounds, and every position must have a sequence. The result is cached for each pair of tree nodes, because
-// databases created from the same template share most nodes.
+// matches checks that the sequence definitions under the radix tree node s agree with the sequence positions under
+// the node p. Every sequence must have a position within its bounds, and every position must have a sequence. The
+// result is cached for each pair of nodes, because databases created from the same template share most nodes.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil && p == nil || r.matched[[2]Part{s, p}] {
 		return nil

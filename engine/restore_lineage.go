@@ -1,19 +1,21 @@
 package engine
 
-// lineage finds the already restored database that is most similar to a new one. Similarity is measured by shared
-// tree nodes. The map records, for each tree node, the most recently restored database that contains it. The search
-// does not descend into a shared node, because the node's whole subtree is shared too.
+// lineage is used while a snapshot is loaded. Given the next database to restore, it finds the most similar
+// database restored so far. Two databases are similar if they share nodes of the radix trees that store their
+// objects (see Part). The map records, for each node, the most recently restored database that contains it.
+//
+// The descendants of a shared node are not examined, because they are necessarily shared too.
 type lineage struct{ last map[Part]*Database }
 
-// definitions returns the roots of the trees that hold the database's objects. The lookup indexes are derived from
-// these trees.
+// definitions returns the root nodes of the radix trees that hold the database's schemas, relations and other
+// catalog objects. The lookup indexes are derived from these objects.
 func (d *Database) definitions() [SequenceParts + 2]Part {
 	return [...]Part{partOf(d.schemas.root), partOf(d.defaultACLs.root), partOf(d.tables.root), partOf(d.indexes.root),
 		partOf(d.notes.root), partOf(d.sequences.root), partOf(d.types.root)}
 }
 
-// nearest returns the previously restored database that shares the most tree entries with d. If d shares no entries
-// with any of them, it returns an empty database.
+// nearest returns the previously restored database that shares the most catalog objects with d. If d shares no
+// objects with any of them, it returns an empty database.
 func (l *lineage) nearest(d *Database) *Database {
 	best, shared := &Database{}, map[*Database]int{}
 	for _, root := range d.definitions() {
@@ -27,7 +29,8 @@ func (l *lineage) nearest(d *Database) *Database {
 	return best
 }
 
-// known yields the topmost nodes in the subtree p that also occur in a previously restored database.
+// known walks the radix tree below p and yields the nodes that also occur in a previously restored database. It
+// does not yield the descendants of such a node.
 func (l *lineage) known(p Part, yield func(Part)) {
 	if p == nil {
 		return
@@ -41,8 +44,8 @@ func (l *lineage) known(p Part, yield func(Part)) {
 	}
 }
 
-// remember records that d is the most recently restored database that contains its tree nodes. It does not descend
-// into nodes that an earlier database also contains.
+// remember adds the nodes of d's radix trees to the map, so that databases restored later can be matched with d. If
+// an earlier database also contains a node, that node's descendants are not visited.
 func (l *lineage) remember(d *Database) {
 	for _, root := range d.definitions() {
 		l.mark(root, d)

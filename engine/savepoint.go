@@ -86,8 +86,8 @@ func (t *Tx) remove(i int) {
 	t.live--
 }
 
-// setPrivate sets the position that this transaction alone sees for a sequence (see PrivatePosition), or removes it
-// if p is nil.
+// setPrivate gives a sequence the position p, which only this transaction sees (see PrivatePosition). If p is nil,
+// it removes the sequence's private position.
 func (t *Tx) setPrivate(oid OID, p *PrivatePosition) {
 	if t.undo.on {
 		t.undo.steps = append(t.undo.steps, undoStep{oid: oid, private: t.private[oid]})

@@ -109,8 +109,8 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		if !narrow {
 			return
 		}
-		// Report the column even if its limit equals the sequence's own limit. The user must then widen the column
-		// too, and not only the sequence.
+		// Name the column as the source of the limit even if the sequence has the same limit. Widening only the
+		// sequence would not help in that case, so the user needs to know about the column.
 		if p.Increment > 0 && most <= r.Limit || p.Increment < 0 && least >= r.Limit {
 			limit := max(least, min(most, r.Limit))
 			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit

@@ -12,13 +12,15 @@ import (
 type SequenceRate struct {
 	ID       SequenceID
 	PerDay   uint64 // values per day, using the highest of the minute, hour and day averages
-	Burst    uint64 // values allocated in roughly the 24 hours before the sequence was last used
+	Burst    uint64 // number of values allocated in about one day; that day ends at the sequence's last use
 	Observed uint64 // length of the observation period, in seconds
 }
 
 // SkipEach advances every sequence. The callback steps() returns the number of values to skip for each one. The
-// change is not replicated, so use SkipEach only to prepare the initial state of a new cluster. If databases shared
-// a position in memory, they keep sharing it as long as it stays equal.
+// change is not replicated, so use SkipEach only to prepare the initial state of a new cluster.
+//
+// A database and its template can share the memory that holds their sequence positions. They keep sharing it where
+// the new positions are equal.
 func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence.State) uint64) {
 	latest := map[*node[packed]]*node[packed]{} // most recent result for each input node
 	var skip func(db *Database, p *node[packed]) *node[packed]
@@ -50,8 +52,9 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	}
 }
 
-// applySkipAll rebuilds the position trees node by node, which is much faster than setting each position
-// separately. A node that several databases share is processed only once.
+// applySkipAll advances every sequence. It rebuilds the radix trees that hold the sequence positions node by node,
+// which is much faster than setting each position separately. A tree node that several databases share is processed
+// only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 	done := skipper{index: index, steps: c.Steps, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {

@@ -129,7 +129,9 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 		}
 		block, state, err := sequence.Reserve(seq.Params, pos.State, item.Count)
 		if err != nil {
-			continue // the sequence is exhausted; the allocator detects this itself, so no error is returned
+			// the sequence is exhausted; no error is needed, because the leader's allocator detects exhaustion
+			// itself
+			continue
 		}
 		s.setPosition(item.ID, Position{State: state, Epoch: pos.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].Block = EffectReserved, block
@@ -276,7 +278,8 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 		case *PutSequence:
 			id := SequenceID{c.Database, w.Sequence.OID}
 			e := Effect{Kind: EffectChanged, ID: id}
-			// The error can be ignored, because Store.check has already made the same call.
+			// The error is ignored because it cannot occur: Store.check has already made the same call,
+			// successfully.
 			if state, _ := s.moved(c, w); state != nil {
 				s.setPosition(id, Position{State: *state, Epoch: index, Serial: index})
 				e = Effect{Kind: EffectReset, ID: id, Epoch: index, State: *state}

@@ -79,7 +79,8 @@ func (p *PrivatePosition) Advance(to sequence.State) {
 // Set sets the position for a setval call.
 func (p *PrivatePosition) Set(to sequence.State) { p.State, p.move, p.from = to, MoveTo, to }
 
-// Begin starts a transaction in a database. The argument temp holds the session's temporary objects and may be nil.
+// Begin starts a transaction in a database. The last parameter holds the session's temporary objects and may be
+// nil.
 func Begin(c *Catalog, database OID, temp *Temp) *Tx {
 	return &Tx{database: database, temp: temp, base: c, view: temp.Over(c), at: map[Key]int{}, private: map[OID]*PrivatePosition{}, attached: map[parent][]int{}}
 }
@@ -129,7 +130,7 @@ func (t *Tx) Refresh(c *Catalog) {
 //   - This transaction has changed nothing outside this database.
 func (t *Tx) graft(c *Catalog) bool {
 	if t.shared || t.temp.Schema() != 0 {
-		return false // with a temporary schema, t.base can be nil (see Temp.Make)
+		return false // t.base, which is read below, can be nil if there is a temporary schema (see Temp.Make)
 	}
 	before, _ := t.base.DatabaseByOID(t.database)
 	if now, _ := c.DatabaseByOID(t.database); now == nil || now != before {
@@ -373,7 +374,7 @@ func fold(earlier, next Write) Write {
 	case *PutSequence:
 		joined := *next
 		joined.Expect = expect
-		// An ExpectSerial of 0 means that the earlier write did not depend on a position.
+		// If the earlier write depended on the sequence's position (ExpectSerial is not 0), keep that condition.
 		if before, ok := earlier.(*PutSequence); ok && before.ExpectSerial != 0 {
 			joined.ExpectSerial = before.ExpectSerial
 		}

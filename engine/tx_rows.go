@@ -186,8 +186,9 @@ func (t *Tx) Truncate(table OID) {
 func (t *Tx) rowChanges() (list []ChangeRows) {
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
-		// Another transaction may have dropped a table that this transaction changed. Keep such changes in the
-		// list, so that the commit fails.
+		// Skip temporary tables and tables that this transaction dropped. If another transaction dropped the table,
+		// skip it only if this transaction did not change its rows. Otherwise the changes must stay in the list, so
+		// that the commit fails.
 		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}

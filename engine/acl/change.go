@@ -47,9 +47,9 @@ func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	return a.update(roles, owner, item, c.Revoke, c.Cascade)
 }
 
-// update returns a copy of the list with one item changed, like PostgreSQL's aclupdate. That item has the same
-// grantee and grantor as the argument mod. It is appended if it does not exist, and removed if it has no privileges
-// left.
+// update returns a copy of the list with one item changed, like PostgreSQL's aclupdate. The changed item is the one
+// with the same grantee and grantor as the parameter "mod". It is appended if it does not exist, and removed if it
+// has no privileges left.
 func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL, error) {
 	if !revoke && mod.Option != None {
 		if err := a.checkCircularity(roles, owner, mod); err != nil {

@@ -1,8 +1,8 @@
 package acl
 
-// Has checks the privileges in the argument want, and returns the subset that the list grants to role. It
-// corresponds to PostgreSQL's aclmask. Privileges granted to PUBLIC or inherited from other roles count too. The
-// caller must handle superusers, who have all privileges.
+// Has returns those of the requested privileges ("want") that the list grants to the role. It corresponds to
+// PostgreSQL's aclmask. Privileges granted to PUBLIC or inherited from other roles count too. The caller must
+// handle superusers, who have all privileges.
 func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	for _, i := range a {
 		if i.Grantee == Public || i.Grantee == role {
@@ -17,14 +17,15 @@ func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 	return have
 }
 
-// Options checks the privileges in the argument want, and returns the subset for which role has the grant option.
+// Options returns those of the requested privileges ("want") for which the role has the grant option.
 func (a ACL) Options(roles Roles, owner, role OID, want Privileges) Privileges {
 	return a.options(roles, owner, role, want)
 }
 
 type inheritance interface{ Inherits(member, role OID) bool }
 
-// direct implements the interface named inheritance. It ignores memberships, so a role has only its own privileges.
+// The type "direct" implements the "inheritance" interface by ignoring role memberships, so a role has only its own
+// privileges.
 type direct struct{}
 
 func (direct) Inherits(member, role OID) bool { return member == role }

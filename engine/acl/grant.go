@@ -24,7 +24,7 @@ const (
 	Denied          // the statement fails with 42501 (insufficient_privilege)
 )
 
-// Execute returns an object's ACL after the role actor runs the GRANT or REVOKE statement g. The receiver is the
+// Execute returns an object's ACL after a role ("actor") runs the GRANT or REVOKE statement g. The receiver is the
 // object's current ACL and can be nil. The result can be nil only if there is an error or the outcome is Denied.
 func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	list := a.Or(kind, owner)
@@ -47,8 +47,9 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 	return next, outcome, err
 }
 
-// execute returns the list after the role actor runs a GRANT or REVOKE. The argument effective is the ACL that
-// determines which privileges this role may grant. It can differ from the receiver.
+// execute returns the list after a role ("actor") runs a GRANT or REVOKE. The parameter "effective" is the ACL that
+// determines which privileges this role may grant. It can differ from the receiver: for a column, the grant options
+// on the whole relation count too.
 func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&

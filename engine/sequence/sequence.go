@@ -127,9 +127,9 @@ type Fetch struct {
 // Next computes the next fetch of up to p.Cache values from position s. A fetch never wraps around in the middle.
 // It stops at the sequence's limit, and the following fetch wraps around.
 //
-// The argument logVals is the number of values to pre-log, normally the constant LogVals. A lower number reduces
-// the gap after a crash. If the argument force is true, Next always requests a new log record, as PostgreSQL does
-// after a checkpoint.
+// The parameter logVals is the number of values to pre-log, normally the constant LogVals. A lower number reduces
+// the gap after a crash. If the parameter "force" is true, Next always requests a new log record, as PostgreSQL
+// does after a checkpoint.
 func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 	want := uint64(p.Cache)
 	logged := uint64(s.LogCount)
@@ -173,7 +173,7 @@ func Next(p Params, s State, logVals uint64, force bool) (Fetch, error) {
 // all fetches as one block, the resulting position, and the number of fetches. That number can be 0.
 func Repeat(p Params, s State, logVals, n uint64) (block Block, state State, fetches uint64) {
 	size, logged, left := uint64(p.Cache), uint64(s.LogCount), stepsLeft(p, s.LastValue)
-	covered := logged / size // number of fetches that need no new log record
+	covered := logged / size // number of fetches that the values already pre-logged can satisfy
 	fetches = min(n, covered, left/size)
 	if left > logVals {
 		fetches = max(fetches, min(n, (left-logVals)/size))

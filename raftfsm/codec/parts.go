@@ -33,8 +33,8 @@ type partWriter struct {
 	newest  map[partRange]int
 	alike   map[partContent]int // for each checksum, the number of the most recently written tree node that has it
 
-	// These four fields describe the tree node being written. The field named entries caches the encoding of the
-	// node's first entries. The field named ends holds the end offset of each cached entry.
+	// These four fields describe the tree node being written. The field "entries" caches the encoded form of the
+	// node's first entries, concatenated. The field "ends" holds the offset at which each of them ends.
 	kind    engine.PartKind
 	node    engine.Part
 	entries []byte

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// minSkip is the minimum number of values to skip by default, provided that the sequence has enough values
-	// left.
+	// minSkip is the default lower bound on the number of values to skip. It applies only if the sequence has
+	// enough values left.
 	minSkip = 4096
 	// margin is a safety factor, in case a sequence was used faster than its recorded rate.
 	margin = 2
-	// reservations is a safety assumption for recovery: up to this many reservations of sequence values may be
-	// missing from the surviving node's Raft log.
+	// The constant "reservations" is a safety margin for recovery. Recovery assumes that the surviving node's Raft
+	// log may lack up to this many reservations of sequence values.
 	reservations = 4
-	// usualReservation is the largest number of values that the leader reserves at once for nextval with the
+	// usualReservation is the largest number of values that the leader reserves at once for nextval, assuming
 	// default settings.
 	usualReservation = 1 << 17
 
@@ -147,8 +147,8 @@ func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left ui
 	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
 		return r.Left, true
 	}
-	// Use only the sequence's own limit from here on. A sequence that has passed the limit of one column can still
-	// return values to other clients.
+	// At this point, the sequence either wraps around or has no values left before some limit. That limit may be
+	// only a column's, and other clients can still get values beyond it. Use the sequence's own limit instead.
 	p := seq.Params
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false

@@ -55,7 +55,7 @@ func (t *Table) Merge(c Copy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leads || c.Life == t.life {
-		return // the batch is outdated because this node is now the leader, or it came from this table itself
+		return // ignore the batch: either this node has since become the leader, or it produced the batch itself
 	}
 	if t.cluster != "" && t.cluster != c.Cluster {
 		t.reset()
@@ -106,8 +106,8 @@ type Skip struct {
 	Reason engine.SkipReason
 }
 
-// HasReport reports whether the leader has already accepted the report with the given number, or a later one, from
-// a node. The argument gateway is the ID of that node's process.
+// HasReport reports whether the leader has already accepted a node's report with the given number or a higher one.
+// The first parameter is the ID of that node's process.
 func (t *Table) HasReport(gateway, number uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -26,13 +26,15 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 		if !ok || r.Sums[day] <= 0 {
 			continue
 		}
-		burst := r.Sums[day] // read before calling r.decay, to get the one-day sum as of the sequence's last use
+		burst := r.Sums[day] // read this before r.decay reduces it, to get the one-day total at the time of the sequence's last use
 		if pos.Epoch == r.Position.Epoch {
-			// The statistics lag behind the Raft log, so add the values that are reserved but not yet counted.
+			// The Raft log can contain reservations that the statistics have not counted yet. Assume that all of
+			// those values were allocated.
 			burst += float64(sequence.Skipped(seq.Params, r.Position.State, pos.State))
 		}
 		r.decay(at.UnixMicro())
-		// at least one second, because the first count already covers up to a second of use
+		// The observation period is at least one second. Values are counted once per second, so even the first
+		// count covers up to a second of use.
 		observed := max(1, float64(r.At-r.Since)/1e6)
 		var perSecond float64
 		for i, span := range spans {

@@ -154,7 +154,8 @@ func (t *Table) reset() {
 	t.order.Init()
 }
 
-// Count calls the given function to get the allocator's counts since the previous call, and adds them to the table.
+// Count adds recent sequence usage to the table. The given function must return the usage that the allocator has
+// recorded since the previous call.
 func (t *Table) Count(uses func() []allocator.Use) {
 	t.counting.Lock() // without this lock, a concurrent call could overwrite a sequence's position with an older one
 	defer t.counting.Unlock()
@@ -259,8 +260,8 @@ func (t *Table) changed(e *list.Element) {
 	t.order.MoveToFront(e)
 }
 
-// Unused counts values that were allocated to a session or node and then discarded. It counts nothing,
-// and returns false, if this node is not the leader.
+// The method Unused adds to the counts of skipped values. Its arguments describe values that were allocated to a
+// session or node and then discarded. If this node is not the leader, it counts nothing and returns false.
 func (t *Table) Unused(skips ...Skip) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -325,7 +326,8 @@ func (r *row) rates(now int64) {
 		r.Hour, r.Day = rate(1), rate(2)
 	}
 	if known < spans[2] {
-		r.Day = min(r.Day, r.Hour) // with less than a day of data, do not assume that a burst repeats daily
+		// with less than a day of data, cap the daily rate, because an earlier burst of use may not recur every day
+		r.Day = min(r.Day, r.Hour)
 	}
 }
 
