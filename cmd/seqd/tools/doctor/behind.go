@@ -29,8 +29,8 @@ const minPool = 20
 // collision is a conflict, with the facts that decide how far its sequence can be moved.
 type collision struct {
 	pginspect.Conflict
-	end        int64 // Last value that can be reached from First without crossing a gap larger than maxGap.
-	verified   bool  // Whether a query has determined the field end. If not, end equals Last.
+	end        int64 // Last of the column's values from First up to the first gap larger than maxGap.
+	verified   bool  // Whether the values were checked for large gaps. If not, the field "end" equals Last.
 	subscribed bool  // Whether the table receives rows through logical replication.
 }
 

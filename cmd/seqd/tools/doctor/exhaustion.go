@@ -16,9 +16,9 @@ const (
 	criticalUsed = 0.95
 	// criticalTime makes a finding critical if inserts will fail within this time.
 	criticalTime = 30 * 24 * time.Hour
-	// These limits apply to a block of values from seqd feed. It is reported if the fraction blockUsed is used and
-	// at most blockLeft values remain (blockLeftInteger for 32-bit IDs). The second condition is needed because a
-	// healthy seqd feed can let an unusually large block get fuller than blockUsed.
+	// A block of values from seqd feed is reported as nearly used up if two conditions hold. At least the fraction
+	// blockUsed must be used, and at most blockLeft values may remain (blockLeftInteger for 32-bit IDs). The
+	// fraction alone is not enough, because a healthy seqd feed can exceed it in a very large block.
 	blockUsed        = 0.9
 	blockLeft        = 100_000
 	blockLeftInteger = 2_000
@@ -43,8 +43,8 @@ func valueCount(s *pginspect.Sequence, limit int64) float64 {
 }
 
 // callsPerSecond estimates the rate of nextval calls from the insert rates of the tables. It returns 0 if those
-// rates are unknown. An application may call nextval itself, with an increment of minPool or more. One call is then
-// assumed to supply as many rows as the increment.
+// rates are unknown. It normally counts one call per row. If a column has no nextval default and the increment is
+// at least minPool, it assumes that an ORM derives INCREMENT IDs from each call.
 func callsPerSecond(s *pginspect.Sequence) (rate float64) {
 	for _, c := range s.Columns {
 		switch {
@@ -138,7 +138,7 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 	}
 	f.widens = len(narrow) > 0
 	for _, c := range narrow {
-		if c.Domain != "" { // The column would lose its default together with its domain.
+		if c.Domain != "" { // Offer no SQL. The default comes from the column's domain, so changing the type would drop it.
 			f.SQL, f.Risk, f.exclusive = nil, "", nil
 			return
 		}

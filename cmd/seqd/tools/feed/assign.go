@@ -13,7 +13,8 @@ type assignment struct {
 	// member is the sequence as it was immediately before the change.
 	member *member
 	block  span
-	// next is the forward coordinate at which the sequence restarts. It is unused if the block was extended.
+	// next is the value at which the sequence restarts, as a forward coordinate (see direction). It is unused if
+	// the sequence's current block of values is only extended.
 	next     int64
 	extended bool
 }
@@ -91,8 +92,8 @@ func (m *member) moveTo(block span) (assignment, error) {
 	return a, nil
 }
 
-// floor returns the furthest value that m may have used although seqd feed did not assign it. The result is a
-// forward coordinate.
+// floor returns the furthest value that m may have used outside its assigned blocks of values, for example before
+// seqd feed managed it. The result is a forward coordinate (see direction).
 func (m *member) floor() int64 {
 	floor := int64(nowhere)
 	if n := m.s.Note; n != nil && n.Floor != nil {

@@ -42,8 +42,8 @@ func inspect(ctx context.Context, conn *pginspect.Conn, members []*member) *insp
 	return in
 }
 
-// readRows finds the furthest value in the columns of each sequence, and stores it in member.rows. A table without
-// a suitable index is read only if its size in bytes does not exceed the argument scan.
+// readRows finds the furthest value in the columns of each sequence, and stores it in member.rows. The parameter
+// "scan" is the size in bytes of the largest table to read without an index.
 func (in *inspection) readRows(ctx context.Context, conn *pginspect.Conn, members []*member, scan int64) {
 	if in.err != nil {
 		return
@@ -83,7 +83,7 @@ func (in *inspection) unread(m *member) error {
 }
 
 // check decides whether each sequence that needs a block of values can and should get one. It changes nothing in
-// any database. The argument failed says that one of the caller's own checks has failed.
+// any database. The caller sets "failed" if a pattern of --only or --except matches no sequence.
 func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	cached := f.reuseVerdicts(members)
 	shareVerdicts(members)
@@ -97,8 +97,9 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	}
 	holdBackFirstRun(members, failed)
 	for db, candidates := range candidatesByDatabase(members) {
-		// The tables of a sequence that has stayed within its blocks are not read. They can contain a placeholder ID
-		// such as 2147483647, which must not use up the range or keep the sequence from getting values.
+		// Read the rows only for a sequence that is new or whose bounds have changed. A table can contain a
+		// placeholder ID such as 2147483647. If other sequences had to move past such an ID, they could run out of
+		// values.
 		candidates = slices.DeleteFunc(candidates, func(m *member) bool { return m.need != needFirst && m.need != needBounds })
 		inspections[db].readRows(ctx, db.target.conn, candidates, f.Scan)
 		for _, m := range candidates {
@@ -118,9 +119,9 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) {
 	}
 }
 
-// reuseVerdicts reuses the results of recent checks for the sequences that seqd feed does not manage. It reports
-// whether it did. Without this, one such sequence would make every poll read the full catalog. The results depend
-// on each other, so either all of them are reused or none.
+// reuseVerdicts tries to reuse the recent check results of the sequences that seqd feed does not manage, and
+// reports whether it did. Otherwise a sequence that always fails its checks would make every poll read the full
+// catalog. The results depend on each other, so either all of them are reused or none.
 func (f *Feeder) reuseVerdicts(members []*member) bool {
 	maxAge := min(6*f.Every, time.Minute)
 	for _, m := range members {
@@ -171,7 +172,8 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	}
 }
 
-// columnLimit returns the forward coordinate of the last value that fits s and the columns that it fills.
+// columnLimit returns the last value that is within the limits of both s and its columns. The result is a forward
+// coordinate (see direction).
 func columnLimit(s *pginspect.Sequence) int64 {
 	limit := bounds(s).last
 	for _, c := range s.Columns {
@@ -201,9 +203,9 @@ func damageFromJump(s *pginspect.Sequence) string {
 	return ""
 }
 
-// checkRoom checks that the job's new blocks of values fit the sequences and their columns. A sequence's first
-// block must have the full size. A later block may be smaller, but must have more values than the sequence would
-// lose by moving to it.
+// checkRoom checks that the job's new blocks of values are within the limits of the sequences and their columns. A
+// sequence's first block must have the full size. A later block may be smaller. However, a sequence that moves
+// discards the rest of its current block, so the new block must be larger than that rest.
 func (f *Feeder) checkRoom(j job) {
 	at := max(j.after(), j[0].group.reached)
 	for _, m := range j {
@@ -228,7 +230,8 @@ func (f *Feeder) checkRoom(j job) {
 	if j[0].need != needFirst {
 		return
 	}
-	for _, other := range j[0].group.members { // A database that joins must leave values for those that are already fed.
+	// A newly added database must not use up the values that the already managed databases need.
+	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
 			j.fail(fmt.Errorf("the sequence's values would leave no room for %s, whose limit is %d; change that sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))

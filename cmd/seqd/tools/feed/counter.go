@@ -91,15 +91,16 @@ func (c *counter) take(ctx context.Context, width uint64) (span, error) {
 		return span{}, err
 	}
 	s := c.direction.span(b)
-	// With a larger increment, each value also stands for the integers between it and the previous value.
+	// The range also includes the integers that the counter skipped before its first value. With INCREMENT 10, for
+	// example, the value 30 stands for 21 to 30.
 	s.first -= int64(min(c.stride-1, distance(c.at, s.first)-1))
 	c.at = s.last
 	return s, nil
 }
 
-// blockFor allocates and records the next block of values for m. The argument "after" is a forward coordinate that
-// the new values must exceed. If m just needs more values and the new ones directly follow its current block, the
-// result covers both.
+// blockFor allocates the next block of values for m and records it in seqd. The new values are greater than
+// "after", which is a forward coordinate. If m is running out of values and the new block is adjacent to its
+// current one, blockFor returns the two merged into one.
 func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, error) {
 	block, floor, err := c.recorded(ctx, m.holder())
 	if err != nil {
@@ -127,8 +128,8 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	return block, c.record(ctx, m.holder(), block, max(floor, m.floor()))
 }
 
-// recorded returns the block of values and the floor from the row of seqd_feed.blocks for the given holder. If
-// there is no such row, the block is empty.
+// recorded reads the row of seqd_feed.blocks for the target sequence that "holder" identifies. It returns that
+// sequence's block of values and its floor (see member.floor). If there is no such row, the block is empty.
 func (c *counter) recorded(ctx context.Context, holder string) (block span, floor int64, err error) {
 	var b pginspect.Block
 	err = c.tx.QueryRow(ctx, "SELECT first, last, floor FROM seqd_feed.blocks WHERE sequence = $1 AND server = $2", c.name, holder).
@@ -151,10 +152,11 @@ ON CONFLICT (sequence, server) DO UPDATE SET first = $3, last = $4, floor = $5, 
 // frozen reports whether the counter has reached its bound, as it has after source.freeze.
 func (c *counter) frozen() bool { return c.exists && c.at == c.end }
 
-// unfreeze undoes source.freeze. It is needed when seqd feed manages a database again after seqd return --shard.
+// unfreeze lets the counter allocate values again after source.freeze has stopped it. This is needed when seqd feed
+// resumes managing databases that seqd return --shard has detached.
 //
-// The argument databases is the number of databases that are about to get blocks. unfreeze fails if there are more
-// shards than that, because the remaining shards would return values from the new blocks.
+// The parameter "databases" is the number of databases that are about to get blocks. unfreeze fails if more
+// databases than that were detached, because the others could generate the same values as the new blocks.
 func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	if !c.frozen() {
 		return nil

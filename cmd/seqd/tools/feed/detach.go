@@ -15,8 +15,8 @@ import (
 // the databases never overlap.
 type Shard struct{ Number, Of int64 }
 
-// first returns the shard's first value that follows the argument "after". Each value belongs to a fixed shard,
-// regardless of that argument. Shards that are detached at different times therefore do not overlap.
+// first returns the first value past "after" that belongs to the shard. The mapping of values to shards does not
+// depend on "after", so shards do not overlap even if they are detached at different times.
 func (s Shard) first(after, increment int64) int64 {
 	for v := after + increment; ; v += increment {
 		steps := (v - mod(v, increment)) / increment
@@ -77,9 +77,9 @@ func Return(ctx context.Context, o ReturnOptions) error {
 	return nil
 }
 
-// feederIsRunning is a query that detects a running seqd feed by its application_name. It also checks the advisory
-// lock that releases up to 0.3.0 hold instead. It cannot detect a feeder behind a pooler, but such a feeder ignores
-// sequences that are detached while it runs.
+// feederIsRunning is a query that detects a running seqd feed by its application_name. Releases up to 0.3.0 hold an
+// advisory lock instead, so the query checks that lock too. It cannot detect a seqd feed that connects through a
+// pooler. That is harmless, because a running seqd feed ignores sequences once they are detached.
 const feederIsRunning = `SELECT NOT pg_try_advisory_xact_lock(hashtext('seqd_feed'))
   OR EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = '` + runningName + `')`
 
@@ -123,9 +123,9 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 	return members, nil
 }
 
-// selected returns the managed sequences that match o.Only. If a sequence's comment has lost its Note, only seqd's
-// records show that the sequence is managed. Without --from, selected therefore warns about other sequences that
-// have explicit bounds.
+// selected returns the sequences that seqd feed manages and that match o.Only. A sequence whose comment was
+// overwritten can be recognized as managed only by asking seqd, which requires --from. Without --from, selected
+// therefore warns about each sequence that has explicit bounds but no Note.
 func (o *ReturnOptions) selected(all []*member) (members []*member) {
 	for _, m := range all {
 		lowest, highest := m.s.Type.Bounds()
@@ -152,7 +152,8 @@ func (o *ReturnOptions) detach(ctx context.Context, m *member, seqd *source) (er
 		if after, err = seqd.freeze(ctx, m, o.Shard); err != nil {
 			return err
 		}
-		// All shards must keep the same offset within the increment, or the pools of an ORM would overlap.
+		// Skip past the existing rows by a multiple of the increment. An ORM may expand each value into a range of
+		// IDs, and the ranges of different shards must stay aligned so that they do not overlap.
 		if past := distance(after, m.rows); past > 0 {
 			after += int64((past-1)/stride(m.s)+1) * int64(stride(m.s))
 		}

@@ -19,7 +19,7 @@ type group struct {
 	floor   int64
 }
 
-// link is a new alias. The name in the field "from" will refer to the seqd sequence that the field "into" names.
+// link is a new alias in seqd. It makes the name "from" refer to the seqd sequence named "into".
 type link struct {
 	renamed    *member // The sequence whose rename requires the alias.
 	from, into string
@@ -95,7 +95,8 @@ func formGroups(members []*member, src *sourceState) []*group {
 		}
 	}
 	for _, m := range members {
-		// In another database, the same copied sequence may still be using values from its original's block.
+		// If m was copied from another sequence, skip all values that were allocated for that sequence. The same
+		// copy may exist in another database and still be using those values.
 		for _, key := range m.copyOf {
 			if c, ok := src.counters[src.resolve(key)]; ok && directionOf(c) == m.group.direction {
 				m.group.reached = max(m.group.reached, position(c))
@@ -150,8 +151,8 @@ func (g *group) duplicates(m *member) (found []string) {
 	return found
 }
 
-// blocksElsewhere returns the values that m has used and that are also assigned to a database outside of --to. That
-// database can return those values until another feeder gives it a new block of values.
+// blocksElsewhere returns the values that m has already used but that seqd has assigned to a database not listed in
+// --to. That database can generate duplicates of them until its own seqd feed gives it a new block of values.
 func (g *group) blocksElsewhere(m *member) (found []span) {
 	for _, r := range g.records {
 		known := slices.ContainsFunc(g.members, func(other *member) bool {

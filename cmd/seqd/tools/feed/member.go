@@ -88,7 +88,8 @@ func (m *member) ownsBlock() bool {
 	return n != nil && n.Server == m.db.server && n.Limits(m.s)
 }
 
-// left returns the number of values that the sequence can return before it reaches its current bound.
+// left returns the number of values that the sequence can return before it reaches its MAXVALUE, or its MINVALUE if
+// it descends.
 func (m *member) left() uint64 { return m.s.Left(m.s.Limit(nil)) }
 
 func (m *member) timeLeft() time.Duration { return m.history.rate.lasts(m.left()) }
@@ -212,8 +213,8 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 	}
 }
 
-// adopt uses n as the sequence's Note during this poll. It clears the Note's Server field, which makes the sequence
-// get a new block of values. Assigning that block stores the Note in the database.
+// adopt uses n as the sequence's Note, in memory only. It clears n.Server, so that the sequence does not appear to
+// own its block of values and gets a new one. The Note is written to the database together with that new block.
 func (m *member) adopt(n pginspect.Note, key string) {
 	if key != "" {
 		m.key = key

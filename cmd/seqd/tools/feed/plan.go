@@ -104,7 +104,7 @@ func (o *Options) blockSize(m *member) uint64 {
 	width := float64(distance(bounds(m.s.Unfed()).first, m.limit)) + 1
 	share := width / float64(stride(m.s)) / 1000
 	if width <= math.MaxUint16 {
-		share *= 50 // Otherwise a small batch would use up a smallint block.
+		share *= 50 // A smallint range is so small that one batch of inserts could otherwise use up a block.
 	}
 	byRate := m.history.rate.perSecond * o.Ahead.Seconds()
 	switch {
@@ -180,8 +180,9 @@ func shareVerdicts(members []*member) {
 // check failed. See holdBackFirstRun.
 var errHeldBack = errors.New("another check failed, and the first run of seqd feed changes a database only if all checks pass")
 
-// holdBackFirstRun applies to new databases, in which seqd feed manages no sequence yet. If a check fails in one
-// new database, all new databases stay unchanged. They also stay unchanged if the argument failed is true.
+// holdBackFirstRun makes the first run of seqd feed all-or-nothing. It affects only new databases, in which seqd
+// feed manages no sequence yet. None of them gets a block of values if a check fails in any of them, or if the
+// caller sets "failed".
 func holdBackFirstRun(members []*member, failed bool) {
 	for _, m := range members {
 		failed = failed || !m.db.fed && m.problem != nil

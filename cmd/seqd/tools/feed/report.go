@@ -18,9 +18,9 @@ type Line struct {
 	Sequence  string
 	Fed       bool
 	Block     pginspect.Block
-	Left      uint64        // Number of values before the sequence's current bound.
+	Left      uint64        // Number of values left until MAXVALUE, or MINVALUE if the sequence descends.
 	Lasts     time.Duration // Estimated time until then.
-	LeftAlone string        // Why seqd feed deliberately does not manage the sequence, or "".
+	LeftAlone string        // Why seqd feed deliberately does not manage the sequence; "" if there is no such reason.
 	Problem   string        // Why the sequence did not get a block that it needs, or "".
 }
 

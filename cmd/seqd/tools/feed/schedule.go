@@ -79,8 +79,8 @@ func (b *background) start(j job, run func()) bool {
 // blockers caches the result of target.readBlockers during one poll.
 type blockers map[*target]map[uint32][]pginspect.Blocker
 
-// oldest returns an error that names the oldest transaction that blocks the job, and that transaction's age. The age
-// is 0 if there is no such transaction.
+// oldest finds the oldest transaction that holds a lock on one of the job's sequences. It returns the age of that
+// transaction and an error that describes it. If it finds none, it returns 0 and a generic error.
 func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err error) {
 	err = errors.New("the sequence is locked by other transactions")
 	for _, m := range j {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Table formats the lines as a table. The argument rows limits the number of lines shown. The lines that
-// Options.Show receives are sorted by time left, so the most urgent sequences come first.
+// Table formats the lines as a table, showing no more lines than "rows". The lines that Options.Show receives are
+// sorted by time left, so the most urgent sequences come first.
 func Table(lines []Line, rows int) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)

@@ -243,7 +243,8 @@ func (s *source) restore(ctx context.Context, m *member, floor int64) error {
 		if err != nil {
 			return err
 		}
-		if own := bounds(m.s); block.last < own.last { // Otherwise another feeder has recorded a later block.
+		// Keep the recorded block if it ends no earlier, since another feeder may have allocated it.
+		if own := bounds(m.s); block.last < own.last {
 			block = own
 		}
 		if err := c.advance(ctx, block.last); err != nil {

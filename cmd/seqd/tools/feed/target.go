@@ -42,9 +42,9 @@ const identityQuery = `(SELECT concat_ws('/', extract(epoch FROM pg_postmaster_s
 // runningName is the application_name of a feeder that keeps polling. seqd return looks for it.
 const runningName = "seqd feed"
 
-// connect opens a connection if there is none. If the argument running is true, it sets application_name to
-// runningName. It does not do so through a pooler, whose server connection would keep that name after the feeder
-// has exited.
+// connect opens a connection if there is none. If "running" is true, it sets application_name to runningName. It
+// skips that step behind a connection pooler, because the pooled server connection would keep the name after seqd
+// feed has exited.
 func (t *target) connect(ctx context.Context, running bool) (err error) {
 	if t.conn != nil && !t.conn.IsClosed() {
 		return nil
@@ -159,8 +159,8 @@ var errChanged = errors.New("the sequence was changed concurrently")
 // errChanged if the sequence or the server has changed since the poll read it. Another feeder, a migration or a
 // failover can cause that.
 func (m *member) lock(ctx context.Context, tx pginspect.Tx) error {
-	// LOCK does not accept sequences, so ALTER SEQUENCE takes the lock. A sequence that seqd feed manages already
-	// has NO CYCLE.
+	// LOCK does not accept sequences, so use ALTER SEQUENCE to take the lock. NO CYCLE changes nothing, because
+	// seqd feed manages only sequences that do not cycle.
 	if err := tx.DDL(ctx, "ALTER SEQUENCE "+m.s.SQL()+" NO CYCLE"); err != nil {
 		if isUndefined(err) {
 			return errChanged

@@ -36,8 +36,8 @@ type task struct {
 	sql  func() string
 	into []any // destinations for the row's columns; valid only if err is nil
 
-	// The field named is set if the query refers to a relation by name. The query must then return that relation's
-	// OID in an additional last column, so that a concurrent rename is detected.
+	// named identifies the relation if the query refers to it by name, and is nil otherwise. Such a query must
+	// return the relation's OID in an additional last column, so that a concurrent rename is detected.
 	named *namedRelation
 
 	relations []uint32 // the tables, views or sequences that the query locks
@@ -98,9 +98,9 @@ func (c *Conn) attemptTasks(ctx context.Context, tasks []*task) error {
 	return nil
 }
 
-// nextBatch returns the first tasks of the list as a batch. The batch ends before it would need more locks than the
-// argument limit, or scan more than batchBytes. A task that needs a locked relation is left out and gets errLocked.
-// The result taken counts both the tasks in the batch and those left out.
+// nextBatch forms a batch from the first tasks of the list. Unless it has only one task, the batch needs at most
+// "limit" locks and scans at most batchBytes. A task that needs a locked relation is left out and gets errLocked.
+// The result "taken" is the number of tasks consumed from the list, including those left out.
 func nextBatch(tasks []*task, locked map[uint32]bool, limit int) (batch []*task, taken int) {
 	locks, bytes := 0, int64(0)
 	for i, t := range tasks {

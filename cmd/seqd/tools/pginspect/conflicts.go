@@ -95,13 +95,13 @@ func (db *Database) readAhead(ctx context.Context, conn *Conn, unindexed int64, 
 	return found, nil
 }
 
-// check is the state of the search in one column.
+// check holds the progress of looking for conflicting values in one column.
 type check struct {
 	Conflict
 	parts    []tablePart // the parts of the table that can contain values ahead of the sequence
 	furthest tablePart   // the part that contains Furthest
 	exact    *int64      // the furthest value in the column that the sequence will return itself; nil if there is none
-	unread   string      // the first reason why the search is incomplete
+	unread   string      // the first reason why some rows could not be read; "" if there is none
 }
 
 // planChecks returns a check for each column that can have a conflict.
@@ -112,7 +112,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 		}
 		for _, column := range s.Columns {
 			if !column.HoldsValues() || !column.Formula.Plain() && !column.Table.Unique(column.Number) {
-				continue // in a non-unique column, a value that matches the formula may come from elsewhere
+				continue // A non-unique column can contain values that look like results of its default but are not.
 			}
 			c := &check{Conflict: Conflict{Sequence: s, Column: column}}
 			c.parts, c.unread = column.parts(unindexed)
@@ -122,7 +122,8 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 	return checks
 }
 
-// skips reports whether the column can contain values that the sequence skips, but that an allocator may use.
+// skips reports whether the sequence's increment skips values and the column stores the sequence's values
+// unchanged. An ORM such as Hibernate may then fill the column with the skipped values.
 func (c *check) skips() bool { return c.Column.Formula.Plain() && c.Sequence.step() > 1 }
 
 // The method from returns the first value that can be a conflict. Usually that is the sequence's next value v. With
@@ -156,8 +157,9 @@ func findFurthest(ctx context.Context, conn *Conn, checks []*check) ([]*check, e
 	return slices.DeleteFunc(checks, func(c *check) bool { return len(c.parts) == 0 }), err
 }
 
-// examineSkipped sets the fields exact and Pooled of each check. It runs queries only for the sequences whose
-// increment skips values.
+// examineSkipped determines whether each column contains values that its sequence will return, or only values that
+// the increment skips. It stores the results in check.exact and check.Pooled. It needs no query if the increment is
+// 1 or -1.
 func examineSkipped(ctx context.Context, conn *Conn, checks []*check) error {
 	var searches []*search
 	var samples []*sample
@@ -213,9 +215,9 @@ func looksPooled(step uint64, values, offsets int64, collides bool) bool {
 	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || collides && values > 1 && offsets == values)
 }
 
-// confirm removes false positives, and sets Collides and Last in the remaining checks. Rows inserted after the
-// positions were first read may have taken their values from the sequence, so it reads the positions again. A value
-// that was already in the table and is still ahead of the sequence is a real conflict.
+// confirm removes false conflicts, and sets Collides and Last in the remaining checks. A row that was inserted
+// after its sequence was read appears to be ahead of the sequence. confirm therefore reads the sequences again, and
+// keeps only the checks whose values are still ahead.
 func (db *Database) confirm(ctx context.Context, conn *Conn, checks []*check) ([]*check, error) {
 	var sequences []*Sequence
 	for i, c := range checks {

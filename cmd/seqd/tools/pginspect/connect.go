@@ -44,8 +44,8 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a connection pooler may not support prepared statements
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err == nil && conn.PgConn().ParameterStatus("server_encoding") == "SQL_ASCII" {
-		// Such a database stores any bytes. The server would reject every result that is not valid UTF-8, so ask
-		// for the bytes as they are.
+		// An SQL_ASCII database can store arbitrary bytes. With a UTF8 client encoding, the server would fail on
+		// any result that is not valid UTF-8. Reconnect and request the bytes unconverted.
 		(&Conn{conn}).Close()
 		cfg.RuntimeParams["client_encoding"] = "SQL_ASCII"
 		conn, err = pgx.ConnectConfig(ctx, cfg)

@@ -255,8 +255,8 @@ func calculated(op string, left, right *part) *part {
 	return operand
 }
 
-// The function called analyzes a function call in a default. An unqualified name belongs to pg_catalog, because
-// with an empty search_path pg_get_expr qualifies all other functions.
+// This function analyzes a function call in a column default. It treats an unqualified name as belonging to
+// pg_catalog, because with an empty search_path pg_get_expr qualifies all other functions.
 func called(f *parser.FuncCall) *part {
 	if len(f.Name) == 2 && f.Name[0] != "pg_catalog" || len(f.Name) > 2 ||
 		f.Over != nil || f.Distinct || f.Variadic || f.OrderBy != nil || f.Filter != nil {

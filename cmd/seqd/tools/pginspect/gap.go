@@ -16,7 +16,8 @@ type Gap struct {
 // walkSteps is the maximum number of index lookups in one query of ReadGap.
 const walkSteps = 10_000
 
-// walk is a task that follows the values in one part of a table up to a gap.
+// walk is a task that reads a column's values in order, in one part of a table, until it finds a large gap between
+// two of them.
 type walk struct {
 	task
 	check *check

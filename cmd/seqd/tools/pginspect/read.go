@@ -117,7 +117,8 @@ func (r *reader) readSequences(ctx context.Context) error {
 	if !hasCode(err, "22P05") { // untranslatable_character
 		return err
 	}
-	// Some encodings, such as WIN1252, have characters that do not exist in Unicode. Find the comments with those.
+	// A comment contains a character that cannot be converted to UTF-8, as can happen in WIN1252. Read the
+	// sequences without comments, and then each comment separately, so that only the affected ones fail.
 	r.db.Sequences = nil
 	clear(r.sequences)
 	if err := r.readDefinitions(ctx, "''"); err != nil {

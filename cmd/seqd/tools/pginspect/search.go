@@ -43,7 +43,8 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 		return slices.DeleteFunc(parts, func(p tablePart) bool { return c.needsScan(p.relation) }),
 			fmt.Sprintf("%s, and the table (%d MiB) is too large for a full scan; raise --scan to check it", why, scanned>>20)
 	case !readable && unread == "" && !foreign && locks <= batchLocks:
-		// A privilege on the parent covers the partitions only in queries on the parent.
+		// The role cannot read every partition directly. Query the parent instead, because that requires a
+		// privilege only on the parent.
 		return []tablePart{{root, family}}, ""
 	}
 	return parts, unread
@@ -54,8 +55,9 @@ func (c *Column) needsScan(r *relation) bool {
 	return c.Formula.Text || !slices.Contains(r.ordered, c.Name)
 }
 
-// task returns a task that reads the numbers in the column c of p. The function argument query builds the SQL from
-// a FROM item and a column name. The argument filtered says that the query may have to skip many index entries.
+// task returns a task that queries the column c in p. The callback "query" builds the SQL from a FROM item and a
+// column name. The caller sets "filtered" if the query may have to skip many index entries; the task then counts as
+// a full scan.
 func (p tablePart) task(c *Column, filtered bool, query func(from, column string) string, into ...any) task {
 	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}}
 	for _, r := range p.members {
@@ -90,8 +92,9 @@ type search struct {
 	number *int64 // the result, as the column stores it; nil if the range is empty
 }
 
-// searches returns a search for each of c.parts. The searched range extends from the argument first to the
-// sequence's limit. If exact is set, the search ignores the values that the sequence's INCREMENT skips.
+// searches returns one search for each part of the table. Each looks for the column's first value between "first"
+// and the sequence's limit, or for the last such value if "last" is set. If "exact" is set, it ignores the values
+// that the sequence's INCREMENT skips.
 func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 	s, f := c.Sequence, c.Column.Formula
 	begin, end := f.apply(first), f.apply(s.Limit(nil))

@@ -38,8 +38,8 @@ var laterKeywords = map[string]bool{
 	"json_value": true, "merge_action": true, "system_user": true,
 }
 
-// byteEscapes is added to an invalid byte in order to escape it in an identifier. SQL has no escape for a byte that
-// is not valid UTF-8. Identifier therefore writes the code point byteEscapes+b for the byte b. That is a lone
+// byteEscapes is the first of the code points that represent invalid UTF-8 bytes in an identifier. SQL has no
+// escape for such a byte, so Identifier writes the byte b as the code point byteEscapes+b. That is a lone
 // surrogate, which no real name contains. Conn converts it back to the byte. If a user pastes such an identifier,
 // the server rejects it.
 const byteEscapes = 0xdc00

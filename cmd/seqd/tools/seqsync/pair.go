@@ -49,7 +49,8 @@ func match(source, target *database, o Options, r *Report) (pairs []*pair, err e
 	selected, pairedWith := 0, map[string]string{}
 	for _, s := range source.Sequences {
 		name := s.SQL()
-		if target.isSeqd && s.Note != nil { // If a fed sequence is renamed, its counterpart in seqd keeps the old name.
+		// If a sequence that seqd feed manages is renamed, its counterpart in seqd keeps the old name.
+		if target.isSeqd && s.Note != nil {
 			name = cmp.Or(s.Note.Key, name)
 		}
 		t := cmp.Or(mapped[s], byName[name])
@@ -133,7 +134,8 @@ func (p *pair) afterSource() (goal point, cause string) {
 	s, t := p.source, p.target
 	distance := max(step(s), step(t))
 	switch {
-	case s.Note != nil && t.Note == nil: // The source can use its whole block without asking seqd.
+	// seqd feed has assigned a block to the source, which can use all of it at any time. Skip the whole block.
+	case s.Note != nil && t.Note == nil:
 		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("the source's block from seqd feed ends at %d", s.Limit(nil))
 	case s.Called:
 		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source is at %d", s.Last)
@@ -143,13 +145,15 @@ func (p *pair) afterSource() (goal point, cause string) {
 	return next(s).plus(distance - step(s)), fmt.Sprintf("the source returns %d next", s.Last)
 }
 
-// sourceRowsStart returns the first point at which rows of the source matter. Earlier rows do not change the goal.
+// sourceRowsStart returns the value from which to search the source's tables for IDs. Earlier IDs cannot affect how
+// far the target sequence must move.
 func (p *pair) sourceRowsStart() point {
 	goal, _ := p.afterSource()
 	return max(goal, next(p.target).minus(steps(p.target, p.margin)))
 }
 
-// targetRowsStart returns the first point at which rows of the target matter. The target passes earlier rows anyway.
+// targetRowsStart returns the value from which to search the target's tables for IDs. Earlier IDs cannot collide,
+// because the target sequence is already past them or will be moved past them.
 func (p *pair) targetRowsStart() point {
 	goal, _ := p.sourceGoal()
 	return max(goal, next(p.target))

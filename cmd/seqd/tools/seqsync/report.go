@@ -158,7 +158,8 @@ func (r *Report) describeMove(t *pginspect.Sequence, group []*pair) {
 	}
 }
 
-// describeGap explains that t was not moved past r.far. side is "source" or "target".
+// describeGap returns the message that t was not moved past the value r.far, because a large gap precedes that
+// value. The parameter "side" is "source" or "target".
 func (r rows) describeGap(t *pginspect.Sequence, side string) string {
 	bound := "a MAXVALUE below"
 	if !t.Ascending() {

@@ -162,8 +162,8 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 	return p.readTableObstacles(ctx, conn, t)
 }
 
-// tableObstacles maps the kinds that readTableObstacles finds to their texts. Argument 1 is the object, and argument 2
-// is its table.
+// tableObstacles maps each kind of object that readTableObstacles finds to a format string for the message. The
+// format's first argument is the object, and the second is its table.
 var tableObstacles = map[string]string{
 	"trigger": "The trigger %s on %s sees rows whose columns change: step 1 adds a column, and step 4 changes the column order. " +
 		"The trigger may break if it depends on the number or order of columns. Check it for NEW.*, OLD.* and SELECT *.",

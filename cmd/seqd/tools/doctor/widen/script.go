@@ -22,7 +22,7 @@ const (
 	maxName = 63
 )
 
-// triggerAfter returns a name for the trigger that fills the new columns, which sorts after the name last if possible.
+// triggerAfter returns a name for the trigger that fills the new columns. If possible, the name sorts after "last".
 // Triggers fire in the byte order of their names, and this one must see the changes that the others make.
 func triggerAfter(last string) string {
 	if name := "zz_seqd_widen"; name > last {
@@ -108,9 +108,9 @@ func (p *Plan) Script() []string {
 	return *w
 }
 
-// begin writes SQL that starts a transaction and locks the tables exclusively. The argument "also" is an optional
-// statement that locks further objects in the same attempt. The SQL first takes a weaker lock, which blocks no
-// reads or writes. It can therefore wait until autovacuum has yielded.
+// begin writes SQL that starts a transaction and locks the tables exclusively. The parameter "also" is an optional
+// statement that locks further objects in the same attempt. The SQL first takes SHARE UPDATE EXCLUSIVE locks. They
+// block no reads or writes, so it can safely wait for autovacuum to release the tables.
 func begin(w *script, tables []string, also string) {
 	list := strings.Join(tables, ", ")
 	w.add("BEGIN;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;", list)
@@ -134,7 +134,7 @@ func (p *Plan) addColumns(w *script) {
 	for _, t := range p.tables {
 		for _, c := range t.columns {
 			equal := fmt.Sprintf("%s IS NOT DISTINCT FROM %s", c.new(), c.old())
-			if c.notNull { // This form lets SET NOT NULL skip its table scan.
+			if c.notNull { // A CHECK that includes IS NOT NULL lets the later SET NOT NULL skip its table scan.
 				equal = fmt.Sprintf("%s IS NOT NULL AND %[1]s = %s", c.new(), c.old())
 			}
 			w.add("ALTER TABLE %s ADD COLUMN %s bigint, ADD CONSTRAINT %s CHECK (%s) NOT VALID;", t.SQL(), c.new(), c.check(), equal)
