@@ -88,12 +88,12 @@ func (f *Finding) moveTo(value int64) {
 	}
 	f.SQL = []string{lockSQL(s), fmt.Sprintf("SELECT setval(%s, %s(%d, (SELECT last_value FROM %s)))", s.Literal(), furthest, after.Last, s.SQL())}
 	if after.Called = true; after.Left(limit) < s.Left(limit)/2 || after.Left(limit) == 0 {
-		f.Risk = "this skips more than half of the sequence's remaining values. Check that the row with the last ID was not inserted by mistake."
+		f.Risk = "the fix would skip more than half of the sequence's remaining values. Check that the row with the last ID was not inserted by mistake."
 	}
 }
 
-const otherRangeRisk = "these rows may come from another database that has its own range of IDs. If so, the fix makes both databases generate the same IDs. " +
-	"In that case, limit this sequence to its own range with MINVALUE and MAXVALUE instead."
+const otherRangeRisk = "these rows may come from another database that has its own range of IDs. If so, the fix would make both databases generate the same IDs. " +
+	"In that case, do not apply the fix. Use MINVALUE and MAXVALUE to limit this sequence to its own range."
 
 // checkCollision returns a finding for the values that start at b.First. If more values follow after a large gap, it
 // returns a second finding for those.
@@ -119,9 +119,9 @@ func checkCollision(b collision) []Finding {
 	case !near || !b.verified:
 		f.Risk = otherRangeRisk
 	case b.subscribed:
-		f.Risk = "the table receives rows through logical replication. If the publisher still inserts rows, both databases will generate the same IDs."
+		f.Risk = "the table receives rows through logical replication. If the publisher still inserts rows, the fix would make both databases generate the same IDs."
 	case part && f.Risk == "":
-		f.Risk = "the column is part of a composite key. If the numbering restarts on purpose (for example, every year), no fix is needed."
+		f.Risk = "the fix would move the sequence past the existing values, but the column is only part of a composite key. No fix is needed if the numbering restarts on purpose, for example every year."
 	}
 	if !s.Later(b.Last, b.end) {
 		return []Finding{f}
@@ -165,10 +165,10 @@ func checkPool(p pginspect.Conflict) []Finding {
 	next, _ := s.Next()
 	f := newFinding(Pooled, Warning, s, p.Column)
 	f.Text = fmt.Sprintf("%s returns %d next, and %s already contains %d. These values are less than one INCREMENT apart. "+
-		"Hibernate's pooled optimizer treats each result of nextval as the last ID of a range. If your application does that, it can repeat an ID, and the insert fails",
+		"Hibernate's pooled optimizer treats each result of nextval as the last ID of a range. If your application allocates IDs that way, it can generate an ID that already exists, and the insert then fails",
 		s.SQL(), next, p.Column.SQL(), p.Furthest)
 	if f.moveTo(next); f.SQL != nil && f.Risk == "" {
-		f.Risk = "this skips one increment's worth of IDs. No fix is needed if the application treats each result of nextval as the first ID of a range. Hibernate's pooled-lo optimizer does that."
+		f.Risk = "the fix would skip one range of IDs, whose size is the sequence's INCREMENT. No fix is needed if the application treats each result of nextval as the first ID of a range. Hibernate's pooled-lo optimizer does that."
 	}
 	return []Finding{f}
 }

@@ -94,10 +94,10 @@ func checkExhaustion(fed *pginspect.Sequence, soon time.Duration) []Finding {
 }
 
 const (
-	rewriteRisk = "this rewrites each table, and blocks reads and writes until the rewrite finishes. Applications must be able to store the larger values. " +
-		"If a view, a rule or a policy uses a column, the statement fails: drop that object first, and create it again afterward."
-	largerRisk = "the sequence will return larger values. Those values can overflow application variables that still have the old type. " +
-		"They can also overflow columns that copy the IDs without a foreign key."
+	rewriteRisk = "the fix would rewrite each affected table, and would block reads and writes until the rewrite finishes. Applications must be able to store the larger values. " +
+		"If a view, a rule or a policy uses one of the changed columns, the fix would fail: drop that object first, and create it again afterward."
+	largerRisk = "the fix would let the sequence return larger values. Those values could overflow application variables that still have the old type. " +
+		"They could also overflow other columns that store these IDs but have no foreign key."
 )
 
 // extend sets f.SQL to statements that extend the range of s. The argument "by" is the column that imposes the
@@ -124,7 +124,7 @@ func (f *Finding) extend(s *pginspect.Sequence, by *pginspect.Column, limit int6
 			return
 		}
 		f.SQL = []string{fmt.Sprintf("ALTER SEQUENCE %s NO %s", s.SQL(), boundName(s))}
-		f.Risk = "this limit was set explicitly. It may be intentional, for example to keep the IDs of several databases apart."
+		f.Risk = "the fix would remove a limit that was set explicitly. The limit may be intentional, for example to keep the IDs of several databases apart."
 		return
 	case s.Type != pginspect.BigInt:
 		f.SQL, f.Risk = []string{fmt.Sprintf("ALTER SEQUENCE %s AS bigint", s.SQL())}, largerRisk
@@ -225,7 +225,7 @@ func checkReferences(fed *pginspect.Sequence) (found []Finding) {
 		if c.Formula.Plain() && c.Type < key.Type && c.Type != pginspect.Other {
 			f.changeType(c, min(key.Type, pginspect.BigInt))
 			f.exclusive = append(f.exclusive, key.Table.OID) // PostgreSQL drops the foreign key and creates it again.
-			f.Risk += " For an online change, run seqd doctor with --widen and the name of the sequence, " + s.SQL() + "."
+			f.Risk += " To change the type while the table stays in use, run seqd doctor with --widen and the name of the sequence, " + s.SQL() + "."
 		}
 		found = append(found, f)
 	}
