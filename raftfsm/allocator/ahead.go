@@ -12,9 +12,8 @@ import (
 // exhausted.
 const aheadDivisor = 8
 
-// NextAhead allocates a block of values for a node to cache. The argument want is the maximum number of values. If
-// necessary, NextAhead waits for values to be reserved in the Raft log. It never waits for a lock, and returns
-// ErrBlocked instead.
+// NextAhead allocates a block of at most "want" values for a node to cache. If necessary, NextAhead waits for
+// values to be reserved in the Raft log. It never waits for a lock, and returns ErrBlocked instead.
 //
 // The block is empty (Increment is 0) in these cases:
 //   - The sequence does not have order=node.

@@ -94,7 +94,7 @@ type Allocator struct {
 	logVals uint64 // Number of values that PostgreSQL would log ahead (32), capped at Config.PrelogMax.
 
 	term        atomic.Uint64 // Raft term of the current leadership; 0 if not serving.
-	confirmed   atomic.Int64  // Clock reading at which this leader proposed the log entry that was applied last; see Confirmed.
+	confirmed   atomic.Int64  // Latest clock reading at which this node is known to have been the leader; see Confirmed.
 	checkpoints atomic.Uint64
 	stalled     atomic.Pointer[sqlstate.Error] // Why the Raft log cannot be written; see Stalled.
 
@@ -140,9 +140,9 @@ func (a *Allocator) Start(term uint64) {
 	a.confirmed.Store(math.MinInt64)
 	a.stalled.Store(nil)
 	a.recheck.Store(nil)
-	// Force every sequence to reload its position from the replicated state. A sequence normally does so when the
-	// term changes. But after a failed leadership transfer, the term is the same, although the reserved values have
-	// been given up.
+	// Force every sequence to reload its position from the replicated state. Normally a new Raft term triggers the
+	// reload. After a failed leadership transfer, however, this node resumes in the same term. The reserved values
+	// in memory are then stale, because the node gave them up before the transfer.
 	for _, s := range a.handles() {
 		s.mu.Lock()
 		s.term = 0

@@ -50,9 +50,9 @@ func (a *Allocator) Applied(index, term uint64, c engine.Command, r engine.Resul
 	}
 }
 
-// reserved handles one applied reservation, which adds a block of values to the sequence. A log entry may have
-// several blocks for one sequence, and the argument last is true for the final one. After that block, the waiting
-// requests are served in arrival order. s.mu must be held.
+// reserved makes a block of values available for allocation, once the Raft log entry that reserves it has been
+// applied. An entry may have several blocks for one sequence, and "last" is true for the final one. After that
+// block, the waiting requests are served in arrival order. s.mu must be held.
 func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	if s.term == 0 || s.term != s.a.lastTerm.Load() {
 		return // The sequence has not been used since this node became the leader.
@@ -93,8 +93,8 @@ func (s *Sequence) wasReset(index, term uint64, e *engine.Effect, set sequence.S
 	}
 	s.replace(e.Epoch)
 	s.countSet(term, set)
-	// Do this even after Allocator.Stop. Otherwise Allocator.Release would write the old position back to the Raft
-	// log.
+	// Update the position in memory even if the allocator has stopped. Otherwise Allocator.Release would write the
+	// old position back to the Raft log, and so undo this command.
 	s.reset(index, e.State)
 	if s.term == s.a.term.Load() {
 		s.serveQueue()

@@ -42,8 +42,8 @@ func (s *Sequence) NextBatch(ctx context.Context, owners []uint64, out []Fetch) 
 }
 
 // TryNextBatch is a non-blocking NextBatch. It returns false if any request might have to wait, and the caller must
-// then ignore the results. The argument owner is used only for statistics, and can be the ID of any session in the
-// batch.
+// then ignore the results. The "owner" parameter is used only for statistics, and can be the ID of any session in
+// the batch.
 func (s *Sequence) TryNextBatch(owner uint64, out []Fetch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,8 +19,8 @@ type wait interface {
 // blocker is a session that blocks another one.
 type blocker struct {
 	owner uint64
-	// covered is true if the deadlock search can skip this blocker. That is the case if the search reaches every
-	// session that the blocker waits for by another path.
+	// covered is true if the search for a deadlock cycle need not follow this blocker's own waits. The search
+	// visits the sessions that the blocker waits for anyway, by another path.
 	covered bool
 }
 
@@ -59,7 +59,8 @@ func (l *locks) addWait(w wait) error {
 // that conflicts with no lock holder. Such a request is waiting only for its turn in the queue. breakCycle grants
 // the request out of order and returns it, or returns nil if there is none.
 func (l *locks) breakCycle(cycle []link) wait {
-	for _, step := range slices.Backward(cycle) { // Go backward, so that the newest request is tried last.
+	// The cycle starts with the newest request. Go backward, so that older requests are preferred.
+	for _, step := range slices.Backward(cycle) {
 		if w, ok := step.w.(*keyWaiter); ok && w.lock.key.Class == engine.LockTable && w.lock.compatible(w) {
 			w.dequeue()
 			delete(l.waits, w.owner)
@@ -96,7 +97,7 @@ type link struct {
 func (l *locks) findCycle(w wait) []link {
 	type step struct {
 		w      wait
-		before int // Index of the step that led to this one.
+		before int // Index in the steps slice of the waiting request that this one blocks; -1 for the first.
 	}
 	steps := []step{{w: w, before: -1}}
 	seen := map[uint64]struct{}{}

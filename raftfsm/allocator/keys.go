@@ -23,8 +23,9 @@ type keyLock struct {
 	numbered bool   // This leader has assigned row numbers for the table.
 }
 
-// keyHold records the modes in which a session holds a lock. The field single has the modes acquired with LockKey,
-// which are released individually. The field tx has the modes acquired for the current transaction (see txLocks).
+// keyHold records the modes in which a session holds a lock. The "single" field has the modes acquired with
+// LockKey, which are released individually. The "tx" field has the modes acquired for the current transaction (see
+// txLocks).
 type keyHold struct{ single, tx engine.LockModes }
 
 func (h keyHold) modes() engine.LockModes { return h.single | h.tx }
@@ -353,9 +354,9 @@ func (w *keyWaiter) blockers() (list []blocker) {
 		return list
 	}
 	holders := len(list)
-	// Mark the queued requests that the deadlock search can skip. The variable listed is a set of lock modes: the
-	// search already visits every session that holds or requests one of them. A request can be skipped if all modes
-	// that it conflicts with are in that set.
+	// Add the conflicting requests that are ahead in the queue. The search for a deadlock cycle need not follow a
+	// request whose own blockers it already visits, so such a request is marked as covered. The "listed" variable
+	// holds the lock modes whose holders and waiters the search already visits.
 	listed := conflicts
 	for _, b := range slices.Backward(k.queue[:max(0, slices.Index(k.queue, w))]) {
 		if b.modes&conflicts != 0 {

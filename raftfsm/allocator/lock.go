@@ -108,8 +108,8 @@ func (s *Sequence) noteGrant(owner uint64, at engine.Position) {
 	switch {
 	case s.lock == nil:
 		s.lock, s.wasLocked = &sequenceLock{seq: s, at: at, first: !s.wasLocked}, true
-	// This session's previous transaction has unlocked the sequence, but the release is waiting for a command in
-	// flight. Let the session's new transaction take over that lock.
+	// The session still holds this lock from its previous transaction, because a command in flight has delayed the
+	// release. Cancel the release, and let the session's new transaction keep the lock.
 	case s.lock.released:
 		s.lock.at, s.lock.released, s.lock.first = at, false, false
 		s.a.locks.claim(owner, s)

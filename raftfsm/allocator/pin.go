@@ -30,8 +30,8 @@ type HeldKey struct {
 type HeldSequence struct {
 	ID engine.SequenceID
 	At engine.Position // Position that the sequence had when the transaction first locked it.
-	// Reclaimed reports that the lock was lost and reacquired. A reacquired lock is valid only if no other session
-	// has locked the sequence under this leader.
+	// Reclaimed is true if the transaction lost the lock and acquired it again. The lock then counts as valid only
+	// if no other session has locked the sequence under the current leader.
 	Reclaimed bool
 }
 
@@ -88,8 +88,8 @@ func (a *Allocator) Pin(h Held, c engine.Command) (unpin func(index uint64), err
 // transaction's list, where UnlockKey cannot release them.
 //
 // A commit may change rows without holding row locks (h.Top is 0). The state machine then detects conflicts by
-// comparing table versions. pinKeys locks the tables of such a commit. This stops the commit from changing rows
-// that another transaction has locked.
+// comparing table versions. Such a commit must not change rows that another transaction has locked, so pinKeys
+// locks the affected tables for it.
 func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 	l := &a.locks
 	l.mu.Lock()
@@ -121,7 +121,7 @@ func (a *Allocator) pinKeys(h Held, c *engine.Commit) (*txLocks, error) {
 }
 
 // unpin is called when a command that relied on a transaction's locks has finished. The index is the command's log
-// index, or 0 if it failed. The argument ends is true if the command commits the transaction. After a successful
+// index, or 0 if it failed. The "ends" parameter is true if the command commits the transaction. After a successful
 // commit, all of the locks are released as soon as no other command relies on them.
 func (l *locks) unpin(s *txLocks, index uint64, ends bool) {
 	l.mu.Lock()

@@ -61,7 +61,7 @@ func (w *waiter) finish(err error) {
 }
 
 // enqueue appends a request to the sequence's queue, and then serves as many queued requests as possible. The
-// argument size is the number of values to allocate; 0 means the sequence's CACHE setting. s.mu must be held.
+// "size" parameter is the number of values to allocate; 0 means the sequence's CACHE setting. s.mu must be held.
 func (s *Sequence) enqueue(ctx context.Context, what want, owner, size uint64) (*waiter, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
@@ -108,8 +108,8 @@ func canceled(ctx context.Context) *sqlstate.Error {
 }
 
 // serveQueue serves queued requests in order until one has to wait. If that request is waiting for reserved values
-// or for the leader lease, serveQueue asks for a new reservation, which provides both. While the sequence is
-// locked, only the lock holder is served. s.mu must be held.
+// or for the leader lease, serveQueue asks for a new reservation. Committing a reservation also renews the lease.
+// While the sequence is locked, only the lock holder is served. s.mu must be held.
 func (s *Sequence) serveQueue() {
 	if s.dropped != nil {
 		s.failAll(s.dropped)

@@ -51,9 +51,9 @@ func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	return false, true, last.index
 }
 
-// noteUnlocked records that the leader has told a node that the sequence is unlocked. That node may now use its
-// cached values. The next lock on the sequence must therefore stop the node again, with a new engine.Recheck entry.
-// s.mu must be held.
+// noteUnlocked records that the leader has told a node that the sequence is unlocked, so that the node may use its
+// cached values. When the sequence is next locked, a new engine.Recheck log entry is needed to make the node stop
+// using them. s.mu must be held.
 func (s *Sequence) noteUnlocked() {
 	if last := s.a.recheck.Load(); last != nil {
 		s.unlockedAt = last.count

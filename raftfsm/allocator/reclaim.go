@@ -43,7 +43,7 @@ type reclaims struct {
 	predecessor uint64        // Log index at which the previous leader began to serve.
 
 	grace   chan struct{}       // Closed when advisory locks may be granted to new holders again; nil outside the grace period.
-	awaited map[string]struct{} // IDs of the nodes that have not yet reclaimed their advisory locks.
+	awaited map[string]struct{} // IDs of the nodes that have not yet reacquired their advisory locks after the leader change.
 }
 
 // openReclaims starts the period in which sessions may reacquire the locks that they held under the previous
@@ -65,7 +65,7 @@ func (r *reclaims) note(key engine.LockKey, modes engine.LockModes, now time.Dur
 	}
 }
 
-// allow reports whether a lock that the previous leader granted can be reclaimed.
+// allow reports whether a session may reacquire a lock that it held under the previous leader.
 func (r *reclaims) allow(key engine.LockKey, modes engine.LockModes, now time.Duration) bool {
 	return r.granted != nil && now < r.until && r.granted[key]&modes.Conflicts() == 0
 }
@@ -103,7 +103,7 @@ func (a *Allocator) StartGracePeriod(nodes []string) {
 	})
 }
 
-// KeysReclaimed records that a node has reclaimed all advisory locks of its sessions.
+// KeysReclaimed records that a node has acquired all of its sessions' advisory locks again after a leader change.
 func (a *Allocator) KeysReclaimed(node string) error {
 	l := &a.locks
 	l.mu.Lock()

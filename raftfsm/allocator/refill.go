@@ -28,8 +28,8 @@ const (
 	maxItems = 64
 )
 
-// workQueue holds the pending work of the flush goroutine. The field list contains the sequences that need a
-// reservation.
+// workQueue holds the pending work of the flush goroutine. The "list" field contains the sequences that need more
+// values reserved in the Raft log.
 type workQueue struct {
 	mu   sync.Mutex
 	list []*Sequence
@@ -152,7 +152,7 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 	for _, s := range list {
 		s.mu.Lock()
 		s.inflight = false
-		s.low = 0 // Do not retry until a request is waiting.
+		s.low = 0 // Do not reserve values in advance again. The next attempt starts only when a request has to wait.
 		s.failNext(sqlstate.From(err))
 		s.serveQueue()
 		s.mu.Unlock()
@@ -161,9 +161,9 @@ func (a *Allocator) failed(list []*Sequence, err error) {
 
 // plan appends the sequence's next reservation to the list of items. The reservation covers the waiting requests,
 // plus some spare values. Under light load, there are as many spare values as PostgreSQL would log ahead. Under
-// heavy load, there are enough to last for the time given by the constant horizon.
+// heavy load, there are enough to last for about 250 ms (the horizon constant).
 //
-// The result leaseOnly is true if the sequence needs no values, but needs a log entry to renew the leader lease.
+// The "leaseOnly" result is true if the sequence needs no values, but needs a log entry to renew the leader lease.
 func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engine.ReserveItem, leaseOnly bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,7 +176,9 @@ func (s *Sequence) plan(items []engine.ReserveItem, now time.Duration) (_ []engi
 		if s.awaitsLease() {
 			return items, true
 		}
-		s.inflight = false // The position must not change while the sequence is locked.
+		// Reserve nothing, because the position stored in the Raft log must not change while the sequence is
+		// locked.
+		s.inflight = false
 		s.serveQueue()
 		return items, false
 	}

@@ -25,9 +25,9 @@ type pendingRelease struct {
 	cut   []sequence.Block
 }
 
-// trimReserved removes reserved values from memory, so that they can be given back. The argument keep is the number
-// of upcoming values to retain. The method returns the new position to write to the Raft log, and an undo record.
-// s.mu must be held.
+// trimReserved removes reserved but unused values from memory, so that a Raft log entry can cancel their
+// reservation. The "keep" parameter is the number of upcoming values to retain. The method returns the new position
+// to write to the Raft log, and an undo record. s.mu must be held.
 func (s *Sequence) trimReserved(keep uint64) (engine.ReleaseItem, pendingRelease) {
 	g := pendingRelease{seq: s, term: s.term, epoch: s.epoch.Load()}
 	item := s.releaseItem()

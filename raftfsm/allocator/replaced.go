@@ -8,9 +8,9 @@ type Replaced struct {
 	State sequence.State
 }
 
-// maxReplaced is how many of its positions from before recent setval calls a sequence remembers. After a setval,
-// the session asks which position it overwrote. Several sessions may call setval concurrently, so remembering one
-// position is not enough.
+// maxReplaced is the number of overwritten positions that a sequence remembers. After a setval, the session asks
+// which position it overwrote. Several sessions may call setval concurrently, so remembering one position is not
+// enough.
 const maxReplaced = 8
 
 // replace saves the sequence's current position before a command such as setval overwrites it. The argument is the

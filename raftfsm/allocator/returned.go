@@ -15,8 +15,8 @@ type Returned struct {
 }
 
 // maxReturned limits the number of returned blocks that a sequence keeps for reuse. Nodes return the unused values
-// in their caches when they shut down. A returned block must be kept until all later blocks have been returned too,
-// because only then can it be reused.
+// in their caches when they shut down. Values must be allocated in order, so a block can be reused only after all
+// later blocks have been returned too. It is kept until then.
 const maxReturned = 64
 
 // Return takes back unused values from a node cache. They can be allocated again only if no later value is in use.

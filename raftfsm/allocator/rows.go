@@ -88,15 +88,15 @@ type txLocks struct {
 	locks  []txLock
 	waiter *keyWaiter
 	lease  *time.Timer
-	// The field pins counts the commands in flight that rely on these locks. Releases are deferred until the count
-	// drops to 0. At that point, the channel unpinned is closed and the list of locks is truncated to the length in
-	// the field keep.
+	// The "pins" field counts the commands in flight that rely on these locks. No lock is released until the count
+	// drops to 0. At that point, the "unpinned" channel is closed, and all but the oldest "keep" locks are
+	// released.
 	pins     int
 	unpinned chan struct{}
 	keep     int
 }
 
-// txLock is one entry in a transaction's list of locks. The field added contains only the lock modes that the
+// txLock is one entry in a transaction's list of locks. The "added" field contains only the lock modes that the
 // transaction did not already hold.
 type txLock struct {
 	lock   *keyLock
@@ -278,9 +278,9 @@ func (a *Allocator) releaseRows(owner uint64, q RowRequest) error {
 	return nil
 }
 
-// truncate cancels the transaction's pending lock request and releases its newest locks. The argument height says
-// how many of the oldest locks to retain. If a command in flight relies on the locks, the release is deferred until
-// that command finishes.
+// truncate cancels the transaction's pending lock request and releases its newest locks. The "height" parameter
+// says how many of the oldest locks to retain. If a command in flight relies on the locks, the release is deferred
+// until that command finishes.
 func (l *locks) truncate(s *txLocks, height int) {
 	if s.pins > 0 {
 		s.keep = min(s.keep, height)

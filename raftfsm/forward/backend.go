@@ -139,9 +139,9 @@ func (b *Backend) Leads() bool { return b.route.Load().self }
 // Silence returns the time since this node last heard from the leader, or 0 if it is the leader.
 func (b *Backend) Silence() time.Duration { return b.node.Silence() }
 
-// CatchUp waits until this node has applied the Raft log as far as the leader had at the time of the call. A
-// session calls CatchUp before it reports that an object does not exist. The object may have just been created on
-// another node.
+// CatchUp waits until this node has applied every Raft log entry that the leader had applied at the time of the
+// call. A session calls CatchUp before it reports that an object does not exist, because the object may have just
+// been created on another node.
 func (b *Backend) CatchUp(ctx context.Context) error {
 	var index uint64
 	err := b.run(ctx, &operation{
@@ -168,8 +168,8 @@ func (b *Backend) AwaitInitialSync(ctx context.Context) error {
 	return err
 }
 
-// caughtUp completes a request to the leader. If the request failed with err, it returns err. Otherwise it waits
-// until this node has applied the Raft log up to the index in the leader's reply.
+// caughtUp is called with the result of a request to the leader. If err is not nil, it returns err. Otherwise it
+// waits until this node has applied the Raft log up to the index in the leader's reply.
 func (b *Backend) caughtUp(ctx context.Context, index uint64, err error) error {
 	if err != nil || b.await(ctx, index, b.maxWait) {
 		return err

@@ -21,8 +21,8 @@ type waiter struct {
 	fetch allocator.Fetch
 }
 
-// join adds a session to the next batched request to the leader, and waits for the result. The argument want is the
-// number of nextval calls to serve. Their values are returned as one contiguous block.
+// join adds a session to the next batched request for sequence values, and waits for the leader's reply. The "want"
+// parameter is the number of nextval calls to serve. Their values are returned as one contiguous block.
 func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.Fetch {
 	w := s.b.waiters.Get().(*waiter)
 	w.owner, w.want, w.since = owner, want, time.Now()
@@ -47,9 +47,9 @@ func (s *Sequence) join(ctx context.Context, owner uint64, want int) allocator.F
 	return f
 }
 
-// leave cancels a session's wait for values. It returns true if the values or an error have already arrived, and
-// the caller then uses that result. If leave returns false, a batch in flight may still refer to w, so w must not
-// be reused.
+// leave cancels a session's wait for sequence values. It returns true if the values or an error have already
+// arrived, and the caller then uses that result. If it returns false, a request in flight may still refer to w, so
+// w must not be reused.
 func (s *Sequence) leave(w *waiter) (served bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,9 +115,9 @@ type batch struct {
 	served  int // Number of waiters that the last request served.
 }
 
-// request gets sequence values or an error for every session in the batch, retrying as necessary. While no leader
-// is available, newly arriving sessions are added to this batch. Otherwise they could not start until this batch
-// had timed out.
+// request gets sequence values from the leader for every session in the batch, retrying as necessary. While no
+// leader is available, newly arriving sessions are added to this batch. Only one batch is sent at a time, so they
+// would otherwise have to wait until this batch had timed out.
 func (s *Sequence) request(f *batch) {
 	var t retryState
 	f.served = 0
@@ -192,7 +192,8 @@ func (s *Sequence) awaitApplied(applied uint64, fetches []allocator.Fetch) {
 		case x.Err != nil && sqlstate.CodeOf(x.Err) == sqlstate.UndefinedTable:
 			index = max(index, applied)
 		case x.Err == nil && x.Block.First != x.Block.Last:
-			index = max(index, x.Epoch) // An epoch is the log index of the command that started it.
+			// The epoch is the log index of the last command, such as setval, that set the sequence's position.
+			index = max(index, x.Epoch)
 		}
 	}
 	s.b.await(s.b.ctx, index, lagMax)

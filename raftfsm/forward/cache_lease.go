@@ -156,8 +156,8 @@ const cacheLeaseInterval = lease.RenewEvery / 2
 // maintainCacheLease renews the cache lease in three cases:
 //   - A session is waiting for the lease.
 //   - The lease is in use and its periodic renewal is due.
-//   - This node holds the lease and has just applied a change such as DDL or setval. The renewal tells the leader
-//     so, and the leader can then acknowledge the change to its client.
+//   - This node holds the lease and has just applied a change such as DDL or setval. The leader does not
+//     acknowledge the change to its client until this node has applied it, and the renewal reports that it has.
 func (b *Backend) maintainCacheLease() {
 	tick := time.NewTicker(cacheLeaseInterval)
 	defer tick.Stop()
@@ -193,8 +193,8 @@ func (b *Backend) maintainCacheLease() {
 	}
 }
 
-// releaseWaiters wakes the sessions that are waiting for the next renewal of the cache lease. It does so only if
-// the previous renewal has already made the lease valid.
+// releaseWaiters wakes the sessions that are waiting for a cache lease, if this node already has a valid one. A
+// session that began to wait while a renewal was in flight then does not need a second renewal.
 func (b *Backend) releaseWaiters() {
 	g := &b.cacheLease
 	g.mu.Lock()
@@ -208,7 +208,7 @@ func (b *Backend) releaseWaiters() {
 // renewCacheLease waits until this node has applied the given index, and then requests a cache lease from the
 // leader. The leader itself needs no cache lease, and confirms its leadership instead.
 func (b *Backend) renewCacheLease(applied uint64) error {
-	b.await(b.ctx, applied, lagMax) // This wait is brief, because the node is already finishing the entry at this index.
+	b.await(b.ctx, applied, lagMax) // This wait is brief, because this node has already started to apply that log entry.
 	var asked, until time.Duration
 	var index uint64
 	var from *route

@@ -130,8 +130,8 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	if why := b.node.UnavailableReason(); why != "" {
 		e = e.WithDetail("%s.", why)
 	}
-	// Omit a cause that says "outcome unknown". That message applies only to requests that change state, and the
-	// method operation.outcome adds it for them.
+	// Do not attach a cause that says that the request's outcome is unknown. That warning matters only for requests
+	// that change state, and operation.outcome adds it to their errors separately.
 	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
 		e.Cause = cause
 	}

@@ -54,8 +54,8 @@ func (b *Backend) execute(ctx context.Context, owner uint64, c engine.Command) (
 	return r, err
 }
 
-// withLocks calls the function try. If that function fails because a new leader does not know the session's locks,
-// withLocks reacquires the locks from the new leader and calls the function again.
+// withLocks calls the "try" function. If that function fails because a new leader does not know the session's
+// locks, withLocks reacquires the locks from the new leader and calls the function again.
 func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error) (err error) {
 	s := b.rows.of(owner)
 	for range maxReclaims {
@@ -83,8 +83,8 @@ func (b *Backend) withLocks(ctx context.Context, owner uint64, try func() error)
 	return err
 }
 
-// held returns the locks that a session holds. It fails if this node knows that one of them was lost. The result
-// overdue is true if the lease on an advisory lock has run out. Only the leader can then confirm that the session
+// held returns the locks that a session holds. It fails if this node knows that one of them was lost. The "overdue"
+// result is true if the lease on an advisory lock has run out. Only the leader can then confirm that the session
 // still holds that lock.
 func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error) {
 	h = allocator.Held{Owner: owner, Sequences: b.locks.sequences(owner)}
@@ -102,8 +102,8 @@ func (b *Backend) held(owner uint64) (h allocator.Held, overdue bool, err error)
 }
 
 // checkLocks verifies that a transaction with nothing to commit still holds its locks. Normally it asks the leader.
-// It skips that request if all of the locks are advisory locks with unexpired leases. No other session can have
-// been granted such a lock.
+// That is unnecessary if all of the locks are advisory locks with unexpired leases, because the leader cannot have
+// granted those to another session.
 func (b *Backend) checkLocks(ctx context.Context, owner uint64) error {
 	h, overdue, err := b.held(owner)
 	if err != nil || h.Top == 0 && len(h.Sequences) == 0 && !overdue {
@@ -142,9 +142,9 @@ type proposal struct {
 	result  engine.Result
 }
 
-// once proposes a command and returns the state machine's result. All retries use the same request ID, so the
-// command is executed at most once. An error means that the command was not executed, unless the error reports an
-// unknown outcome.
+// once proposes a command to the Raft log and returns the state machine's result. All retries use the same request
+// ID, so the command is executed at most once. An error means that the command was not executed, unless the error
+// reports an unknown outcome.
 func (b *Backend) once(ctx context.Context, owner uint64, c engine.Command) (_ engine.Result, err error) {
 	p := &proposal{b: b, owner: owner, command: c}
 	if p.counter, err = b.requests.begin(ctx); err != nil {
@@ -179,16 +179,17 @@ func (p *proposal) prepare(ctx context.Context, r *route) (err error) {
 		next.Ticket, p.command = p.held.Top, &next
 	}
 	p.kind, p.unlocks = kindExecute, isCommit
-	// A leader running an older release checks only row locks, and only for commits that change rows.
+	// Use the older request format, without a list of locks, if the list is empty or the leader runs an older
+	// release. Such a leader checks only row locks, and only for commits that change rows.
 	if p.held.Empty() || r.old.Load() {
 		p.kind, p.unlocks = kindFor(p.command), hasRows
 		if err == nil && p.held.Top != 0 && !hasRows {
 			err = p.b.renewTxLocks(ctx, p.owner)
 		}
 	}
-	// The locks are lost, but an earlier attempt may have succeeded before that. To find out, reuse the request ID
-	// for a command that always fails. If the earlier attempt succeeded, the state machine returns that result
-	// instead of failing.
+	// The session has lost its locks, but an earlier attempt may already have been committed. To find out, send a
+	// command that always fails, under the same request ID. The state machine remembers results by request ID, so
+	// it returns the earlier attempt's result if there is one.
 	if err == allocator.ErrLocksLost && p.sent {
 		p.command, p.held = allocator.Rejected(p.command), allocator.Held{Owner: p.owner}
 		p.kind, p.unlocks, err = kindCommit, false, nil
@@ -203,16 +204,17 @@ func (p *proposal) encode() *request {
 	return &request{owner: uint32(p.owner), held: p.held, entry: codec.Pack(entry, p.b.node.Format()), work: len(entry)}
 }
 
-// awaitUnlock waits for the release of the sequence lock that blocked a setval. The argument lost is true if an
-// earlier attempt may have been committed. The retry must then use the same request ID.
+// awaitUnlock waits for the release of the sequence lock that blocked a setval. The "lost" parameter is true if an
+// earlier attempt may have been committed. The retry must then use the same request ID, so that the setval is not
+// executed twice.
 func (p *proposal) awaitUnlock(ctx context.Context, lost bool) error {
 	id := p.command.(*engine.SetVal).ID
 	if lost {
 		return p.b.AwaitUnlock(ctx, p.owner, id)
 	}
-	// Nothing was proposed under this request ID, so free the ID and take a new one after the wait. Keeping it
-	// during a long wait would block other requests, because new IDs may be at most windowMax ahead of the oldest
-	// ID in use.
+	// Nothing was proposed under this request ID, so free the ID and take a new one after the wait. This node
+	// limits the distance between its oldest and newest IDs in use (windowMax). Keeping an old ID during a long
+	// wait could therefore block other sessions' requests.
 	p.b.requests.end(p.counter)
 	err := p.b.AwaitUnlock(ctx, p.owner, id)
 	if err == nil {

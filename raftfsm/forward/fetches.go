@@ -51,9 +51,9 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 	return b
 }
 
-// continues reports whether result b can be run-length encoded together with result a. Both must belong to the same
-// epoch, and the values of b must directly follow those of a. The number of values in b must equal the argument
-// size.
+// continues reports whether nextval result b can be run-length encoded together with result a. That requires b to
+// contain exactly "size" values, which directly follow the values of a. No command such as setval may have come
+// between the two (same epoch).
 func continues(a, b *allocator.Fetch, size uint64) bool {
 	return b.Err == nil && b.Epoch == a.Epoch && sequence.Follows(a.Block, b.Block) && b.Block.Count() == size
 }
@@ -105,8 +105,8 @@ func (r *reader) values(run []allocator.Fetch) bool {
 	if size > (1<<63)/n {
 		return false
 	}
-	// The multiplication may overflow. In that case the block does not have n*size values, which the next check
-	// detects.
+	// The multiplication may overflow. The block then has the wrong number of values, and the check below rejects
+	// it.
 	all := sequence.Block{First: first, Increment: increment, Last: int64(uint64(first) + (n*size-1)*uint64(increment))}
 	if (all.Last > all.First) != (increment > 0) && n*size > 1 || all.Count() != n*size {
 		return false

@@ -31,13 +31,15 @@ type gateways struct {
 
 // gateway is the leader's record of one remote server process that forwards requests to it.
 type gateway struct {
-	// Serial number that the leader assigned to this remote process, starting at 1. The leader uses it as the high
-	// 32 bits of the IDs of that process's sessions. For the leader's own sessions, those bits are 0.
+	// Serial number that the leader assigned to this remote process, starting at 1. It forms the high 32 bits of a
+	// session's ID on the leader, which keeps the sessions of different nodes apart. For the leader's own sessions,
+	// those bits are 0.
 	number   uint64
-	attached int    // Number of kindAttach calls from this process that are currently open.
-	attaches uint64 // Total number of kindAttach calls from this process so far.
-	// owners contains the sessions of this process that hold sequence locks. Each session maps to the serial number
-	// of the kindAttach call that was the latest when the session last acquired a lock.
+	attached int    // Number of open keep-alive calls (kindAttach) from this process.
+	attaches uint64 // Total number of keep-alive calls (kindAttach) that this process has opened.
+	// The sessions of this process that hold sequence locks. The map's value is the serial number of the keep-alive
+	// call (kindAttach) under which the session last acquired a lock. The session loses its locks when that call
+	// ends.
 	owners map[uint64]uint64
 	grace  *time.Timer
 }
@@ -60,8 +62,8 @@ func (g *gateways) get(id uint64) *gateway {
 	return w
 }
 
-// owner returns the number that identifies a session in the leader's allocator. The argument id identifies the
-// server process that the session is connected to.
+// owner returns the cluster-wide ID that the leader uses for a session. The "id" parameter identifies the server
+// process that the session is connected to.
 func (g *gateways) owner(id uint64, session uint32) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -104,9 +106,9 @@ func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), er
 	}, nil
 }
 
-// releaseUnreported cleans up after a failed request for a sequence lock. The request may have acquired the lock
-// without the session knowing. If the session holds other sequence locks, its eventual unlock request releases this
-// lock too. Otherwise no further unlock request may come, so the lock is released immediately.
+// releaseUnreported cleans up after a failed request for a sequence lock. The leader may have granted the lock even
+// though the session sees an error. A session that holds other sequence locks will later release all of its locks
+// at once, including this one. A session that holds none may never do so, so its lock is released immediately.
 func (g *gateways) releaseUnreported(id, owner uint64) {
 	g.mu.Lock()
 	others := id == g.own // Local sessions release their own locks.
@@ -146,9 +148,9 @@ func (g *gateways) attachTimedOut(w *gateway) {
 	g.free(owners)
 }
 
-// takeOwners removes and returns the sessions that lose their sequence locks when a kindAttach call ends. The
-// argument is the serial number of that call. A session is not affected if it has acquired a lock since a newer
-// kindAttach call began.
+// takeOwners is called when a follower's keep-alive call (kindAttach) ends. The argument is the serial number of
+// that call. The method removes and returns the follower's sessions that must lose their sequence locks. A session
+// keeps its locks if it has acquired one under a newer keep-alive call.
 func (w *gateway) takeOwners(attachment uint64) (owners []uint64) {
 	for owner, since := range w.owners {
 		if since <= attachment {
@@ -172,7 +174,8 @@ func (g *gateways) unlock(id, owner uint64) {
 	g.node.Unlock(owner)
 }
 
-// attach records that another node has opened a kindAttach call, and returns the serial number of that call.
+// attach records that another node has opened a keep-alive call (kindAttach), and returns the serial number of that
+// call.
 func (g *gateways) attach(id uint64) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -182,9 +185,9 @@ func (g *gateways) attach(id uint64) uint64 {
 	return w.attaches
 }
 
-// detach is called when a follower's kindAttach call ends, which may mean that the follower has failed. It releases
-// the sequence locks that the follower's sessions acquired during or before that call. This happens even if the
-// follower has already opened a new call. Otherwise the old locks might never be released.
+// detach is called when a follower's keep-alive call (kindAttach) ends, which may mean that the follower has
+// failed. It releases the sequence locks that the follower's sessions acquired during or before that call. This
+// happens even if the follower has already opened a new call. Otherwise the old locks might never be released.
 func (g *gateways) detach(id, attachment uint64) {
 	g.mu.Lock()
 	w := g.get(id)

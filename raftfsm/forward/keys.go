@@ -65,9 +65,9 @@ type keys struct {
 	soon bool // A timer is already set to start a renewal within lockRenewInterval.
 }
 
-// LockKey acquires a lock for a session on this node (see allocator.LockKey). If the session later loses the lock,
-// the callback lost is called. If the argument try is true, LockKey returns false instead of waiting for an
-// unavailable lock.
+// LockKey acquires a lock, such as an advisory lock, for a session on this node (see allocator.LockKey). If the
+// session later loses the lock, the "lost" callback is called. If "try" is true, LockKey returns false instead of
+// waiting for an unavailable lock.
 func (b *Backend) LockKey(ctx context.Context, owner uint64, key engine.LockKey, exclusive, try bool, lost func()) (got bool, err error) {
 	k := ownedKey{uint32(owner), key, exclusive}
 	for attempts := 1; ; attempts++ {
@@ -135,8 +135,8 @@ func (b *Backend) addKey(key ownedKey, g *keyGrant) bool {
 	return true
 }
 
-// heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. The result overdue is
-// true if a lock was not renewed in time but may still be valid. The caller must then ask the leader.
+// heldKeys returns the advisory locks of a session. It fails if one was lost or has expired. The "overdue" result
+// is true if a lock was not renewed in time but may still be valid. The caller must then ask the leader.
 func (b *Backend) heldKeys(owner uint32) (list []allocator.HeldKey, overdue bool, err error) {
 	var expired []ownedKey
 	b.keys.mu.Lock()
@@ -201,8 +201,8 @@ func (k *keys) signal() {
 	}
 }
 
-// where returns the advisory locks for which the function match returns true. It omits locks that are marked as
-// lost. k.mu must be held.
+// where returns the advisory locks that satisfy the given predicate. It omits locks that are marked as lost. k.mu
+// must be held.
 func (k *keys) where(match func(*keyGrant) bool) (list []ownedKey) {
 	for _, held := range k.held {
 		for key, g := range held {
@@ -321,7 +321,8 @@ func (b *Backend) renewKeys(r *route, list []ownedKey, limit time.Duration) erro
 	return nil
 }
 
-// reclaimKeys reclaims a session's advisory locks from a new leader, without waiting for the next periodic renewal.
+// reclaimKeys asks a new leader to grant a session's advisory locks again after a failover, without waiting for the
+// next periodic renewal.
 func (b *Backend) reclaimKeys(ctx context.Context, owner uint64) error {
 	held, _, err := b.heldKeys(uint32(owner))
 	for some := range slices.Chunk(held, maxKeys) {
@@ -338,7 +339,8 @@ func (b *Backend) reclaimKeys(ctx context.Context, owner uint64) error {
 	return err
 }
 
-// askKeys asks the leader to renew or reclaim locks, and reports for each one whether its session still holds it.
+// askKeys asks the leader to renew advisory locks, or to grant them again after a failover. For each lock, it
+// reports whether the session still holds it.
 func (b *Backend) askKeys(ctx context.Context, r *route, list []ownedKey) (kept []bool, err error) {
 	switch {
 	case r.self:
@@ -381,9 +383,9 @@ func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 	return nil
 }
 
-// Depart notifies the leader at addr that this node holds no advisory locks. The leader then does not have to wait
-// for this node to reacquire any. A former leader calls Depart during its shutdown, after Close and after the
-// leadership transfer.
+// Depart tells the new leader at addr that this node holds no advisory locks. A new leader grants no new advisory
+// locks until every node has reacquired its old ones, and the call saves it from waiting for this node. A former
+// leader calls Depart during its shutdown, after Close and after the leadership transfer.
 func (b *Backend) Depart(ctx context.Context, addr string) {
 	// A failure is harmless. The new leader merely waits longer before it grants advisory locks to new holders.
 	_ = b.reportReclaimed(ctx, &route{addr: addr, client: b.dial(addr), ctx: ctx})

@@ -82,7 +82,7 @@ type leasedKey struct {
 }
 
 // extendKey restarts the timer that releases a remote session's lock when its lease expires. If the lock has no
-// timer yet, extendKey starts one only if the argument create is true.
+// timer yet, extendKey starts one only if "create" is true.
 func (g *gateways) extendKey(gateway uint64, k leasedKey, create bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

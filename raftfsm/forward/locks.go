@@ -20,8 +20,8 @@ type locks struct {
 	taken map[uint64]map[engine.SequenceID]takenLock
 }
 
-// takenLock records a transaction's lock on a sequence. The field at is the position that the sequence had when the
-// transaction first locked it.
+// takenLock records a transaction's lock on a sequence. The "at" field is the position that the sequence had when
+// the transaction first locked it.
 type takenLock struct {
 	at        engine.Position
 	from      *route
@@ -187,8 +187,8 @@ func (b *Backend) hold(owner uint64, r *route) {
 // retryEvery is the delay before a background request is retried.
 const retryEvery = 50 * time.Millisecond
 
-// attach keeps one kindAttach call to the leader open for as long as the route is in use. When the call ends, the
-// leader releases all sequence locks of this node's sessions.
+// attach keeps one keep-alive call (kindAttach) open for as long as this node sends its requests to the leader r.
+// When the call ends, the leader releases all sequence locks of this node's sessions.
 func (b *Backend) attach(r *route) {
 	for !r.replaced() && r.ctx.Err() == nil {
 		_, _ = b.ask(r.ctx, r, kindAttach, &request{}) // The call always ends with an error.
@@ -196,9 +196,9 @@ func (b *Backend) attach(r *route) {
 	}
 }
 
-// release sends an unlock request to every leader that the session has asked for a lock. Former leaders are
-// skipped. They release the locks by themselves when this node closes its kindAttach call to them (see
-// Backend.attach).
+// release asks the leader to release a session's sequence locks. The session may also have requested locks from
+// former leaders, but those need no request. They release the locks when this node closes its keep-alive call to
+// them (see Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	for _, r := range h.routes {
 		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {

@@ -42,9 +42,9 @@ type nodeCache struct {
 }
 
 const (
-	// refillSpan is how long one refill of the node cache should last under load. With a distant leader, a refill
-	// should instead last for tripsAhead round trips. The next refill is requested when half of the values are
-	// used. The other half must last until the reply arrives, even during a latency spike.
+	// refillSpan is how long the values in one refill of the node cache should last under load. If the leader is
+	// far away, they should last longer: tripsAhead times the round-trip time. The next refill is requested when
+	// half of the values are used. The other half must last until the reply arrives, even during a latency spike.
 	refillSpan = 250 * time.Millisecond
 	tripsAhead = 8
 	// maxRefill is the maximum number of values in one refill. The leader applies its own limit as well.
@@ -56,7 +56,7 @@ const (
 	refillTries = 4
 )
 
-// nextPerNode takes values from the node cache, waiting for a refill if necessary. The argument cache is the
+// nextPerNode takes values from the node cache, waiting for a refill if necessary. The "cache" parameter is the
 // maximum number of values to take. If ok is false, the caller must fetch values from the leader directly.
 func (s *Sequence) nextPerNode(ctx context.Context, owner, cache uint64) (b sequence.Block, epoch uint64, ok bool, err error) {
 	for range refillTries {
@@ -214,8 +214,8 @@ func (s *Sequence) fetchAhead(r *route, by, want uint64) (f allocator.Fetch, ok 
 	if p.body.fetches(list) != nil || len(list) == 0 || list[0].Err != nil {
 		return f, false
 	}
-	// The values may follow a recent command such as setval. They cannot be used until this node has applied that
-	// command.
+	// The leader may have allocated these values after a setval that this node has not applied yet. Wait for that
+	// command, because the values cannot be used until then.
 	s.b.await(s.b.ctx, list[0].Epoch, lagMax)
 	return list[0], true
 }

@@ -75,7 +75,7 @@ func (b *Backend) updateRoute() {
 	b.setRoute(nil, addr, self)
 }
 
-// setRoute changes the leader to which requests are sent. If the argument old is not nil, the change is made only
+// setRoute changes the leader to which requests are sent. If the first argument is not nil, the change is made only
 // if that route is still the current one.
 func (b *Backend) setRoute(old *route, addr string, self bool) {
 	b.routing.Lock()
@@ -160,7 +160,7 @@ func (b *Backend) ask(ctx context.Context, r *route, kind byte, q *request) (*re
 		return nil, sqlstate.UnknownOutcome(nil)
 	case statusRejected:
 		if p.err.Code == sqlstate.UndefinedTable {
-			b.await(b.ctx, p.applied, lagMax) // Wait until this node has applied the DROP too.
+			b.await(b.ctx, p.applied, lagMax) // The sequence was dropped on the leader. Wait until this node has applied the DROP too.
 		}
 		return nil, p.err
 	}
@@ -221,8 +221,8 @@ type operation struct {
 	changes bool                            // The operation changes replicated state, so its outcome can be unknown.
 	before  func(*route) error              // If set, called before each attempt; an error aborts that attempt.
 	inDoubt bool                            // Set by Backend.run if a failed attempt may have had an effect.
-	// unblock waits for the release of the lock that blocked the operation. The argument lost is true if an earlier
-	// attempt may have had an effect. If unblock is nil, Backend.run does not wait, and returns
+	// unblock waits for the release of the lock that blocked the operation. The "lost" parameter is true if an
+	// earlier attempt may have had an effect. If unblock is nil, Backend.run does not wait, and returns
 	// allocator.ErrBlocked.
 	unblock func(ctx context.Context, lost bool) error
 }
@@ -331,8 +331,9 @@ func (b *Backend) attempt(ctx context.Context, r *route, o *operation) error {
 }
 
 // callContext returns the context for one call to the leader, derived from the route's context. The context has a
-// timeout, except for calls that may wait for other sessions. The timeout grows with the argument size, which is
-// the uncompressed length of the request's log entry. A larger entry takes longer to send, replicate and apply.
+// timeout, except for calls that may wait for other sessions. The "size" parameter is the uncompressed length of
+// the request's Raft log entry. The timeout grows with it, because a larger entry takes longer to send, replicate
+// and apply.
 func (b *Backend) callContext(r *route, waits bool, size int) (context.Context, context.CancelFunc) {
 	if waits {
 		return context.WithCancel(r.ctx)

@@ -34,7 +34,7 @@ type txLocks struct {
 	locks        []allocator.RowLock
 	next         map[engine.LockKey]uint32 // For each table, one more than the last row number assigned to this transaction.
 	validThrough uint64                    // Log index up to which the transaction is known to have held its locks.
-	// Log index that this node must have applied before LockRows returns another lock to the transaction.
+	// Log index at which the locks were last reacquired. LockRows waits until this node has applied it.
 	mustApply uint64
 	until     time.Duration // Clock reading at which the lease on the locks expires.
 	inDoubt   bool          // The leader may have granted a lock whose reply was lost.
@@ -106,8 +106,8 @@ func (b *Backend) txLocksOf(owner uint64) *txLocks {
 func (b *Backend) LocksRows() bool { return b.node.Format() >= codec.RowLocksFormat }
 
 // LockRows acquires a lock on a table, row or unique key for a session's transaction. When it returns, this node
-// has applied everything that earlier holders of the lock committed. If the argument try is true, LockRows returns
-// false instead of waiting for an unavailable lock.
+// has applied everything that earlier holders of the lock committed. If "try" is true, LockRows returns false
+// instead of waiting for an unavailable lock.
 func (b *Backend) LockRows(ctx context.Context, owner uint64, key engine.LockKey, modes engine.LockModes, try bool) (got bool, err error) {
 	s := b.txLocksOf(owner)
 	q := allocator.RowRequest{Do: allocator.RowsLock, Locks: []allocator.RowLock{{Key: key, Modes: modes}}}
@@ -161,8 +161,8 @@ func (b *Backend) RowNumbers(ctx context.Context, owner uint64, table engine.Loc
 	return r.First, nil
 }
 
-// UnlockRows releases the locks of a session's transaction. The argument kept says how many of the oldest locks to
-// retain. If the leader is unreachable, the locks are released when their lease expires.
+// UnlockRows releases the locks of a session's transaction. The "kept" parameter says how many of the oldest locks
+// to retain. If the leader is unreachable, the locks are released when their lease expires.
 func (b *Backend) UnlockRows(owner uint64, kept int) {
 	s := b.rows.of(owner)
 	if s == nil {
@@ -277,7 +277,8 @@ func (b *Backend) renewTxLocks(ctx context.Context, owner uint64) error {
 	return nil
 }
 
-// reclaimCount returns how many times the locks were reclaimed from a new leader. s may be nil.
+// reclaimCount returns how many times the transaction had to acquire its locks again from a new leader. s may be
+// nil.
 func (s *txLocks) reclaimCount() int {
 	if s == nil {
 		return 0

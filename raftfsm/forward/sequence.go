@@ -19,9 +19,9 @@ type Sequence struct {
 	id    engine.SequenceID
 	local *allocator.Sequence
 	cache nodeCache
-	// unlockedAt caches the leader's last confirmation that the sequence is unlocked. It holds the value that
-	// node.Rechecked returned just before this node asked. The confirmation is valid for as long as node.Rechecked
-	// returns the same value.
+	// unlockedAt caches the leader's last confirmation that the sequence is unlocked. The leader announces new
+	// sequence locks with engine.Recheck log entries, and this field holds the index of the last such entry at the
+	// time of the request. The confirmation is valid until this node applies another one.
 	unlockedAt atomic.Uint64
 
 	mu      sync.Mutex
@@ -176,8 +176,8 @@ func (s *Sequence) nextAlone(ctx context.Context, owner uint64) allocator.Fetch 
 		func(ctx context.Context) (sequence.Block, uint64, error) { return s.local.Next(ctx, owner) })
 }
 
-// fetch allocates one block of values. It calls the function local if this node is the leader, and sends q to the
-// leader otherwise.
+// fetch allocates one block of values. If this node is the leader, it calls the given function. Otherwise it sends
+// q to the leader.
 func (s *Sequence) fetch(ctx context.Context, kind byte, q *request,
 	local func(context.Context) (sequence.Block, uint64, error)) (f allocator.Fetch) {
 	f.Err = s.b.run(ctx, &operation{

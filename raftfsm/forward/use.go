@@ -35,10 +35,11 @@ type reporter struct {
 
 	// The remaining fields need no lock. Only the shareUses goroutine uses them, and reportLast after that
 	// goroutine has exited.
-	last         usage.Report // The current report, which is resent until it is acknowledged.
-	sent         bool         // The current report has been sent but not acknowledged.
-	queuedEnd    uint64       // Queue position just after the last allocation record in the current report.
-	life, serial uint64       // Together they identify the version of the statistics that this node last received from the leader.
+	last usage.Report // The current report, which is resent until it is acknowledged.
+	sent bool         // The current report has been sent but not acknowledged.
+	// Position in the queue of unsent audit records, just after the last record that the current report includes.
+	queuedEnd    uint64
+	life, serial uint64 // Together they identify the version of the statistics that this node last received from the leader.
 }
 
 const (
@@ -62,8 +63,9 @@ func (b *Backend) holder(session uint32) engine.Holder {
 	return engine.Holder{}
 }
 
-// Unused records that values were discarded from a session's cache, or from the node cache if session is 0. The
-// argument counted is true if the usage statistics have already counted these values as allocated.
+// Unused is called when cached values are discarded, and records them as skipped. A session number of 0 means that
+// they were in the node cache. The "counted" parameter is true if the usage statistics have already counted these
+// values as allocated.
 func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReason, counted bool) {
 	if counted {
 		s.skip(b.Count(), why)
@@ -172,8 +174,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 }
 
 // share passes this node's counts of skipped values and its allocation records to the leader, which may be this
-// node. Normally the leader delays its reply by up to a second. If the argument last is true, the leader replies
-// immediately.
+// node. Normally the leader delays its reply by up to a second. If "last" is true, the leader replies immediately.
 func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 	switch {
 	case r.self:
@@ -396,8 +397,8 @@ func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	return appendBytes(nil, body), err
 }
 
-// Replicated returns a sequence's position as stored in the Raft log. It is meant for sequences that have no usage
-// statistics, whose next value will follow this position.
+// Replicated returns a sequence's position as stored in the Raft log. Callers use it for a sequence that has no
+// usage statistics. The next value of such a sequence follows this position.
 func (b *Backend) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	return b.node.Replicated(id)
 }

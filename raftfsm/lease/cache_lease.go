@@ -47,7 +47,7 @@ type CacheLeases struct {
 	disabled bool
 	unknown  time.Duration           // Time until which cache leases from earlier leaders may be in use.
 	nodes    map[uint64]*leaseholder // Keyed by the random ID of each node's server process (the gateway ID).
-	changed  chan struct{}           // Closed when a node reports that it has applied more of the Raft log.
+	changed  chan struct{}           // Closed to wake the Wait method when a node reports that it has applied more of the Raft log.
 }
 
 // leaseholder is a node that may hold a cache lease.

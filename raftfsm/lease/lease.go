@@ -73,8 +73,8 @@ type Holder struct {
 // suspended, as BootClock does.
 func NewHolder(now func() time.Duration) *Holder { return &Holder{now: now} }
 
-// Open is called when this node becomes the leader in a term. The argument exempt is true if this node is the only
-// voter. Such a leader needs no lease, because no other node can be elected without its vote.
+// Open is called when this node becomes the leader in a term. The "exempt" parameter is true if this node is the
+// only voter. Such a leader needs no lease, because no other node can be elected without its vote.
 func (h *Holder) Open(term uint64, exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,9 +105,9 @@ func (h *Holder) Exempt(exempt bool) {
 // Exempted reports whether the leader may serve without a lease.
 func (h *Holder) Exempted() bool { return h.exempt.Load() }
 
-// Applied extends the lease after a lease entry has been applied. The argument asked is the clock reading from just
-// before the entry was proposed. Applied returns false and does nothing if the entry releases the lease or belongs
-// to another term.
+// Applied extends the leader lease after the Raft log entry that renews it has been applied. The "asked" parameter
+// is the clock reading from just before the entry was proposed. The method returns false and does nothing if the
+// entry releases the lease or belongs to another term.
 func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -132,8 +132,8 @@ func (h *Holder) Holds() bool {
 	return until != 0 && int64(h.now()) < until
 }
 
-// Due reports whether the lease should be renewed now. The argument every is the minimum interval between renewals.
-// A lease that has not been used within WarmFor is not renewed. The caller polls Due regularly.
+// Due reports whether the lease should be renewed now. Its argument is the minimum interval between renewals. A
+// lease that has not been used within WarmFor is not renewed. The caller polls Due regularly.
 func (h *Holder) Due(every time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

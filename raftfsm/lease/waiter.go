@@ -16,9 +16,9 @@ type Waiter struct {
 	until  time.Duration // Local time by which the last applied lease has certainly expired.
 }
 
-// NewWaiter returns the Waiter for a node. The argument boot identifies the current boot of the machine. The clock
-// function may be any monotonic clock. A clock that stops while the machine is suspended is safe here, because it
-// only makes a new leader wait longer.
+// NewWaiter returns the Waiter for a node. The "boot" parameter identifies the current boot of the machine. The
+// clock function may be any monotonic clock. A clock that stops while the machine is suspended is safe here,
+// because it only makes a new leader wait longer.
 func NewWaiter(node, boot string, now func() time.Duration) *Waiter {
 	return &Waiter{now: now, node: node, boot: boot}
 }

@@ -100,7 +100,7 @@ type batch struct {
 	ended    map[lease]bool
 	pools    map[string]map[int64]*number
 	lowest   map[string]int64 // For each pool, the lowest number that may be free.
-	last     number           // The record that stores the last token issued (engine.LastToken).
+	last     number           // The record that stores the last fencing token issued (engine.LastToken).
 	count    int
 }
 
@@ -236,7 +236,8 @@ func (b *batch) list() []engine.Write {
 }
 
 // finish records the outcome of a batch and answers its requests. If the outcome is unknown, the batch may still
-// commit at any later time. The leases that the batch would remove must then never be renewed again.
+// commit at any later time. The leases that the batch removes are then marked as revoked, because a client could
+// otherwise renew a lease that is about to disappear.
 func (p *Pools) finish(b *batch, err error) {
 	p.mu.Lock()
 	if outcome := sqlstate.OutcomeOf(err); outcome != sqlstate.NotCommitted {

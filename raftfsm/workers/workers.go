@@ -59,7 +59,7 @@ type Pools struct {
 	batchDone chan struct{}           // Closed when the commit in progress has finished.
 }
 
-// lease identifies a worker ID lease. Tokens are unique within a database.
+// lease identifies a worker ID lease by its database and its fencing token, which is unique within the database.
 type lease struct {
 	database engine.OID
 	token    int64
