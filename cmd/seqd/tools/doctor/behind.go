@@ -127,7 +127,7 @@ func checkCollision(b collision) []Finding {
 		return []Finding{f}
 	}
 	rest := newFinding(Behind, Warning, s, c)
-	rest.Text = fmt.Sprintf("%s can also repeat a second range of values in %s. The first range ends at %d. After a gap, the second range ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
+	rest.Text = fmt.Sprintf("%s can generate duplicates in two separate ranges of values that %s already contains. The first range ends at %d, and the second ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
 	if rest.moveTo(b.Last); rest.SQL != nil {
 		rest.Risk = otherRangeRisk
 	}

@@ -52,7 +52,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		case !all && n > 1 && summaries[f.Kind] != "":
 			p.line("")
 			p.line("%-8s  %s: %s. To list them with their SQL, add --notes.", f.Level, f.Kind, fmt.Sprintf(summaries[f.Kind], n))
-			p.line("%s-- The most urgent: %s", indent, f.Text)
+			p.line("%s-- Most urgent finding: %s", indent, f.Text)
 		default:
 			for _, f := range rest[:n] {
 				p.line("")

@@ -161,7 +161,7 @@ func widenScript(ctx context.Context, conn *pginspect.Conn, sequence string) ([]
 		}
 	}
 	if len(widen.Columns(s)) == 0 {
-		return nil, fmt.Errorf("no smallint or integer column holds the values of %s unchanged, so there is no column to change", s.SQL())
+		return nil, fmt.Errorf("there is no column to change to bigint: no smallint or integer column directly stores the values of %s", s.SQL())
 	}
 	plan, err := widen.Read(ctx, conn, s)
 	if err != nil {

@@ -168,7 +168,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case unread != nil:
 		m.problem = unread
 	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
-		m.problem = errors.New("cannot assign the first block of values while another database is unavailable, because that database may already have used those values")
+		m.problem = errors.New("cannot assign the first block of values while another database is unavailable, because that database may already have used values in the block")
 	}
 }
 
@@ -233,7 +233,7 @@ func (f *Feeder) checkRoom(j job) {
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
-			j.fail(fmt.Errorf("the sequence's values would leave no room for %s, whose limit is %d; change that sequence and its columns to bigint first",
+			j.fail(fmt.Errorf("assigning values to this sequence would leave no room for the next block of %s, whose limit is %d; change that other sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))
 		}
 	}

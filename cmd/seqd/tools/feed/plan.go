@@ -42,7 +42,7 @@ func (m *member) decide(o *Options) {
 	case !s.Read:
 		m.problem = errors.New("cannot read the sequence's current value: it is locked, or the role lacks the SELECT privilege")
 	case m.direction() != g.direction:
-		m.problem = fmt.Errorf("the sequence counts in the opposite direction from %s in seqd or in another database", g.counter)
+		m.problem = fmt.Errorf("this sequence and the corresponding sequence %s (in seqd or in another database) count in opposite directions", g.counter)
 	case s.Note == nil:
 		m.need, m.foreign = needFirst, true
 	case !s.Note.Limits(s):
@@ -178,7 +178,7 @@ func shareVerdicts(members []*member) {
 
 // errHeldBack is reported for a sequence that passed its own checks, but gets no block of values because another
 // check failed. See holdBackFirstRun.
-var errHeldBack = errors.New("another check failed, and the first run of seqd feed changes a database only if all checks pass")
+var errHeldBack = errors.New("this sequence passed its checks, but another check failed; the first run of seqd feed changes a database only if all checks pass")
 
 // holdBackFirstRun makes the first run of seqd feed all-or-nothing. It affects only new databases, in which seqd
 // feed manages no sequence yet. None of them gets a block of values if a check fails in any of them, or if the
@@ -207,7 +207,7 @@ func checkNames(members []*member) {
 		case other == nil:
 			first[m.s.SQL()] = m
 		case other.group != m.group && m.problem == nil:
-			m.problem = fmt.Errorf("after a rename, this sequence and the sequence of the same name in %s can return the same values; "+
+			m.problem = fmt.Errorf("a rename has given this sequence the same name as a sequence in %s, and the two can return the same values; "+
 				"seqd feed cannot coordinate them, because their ranges or directions differ", other.db.name)
 		}
 	}

@@ -87,8 +87,8 @@ func (f *Feeder) announce(done []assignment) {
 				"hint", "Compare the rows that have these IDs in both databases, and renumber any duplicates.")
 		}
 		for _, both := range m.group.blocksElsewhere(m) {
-			f.Log.Warn("sequence has used values that are assigned to another database, which is not named in --to", "database", m.db.name, "sequence", m.s.SQL(),
-				"values", m.direction().format(both), "hint", "Run seqd feed for that database now, and compare the rows that have these IDs in both databases.")
+			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to", "database", m.db.name, "sequence", m.s.SQL(),
+				"values", m.direction().format(both), "hint", "Run seqd feed for the unlisted database now, and compare the rows that have these IDs in both databases.")
 		}
 	}
 }

@@ -22,7 +22,7 @@ func Table(lines []Line, rows int) string {
 	}
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
-		fmt.Fprintf(&b, "and %d more sequences whose assigned values will last longer\n", more)
+		fmt.Fprintf(&b, "and %d more sequences, whose blocks of values will last longer than those listed above\n", more)
 	}
 	return b.String()
 }

@@ -136,7 +136,7 @@ func (p *pair) afterSource() (goal point, cause string) {
 	switch {
 	// seqd feed has assigned a block to the source, which can use all of it at any time. Skip the whole block.
 	case s.Note != nil && t.Note == nil:
-		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("the source's block from seqd feed ends at %d", s.Limit(nil))
+		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("the source has a block of IDs from seqd feed that ends at %d", s.Limit(nil))
 	case s.Called:
 		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source is at %d", s.Last)
 	case s.Last == s.Start: // The source has returned nothing.

@@ -146,7 +146,7 @@ func (v *page) notes() []string {
 		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
 	}
 	if s := v.noise(); s > noiseThreshold {
-		list = append(list, fmt.Sprintf("The results are noisy: half of them include a round that differs from their median by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
+		list = append(list, fmt.Sprintf("The results are noisy: in half of the results, at least one round differs from the median of all rounds by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
 	}
 	for t, target := range v.Targets {
 		if target.Problem != "" {

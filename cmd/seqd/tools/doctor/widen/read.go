@@ -155,7 +155,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 	}
 	name := triggerAfter(lastTrigger)
 	t.trigger = pginspect.Identifier(name)
-	add(&p.Unsupported, name <= lastTrigger, "The script needs a trigger name that sorts after %s on %s. Rename that trigger.", pginspect.Identifier(lastTrigger), t.SQL())
+	add(&p.Unsupported, name <= lastTrigger, "The script must add a trigger whose name sorts last, but it cannot generate a name that sorts after the existing trigger %s on %s. Rename the existing trigger.", pginspect.Identifier(lastTrigger), t.SQL())
 	add(&p.Unsupported, !ordinary, "%s is a partitioned, inherited, typed or foreign table.", t.SQL())
 	add(&p.Obstacles, published, "%s is published for logical replication. Add the new bigint columns on each subscriber before you run step 1. You must also replace the old columns on each subscriber.", t.SQL())
 	add(&p.Obstacles, forcesPolicies, "%s forces row-level security, so step 2 may miss rows when it copies the values. Run the script as a role with BYPASSRLS.", t.SQL())
@@ -165,7 +165,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = %d`,
 // tableObstacles maps each kind of object that readTableObstacles finds to a format string for the message. The
 // format's first argument is the object, and the second is its table.
 var tableObstacles = map[string]string{
-	"trigger": "The trigger %s on %s sees rows whose columns change: step 1 adds a column, and step 4 changes the column order. " +
+	"trigger": "The trigger %s on %s is affected by changes to the table's layout: step 1 adds a column, and step 4 changes the column order. " +
 		"The trigger may break if it depends on the number or order of columns. Check it for NEW.*, OLD.* and SELECT *.",
 	"update trigger": "The trigger %s on %s can fire for every row that step 2 updates. Make sure that it does not skip or reject these updates, and that its side effects are acceptable.",
 	"rule":           "The rule %s on %s can redirect or repeat statements that the script or the application runs. Drop the rule before you run step 1, and create it again after step 4.",
@@ -218,10 +218,10 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	s := p.sequence
 	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
 	add(&p.Unsupported, started, "%s already has a column %s. If you have already started the change to bigint, continue with the script that you saved.", c.Table.SQL(), c.new())
-	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column with a sequence of its own.", c.SQL())
+	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column whose identity sequence is not the sequence being changed.", c.SQL())
 	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run seqd return first.", c.SQL())
 	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column, and other columns also use its sequence.", c.SQL())
-	add(&p.Obstacles, hasPrivileges, "%s has column privileges. Grant them again at the end of step 4.", c.SQL())
+	add(&p.Obstacles, hasPrivileges, "%s has column privileges, which the new column does not inherit. Grant them again at the end of step 4.", c.SQL())
 	add(&p.cautions, hasOptions, "The new column does not inherit the statistics settings of %s.", c.SQL())
 	add(&p.cautions, c.Identity, "Step 4 replaces the sequence %s. A direct call of nextval during that step can fail.", s.SQL())
 	for _, read := range []func(context.Context, *pginspect.Conn, *column) error{p.readIndexes, p.readConstraints, p.readDependents} {
