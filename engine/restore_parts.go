@@ -36,7 +36,7 @@ type NewRows struct {
 }
 
 var (
-	errPartRange = errors.New("a tree node in the snapshot has contents that do not match the node's OID range")
+	errPartRange = errors.New("the contents of a tree node in the snapshot do not match its OID range")
 	errPartBase  = errors.New("a tree node in the snapshot refers to another tree node that is missing or of the wrong kind")
 )
 

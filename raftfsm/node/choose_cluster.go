@@ -56,7 +56,7 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	hadOthers := n.hadOthers()
 	advice := " (to run it standalone, remove --join)"
 	if hadOthers || n.restored() {
-		advice = " (its data comes from another cluster: start the other nodes with empty data directories)"
+		advice = " (this node's data comes from another cluster, so start the other nodes with empty data directories)"
 	}
 	search := n.beginWait("this node was standalone when it last ran, and is looking for the nodes to join at " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
@@ -87,10 +87,10 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 // that case the error warns against removing --join, because the two clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
-		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data was recovered, restored or left over from a cluster. Do not remove --join: this node and the running cluster could then return the same values. To keep the running cluster, start this node "+
-			"with an empty data directory. To keep this node's data, stop all nodes of that cluster and empty their data directories first", addr)
+		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data comes from a recovery, a restored backup or an earlier membership in a cluster. Do not remove --join: without it, this node and the running cluster could return the same values. To keep the running cluster, start this node "+
+			"with an empty data directory. To keep this node's data, first stop all nodes of the running cluster and empty their data directories", addr)
 	}
-	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. Remove --join only if this node's sequences are unrelated to that cluster's. If this node's data is a backup or a copy of that cluster, both would return the same values", addr)
+	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. Remove --join only if this node's sequences are unrelated to that cluster's. If this node's data is a backup or a copy of that cluster's data, removing --join would make this node and the cluster return the same values", addr)
 }
 
 // restored reports whether the data directory is known to come from a restore or a recovery.

@@ -141,14 +141,14 @@ func (d *dataDir) identify(node string) error {
 	id := &d.identity
 	if err := json.Unmarshal(b, id); err != nil || id.Format < 1 || id.Cluster == "" || id.Node == "" {
 		return fmt.Errorf(`%s is damaged, but the Raft log is probably intact. Recreate the file with this content: {"format": %d, "cluster": "…", "node": "…"}. `+
-			"To find the two IDs, run `seqd cluster status` on another node, or use any earlier copy of the file", d.file(identityFile), DataDirVersion)
+			"To find the cluster ID and the node ID, run `seqd cluster status` on another node, or look in any earlier copy of the file", d.file(identityFile), DataDirVersion)
 	}
 	switch {
 	case id.Format > DataDirVersion:
 		return fmt.Errorf("data directory %s has format %d, but this release supports only formats up to %d; run the newer release that wrote it",
 			d.path, id.Format, DataDirVersion)
 	case node != "" && node != id.Node:
-		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id, or pass the same --node-id to seqd restore when you restore a backup", d.path, id.Node, node)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id or, if you are restoring a backup, give seqd restore the same --node-id as the server", d.path, id.Node, node)
 	}
 	_ = os.Remove(d.file(initFile)) // This marker file is left over if an earlier process exited right after writing the identity file.
 	_, err = os.Stat(d.file(joiningFile))

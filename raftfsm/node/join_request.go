@@ -36,7 +36,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	}
 	if !n.Blank() {
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q cannot join: objects have been created on it, and joining would delete its data", reply.Node).
-			WithHint("Start the node with an empty data directory and --join. To keep its data, make the other nodes join this node instead.")
+			WithHint("Start the node with an empty data directory and --join. Alternatively, to keep the node's data, make the other nodes join it.")
 	}
 	anonymous, err := n.config.Peer.Anonymous()
 	if err != nil {

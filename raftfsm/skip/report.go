@@ -37,8 +37,8 @@ type list struct {
 // concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or past the limit of a column's type; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK: these sequences are close to their limits, so they were advanced by less than their estimated use; they may return duplicates"},
+	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
+	capped:        {"capped", "CHECK: these sequences are close to their limits, so fewer values were skipped than they are estimated to have used; they may return duplicates"},
 	belowEstimate: {"below_estimate", "CHECK: --skip may be too small for these sequences; their recorded allocation rates suggest that they used more values"},
 	cycles:        {"cycle", "CHECK: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
 	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
@@ -84,12 +84,12 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK: only sequences are advanced; if one of these tables holds a counter, it will repeat numbers until you UPDATE it", tables, lines)
+	printList(b, "CHECK: table rows were not adjusted; if one of these tables holds a counter, that counter will repeat numbers until you UPDATE its row", tables, lines)
 	if r.hasWorkerIDs() {
-		b.WriteString("\nCHECK: this node does not know which worker IDs were leased after its data was written, and could lease them again.\n" +
+		b.WriteString("\nCHECK: worker IDs may have been leased more recently than this node's data shows. This node could lease the same IDs again.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nChanges made after this data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK with the last value that your applications have stored,\nand correct the sequence with setval.\n")
+	b.WriteString("\nChanges that are more recent than this node's data are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK with the last value that your applications have stored,\nand correct the sequence with setval.\n")
 	return b.String()
 }
 
@@ -110,7 +110,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 	case r.Least == r.Most:
 		fmt.Fprintf(b, "Advanced %d sequences by %d values\n", r.Sequences, r.Most)
 	default:
-		fmt.Fprintf(b, "Advanced %d sequences by between %d and %d values\n", r.Sequences, r.Least, r.Most)
+		fmt.Fprintf(b, "Advanced %d sequences (smallest advance: %d values, largest: %d values)\n", r.Sequences, r.Least, r.Most)
 	}
 }
 

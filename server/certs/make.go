@@ -114,7 +114,7 @@ func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile st
 	name := strings.ReplaceAll(hosts[0], ":", "_")
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
-		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA; list another host name or the node's address first", hosts[0], certFile)
+		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA; files are named after the node's first host, so put a different host name or an IP address first", hosts[0], certFile)
 	}
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
 	return cert, certFile, keyFile, err

@@ -62,7 +62,7 @@ func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, 
 	if e.partial {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
 			WithDetail("This statement reads a table that seqd could load only in part, so a value such as max(id) may be too low. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
-			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. Statements that read the table can call setval again after the table is truncated.")
+			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. This restriction applies until the table is truncated.")
 	}
 	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
