@@ -185,12 +185,12 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 		if r := <-replies; r != "error" {
 			t.Errorf("the second call: %q", r)
 		}
-		var seen []string
+		seen := make(chan string, 3) // The handlers run concurrently.
 		served := make(chan struct{})
 		go func() {
 			defer close(served)
 			_ = serveConn(t.Context(), far, handlers{full: func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
-				seen = append(seen, string(body))
+				seen <- string(body)
 				return body, nil
 			}}, Identity{})
 		}()
@@ -201,7 +201,7 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 		c.fail(errors.New("cut"))
 		<-served
 		if len(seen) != 2 {
-			t.Errorf("carried out: %q", seen)
+			t.Errorf("%d calls were executed, want 2", len(seen))
 		}
 	})
 }

@@ -78,13 +78,14 @@ func TestMaxValuesPerSecond(t *testing.T) {
 	if !slices.Contains(own, late) {
 		t.Errorf("a sequence that the transaction has altered: %q", own)
 	}
-	temporary := play(t, m, append(limited, simple("create temp sequence mine"),
-		simple("select count(nextval('mine')) from generate_series(1, 1000)"))...)
+	// If these values were charged, the statement would take 1,000 seconds.
+	temporary := play(t, m, simple("set seqd.max_values_per_second = 1"), simple("set statement_timeout = '30s'"),
+		simple("create temp sequence mine"), simple("select count(nextval('mine')) from generate_series(1, 1000)"))
 	if !slices.Contains(temporary, `DataRow "1000"`) {
 		t.Errorf("a temporary sequence: %q", temporary)
 	}
-	expect(t, play(t, m, append(limited, simple("select count(nextval('s')) from generate_series(1, 90)"),
-		simple("show seqd.max_values_per_second"))...),
+	expect(t, play(t, m, limited[0], simple("set statement_timeout = '30s'"),
+		simple("select count(nextval('s')) from generate_series(1, 90)"), simple("show seqd.max_values_per_second")),
 		"CommandComplete SET", "ReadyForQuery I", "CommandComplete SET", "ReadyForQuery I",
 		"RowDescription", `DataRow "90"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "100"`, "CommandComplete SHOW", "ReadyForQuery I")
