@@ -223,6 +223,11 @@ func (r *copyReader) binaryRow() (fields []copyField, err error) {
 		}
 	}
 	r.line++
+	for len(r.data) < 2 {
+		if more, err := r.fill(); !more {
+			return nil, err // PostgreSQL does not require the trailer, and pgx does not send it.
+		}
+	}
 	b, err := r.take(2)
 	if err != nil {
 		return nil, err
