@@ -1,7 +1,10 @@
 package pgserver
 
 import (
+	"errors"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -33,3 +36,17 @@ func Others(root string) map[string]string {
 
 // Install is how to get other PostgreSQLs than 15, here two of them.
 const Install = "make other-postgres"
+
+// Err18NotFound reports that PostgreSQL 18 is not installed.
+var Err18NotFound = errors.New("PostgreSQL 18 was not found (to install it, run: " + Install + ")")
+
+// Find18 returns the directory of PostgreSQL 18's programs. root is the root of the repository.
+func Find18(root string) (string, error) {
+	others := Others(root)
+	for _, version := range slices.Sorted(maps.Keys(others)) {
+		if strings.HasPrefix(version, "18.") {
+			return others[version], nil
+		}
+	}
+	return "", Err18NotFound
+}

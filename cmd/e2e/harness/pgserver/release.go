@@ -39,13 +39,18 @@ func AsRelease(text, from, to string) string {
 // constant.
 const Recorded = "15.20"
 
+// Recorded18 is the minor release from which the scenario files for PostgreSQL 18 were recorded.
+const Recorded18 = "18.6"
+
 // Strict is the environment variable that, set to 1, makes every difference from PostgreSQL a
 // failure, whatever its release. CI sets it.
 const Strict = "SEQD_STRICT_POSTGRES"
 
 // isRecorded reports whether a Server.Build is the one that the tests were recorded with. The packager
 // matters because other builds of the same release can lack extensions, such as uuid-ossp.
-func isRecorded(build string) bool { return strings.HasPrefix(build, Recorded+" (Debian ") }
+func isRecorded(build string) bool {
+	return strings.HasPrefix(build, Recorded+" (Debian ") || build == Recorded18
+}
 
 // tolerated reports whether a difference from this build of PostgreSQL is only a note.
 func tolerated(build string) bool { return !isRecorded(build) && os.Getenv(Strict) != "1" }
@@ -57,6 +62,9 @@ func note(tb testing.TB, message string) {
 
 // builds names the recorded build and the one in use.
 func builds(build string) string {
+	if strings.HasPrefix(build, "18.") {
+		return fmt.Sprintf("the tests were recorded with PostgreSQL %s, and this is %s.", Recorded18, build)
+	}
 	return fmt.Sprintf("the tests were recorded with Debian's PostgreSQL %s, and this is %s.", Recorded, build)
 }
 

@@ -3,6 +3,8 @@
 // The files are recorded from PostgreSQL alone and hold for seqd too; where seqd
 // differs on purpose, the file says so and gives the reason.
 //
+// A file whose name ends in _pg18.txt is recorded from PostgreSQL 18, and every other file from PostgreSQL 15.
+//
 // A file is a list of cases, each of which starts on a fresh server:
 //
 //	# A comment.

@@ -17,6 +17,10 @@ var InProcessPackages = []string{"engine/sql/*", "server/session"}
 // Name returns the name of a scenario file, which is also the name of its subtest.
 func Name(path string) string { return strings.TrimSuffix(filepath.Base(path), ".txt") }
 
+// FromPostgres18 reports whether a scenario file is recorded from PostgreSQL 18 instead of 15. The name of
+// such a file ends in _pg18.txt.
+func FromPostgres18(path string) bool { return strings.HasSuffix(Name(path), "_pg18") }
+
 // Find returns the paths of the scenario files of some packages, sorted by name. Each package is a
 // glob pattern relative to root and must have files. Names must be unique, because tests and comments
 // refer to a file by its name alone.
