@@ -40,6 +40,9 @@ type Table struct {
 	ACL         acl.ACL
 	Version     uint64
 	View        *View // nil for an ordinary table
+	// TriggersDisabled is set by ALTER TABLE … DISABLE TRIGGER ALL. Changes to the table's rows then neither check
+	// foreign keys nor run their actions.
+	TriggersDisabled bool
 }
 
 // Column is a row of pg_attribute.
@@ -60,6 +63,10 @@ type Column struct {
 	// Generated is set for a GENERATED ALWAYS AS (…) STORED column. Default then holds the generation expression.
 	Generated bool
 	From      []int16 // numbers of the columns that the generation expression reads
+	// Virtual is set, in addition to Generated, for a column that was declared GENERATED ALWAYS AS (…) VIRTUAL.
+	Virtual bool
+	// NotNullName is the name that the user gave to the column's NOT NULL constraint, or "" if it has none.
+	NotNullName string
 }
 
 // Default is a row of pg_attrdef, the default expression of a column. It refers to sequences by OID, so it stays
@@ -116,6 +123,9 @@ type Constraint struct {
 	Deferrable bool
 	Deferred   bool
 	NotValid   bool
+	// NotEnforced is set for a check constraint or foreign key that was declared NOT ENFORCED. NotValid is then set
+	// too.
+	NotEnforced bool
 }
 
 // Index is the definition of an index. The index entries are not part of the replicated state.
@@ -225,7 +235,7 @@ func (t *Table) size() int {
 	n := len(t.Name) + aclSize(t.ACL) + t.View.size()
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		n += 64 + len(c.Name) + aclSize(c.ACL)
+		n += 64 + len(c.Name) + len(c.NotNullName) + aclSize(c.ACL)
 		if c.Default != nil {
 			for _, p := range c.Default.Pieces {
 				n += 8 + len(p)

@@ -45,7 +45,20 @@ type Membership struct {
 	Grantor OID
 	Admin   bool // Member can grant Role to other roles (WITH ADMIN OPTION)
 	Version uint64
+	Inherit Inheritance
+	NoSet   bool // Member cannot use SET ROLE to become Role (WITH SET FALSE)
 }
+
+// Inheritance is the INHERIT option of a membership. It determines whether the member has the role's privileges
+// without SET ROLE.
+type Inheritance uint8
+
+// Values of the INHERIT option. They are stored in the Raft log and must not change.
+const (
+	InheritDefault Inheritance = iota // the member's INHERIT attribute decides, as in PostgreSQL 15
+	InheritTrue
+	InheritFalse
+)
 
 // Setting is a row of pg_db_role_setting. It holds the session defaults set by ALTER ROLE … SET and ALTER
 // DATABASE … SET.

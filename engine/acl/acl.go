@@ -38,6 +38,7 @@ const (
 	Connect
 	Set
 	AlterSystem
+	Maintain // added in PostgreSQL 17; ALL PRIVILEGES does not include it, as in PostgreSQL 15
 
 	None Privileges = 0
 )

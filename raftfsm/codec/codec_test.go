@@ -80,6 +80,7 @@ func goldenEntries() map[string]Entry {
 			Notifications: []engine.Notification{{Channel: "Kanäle", Payload: "x"}, {Channel: "c"}}}},
 		"types":   {Term: 3, Command: &engine.Commit{Database: 5, Writes: append(everyType(), &engine.Drop{Key: engine.TypeKey(engine.EnumTypes + 1), Expect: 72})}},
 		"view":    {Term: 3, Command: &engine.Commit{Database: 5, Writes: []engine.Write{someView()}, Rows: []engine.ChangeRows{{Table: 16387, Expect: 71}}}},
+		"options": {Term: 3, Command: &engine.Commit{Database: 5, Writes: everyOption()}},
 		"recheck": {Term: 3, Command: &engine.Recheck{}},
 		"piece":   {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"rows-locked": {Term: 3, Command: &engine.Commit{Database: 5, Ticket: 4711, Rows: []engine.ChangeRows{
@@ -346,9 +347,11 @@ func describe(h Header, s *engine.Store) string {
 	fmt.Fprintf(&b, "%+v next OID %d\n", h, s.Catalog().NextOID())
 	say := func(o engine.Object) bool {
 		text, err := json.Marshal(o)
-		// Omit the column and table fields that were added after the oldest golden files were written.
-		text = bytes.ReplaceAll(text, []byte(`,"Domain":0,"Generated":false,"From":null`), nil)
-		text = bytes.ReplaceAll(text, []byte(`,"View":null`), nil)
+		// Omit the fields that were added after the oldest golden files were written.
+		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"TriggersDisabled":false`,
+			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`} {
+			text = bytes.ReplaceAll(text, []byte(added), nil)
+		}
 		fmt.Fprintf(&b, "%T %s\n", o, text)
 		return err == nil
 	}

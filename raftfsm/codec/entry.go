@@ -19,7 +19,7 @@ import (
 const EntryVersion = 6
 
 // LargeFormat is the first format without two older size limits. Snapshot records may have any length, and requests
-// between nodes may exceed 16 MiB. The encoding of log entries is unchanged.
+// between nodes may exceed 16 MiB.
 const LargeFormat = 6
 
 // FormatOf returns the oldest log format that can represent the entry e. The entry must not be proposed until
@@ -28,6 +28,9 @@ const LargeFormat = 6
 // When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
 // new format here for the entries that need it.
 func FormatOf(e Entry) uint64 {
+	if writesOptions(e) {
+		return OptionsFormat
+	}
 	if hasViews(e) {
 		return viewsFormat
 	}

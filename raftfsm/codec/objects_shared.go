@@ -62,7 +62,9 @@ func appendMembership(b []byte, o *engine.Membership) []byte {
 	b = appendUint(b, 2, uint64(o.Member))
 	b = appendUint(b, 3, uint64(o.Grantor))
 	b = appendBool(b, 4, o.Admin)
-	return appendUint(b, 5, o.Version)
+	b = appendUint(b, 5, o.Version)
+	b = appendUint(b, 6, uint64(o.Inherit))
+	return appendBool(b, 7, o.NoSet)
 }
 
 func decodeMembership(b []byte, o *engine.Membership) error {
@@ -78,6 +80,13 @@ func decodeMembership(b []byte, o *engine.Membership) error {
 			return x.bool(&o.Admin)
 		case 5:
 			return x.uint(&o.Version)
+		case 6:
+			if x.num > uint64(engine.InheritFalse) {
+				return errMalformed
+			}
+			return into(x, &o.Inherit)
+		case 7:
+			return x.bool(&o.NoSet)
 		}
 		return errUnknownField
 	})

@@ -20,7 +20,7 @@ func appendTable(b []byte, o *engine.Table) []byte {
 	if o.View != nil {
 		b = appendMessage(b, 10, func(b []byte) []byte { return appendView(b, o.View) })
 	}
-	return b
+	return appendBool(b, 11, o.TriggersDisabled)
 }
 
 func decodeTable(b []byte, o *engine.Table) error {
@@ -47,6 +47,8 @@ func decodeTable(b []byte, o *engine.Table) error {
 		case 10:
 			o.View = &engine.View{}
 			return embedded(x, func(b []byte) error { return decodeView(b, o.View) })
+		case 11:
+			return x.bool(&o.TriggersDisabled)
 		}
 		return errUnknownField
 	})
@@ -71,7 +73,8 @@ func appendConstraint(b []byte, o *engine.Constraint) []byte {
 	b = appendBool(b, 12, o.NoInherit)
 	b = appendBool(b, 13, o.Deferrable)
 	b = appendBool(b, 14, o.Deferred)
-	return appendBool(b, 15, o.NotValid)
+	b = appendBool(b, 15, o.NotValid)
+	return appendBool(b, 16, o.NotEnforced)
 }
 
 func decodeConstraint(b []byte, o *engine.Constraint) error {
@@ -107,6 +110,8 @@ func decodeConstraint(b []byte, o *engine.Constraint) error {
 			return x.bool(&o.Deferred)
 		case 15:
 			return x.bool(&o.NotValid)
+		case 16:
+			return x.bool(&o.NotEnforced)
 		}
 		return errUnknownField
 	})
@@ -203,7 +208,9 @@ func appendColumn(b []byte, c *engine.Column) []byte {
 	b = appendACL(b, 10, c.ACL)
 	b = appendUint(b, 11, uint64(c.Domain))
 	b = appendBool(b, 12, c.Generated)
-	return appendNumbers(b, 13, c.From)
+	b = appendNumbers(b, 13, c.From)
+	b = appendBool(b, 14, c.Virtual)
+	return appendString(b, 15, c.NotNullName)
 }
 
 func decodeColumn(b []byte, c *engine.Column) error {
@@ -236,6 +243,10 @@ func decodeColumn(b []byte, c *engine.Column) error {
 			return x.bool(&c.Generated)
 		case 13:
 			return repeatedNumber(x, &c.From)
+		case 14:
+			return x.bool(&c.Virtual)
+		case 15:
+			return x.string(&c.NotNullName)
 		}
 		return errUnknownField
 	})

@@ -66,6 +66,7 @@ type partContent struct {
 func (w *recordWriter) databases(s *engine.Store) {
 	p := &partWriter{recordWriter: w, numbers: map[engine.Part]int{}, newest: map[partRange]int{}, alike: map[partContent]int{}}
 	p.object = func(o engine.Object) {
+		w.checkOptions(o)
 		p.encoded = appendMessage(p.encoded, partObject, func(b []byte) []byte { return appendObject(b, o) })
 	}
 	for db := range s.Catalog().Databases {

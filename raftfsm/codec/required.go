@@ -19,19 +19,24 @@ const (
 // which old releases would not hide. The newer format is needed to create an extension or an audit trail, and to
 // write a worker ID lease. It is not needed to remove them.
 func RequiredFormat(e Entry) uint64 {
-	var writes []engine.Write
-	if c, ok := e.Command.(*engine.Commit); ok {
-		writes = c.Writes
-	} else if e.Chunk != nil {
-		writes = e.Chunk.Writes
-	}
 	format := FormatOf(e)
-	for _, w := range writes {
+	for _, w := range writesOf(e) {
 		if put, ok := w.(*engine.Put); ok {
 			format = max(format, formatOfLabel(put))
 		}
 	}
 	return format
+}
+
+// writesOf returns the catalog writes of a commit or a chunk, and nil for any other entry.
+func writesOf(e Entry) []engine.Write {
+	if c, ok := e.Command.(*engine.Commit); ok {
+		return c.Writes
+	}
+	if e.Chunk != nil {
+		return e.Chunk.Writes
+	}
+	return nil
 }
 
 // formatOfLabel returns the cluster format that is required to write an internal security label, such as a worker

@@ -22,7 +22,7 @@ import (
 //   - Version 4 stores data that is shared between databases only once.
 //   - Version 5 adds table rows.
 //   - Version 6 adds views and the Origin of rows.
-//   - Version 7 allows records of any length.
+//   - Version 7 allows records of any length, and adds the object options of OptionsFormat.
 const SnapshotVersion = 7
 
 // oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
@@ -184,6 +184,7 @@ func WriteSnapshot(out io.Writer, h Header, s *engine.Store, cluster *Cluster) e
 // shared writes the shared objects, such as roles, followed by the definitions of the databases.
 func (w *recordWriter) shared(c *engine.Catalog) {
 	for o := range c.Shared {
+		w.checkOptions(o)
 		w.record(tagShared, func(b []byte) []byte { return appendObject(b, o) })
 	}
 	for db := range c.Databases {

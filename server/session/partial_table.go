@@ -61,7 +61,7 @@ func (s *state) markPartial() {
 		}
 		for _, table := range tables {
 			if _, there := db.TableByOID(table); there && !db.LacksRows(table) {
-				_ = tx.Put(engine.RowsMissing(table)) // Cannot fail: the table exists.
+				_ = tx.Put(engine.RowsMissing(table, engine.DefaultReason)) // Cannot fail: the table exists.
 			}
 		}
 		if !tx.Dirty() {

@@ -1,0 +1,52 @@
+package codec
+
+import (
+	"errors"
+	"slices"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+)
+
+// OptionsFormat is the first format in which catalog objects can have the options that hasOptions lists.
+const OptionsFormat = 6
+
+// optionsSnapshot is the snapshot version that corresponds to OptionsFormat.
+const optionsSnapshot = 7
+
+var errOptions = errors.New("the catalog contains options that require snapshot version 7")
+
+// hasOptions reports whether an object uses an option that was added in OptionsFormat.
+func hasOptions(o engine.Object) bool {
+	switch o := o.(type) {
+	case *engine.Membership:
+		return o.Inherit != engine.InheritDefault || o.NoSet
+	case *engine.DefaultACL:
+		return grantsMaintain(o.ACL)
+	case *engine.Table:
+		return o.TriggersDisabled || grantsMaintain(o.ACL) ||
+			slices.ContainsFunc(o.Columns, func(c engine.Column) bool { return c.Virtual || c.NotNullName != "" }) ||
+			slices.ContainsFunc(o.Constraints, func(c engine.Constraint) bool { return c.NotEnforced })
+	}
+	return false
+}
+
+func grantsMaintain(a acl.ACL) bool {
+	return slices.ContainsFunc(a, func(i acl.Item) bool { return i.Held&acl.Maintain != 0 })
+}
+
+// writesOptions reports whether an entry writes an object that requires OptionsFormat.
+func writesOptions(e Entry) bool {
+	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
+		put, ok := w.(*engine.Put)
+		return ok && hasOptions(put.Object)
+	})
+}
+
+// checkOptions fails the snapshot if its version cannot represent the object. WriteBackup relies on this failure to
+// choose a version.
+func (w *recordWriter) checkOptions(o engine.Object) {
+	if w.version < optionsSnapshot && hasOptions(o) {
+		w.fail(errOptions)
+	}
+}

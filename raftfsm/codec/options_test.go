@@ -1,0 +1,91 @@
+package codec
+
+import (
+	"bytes"
+	"reflect"
+	"testing"
+
+	"seqd/engine"
+	"seqd/engine/acl"
+)
+
+// everyOption returns one object for each option that OptionsFormat added.
+func everyOption() []engine.Write {
+	table := func(t engine.Table) *engine.Table {
+		t.OID, t.Schema, t.Name, t.Owner, t.Persistence = 16386, 2200, "t", 10, engine.Permanent
+		return &t
+	}
+	maintain := acl.ACL{{Grantee: 3373, Grantor: 10, Held: acl.Maintain}}
+	var writes []engine.Write
+	for _, o := range []engine.Object{
+		&engine.Membership{Role: 3373, Member: 10, Grantor: 10, Inherit: engine.InheritFalse},
+		&engine.Membership{Role: 3373, Member: 10, Grantor: 10, NoSet: true},
+		&engine.DefaultACL{OID: 16391, Role: 10, Kind: 'r', ACL: maintain},
+		table(engine.Table{ACL: maintain}),
+		table(engine.Table{TriggersDisabled: true}),
+		table(engine.Table{Columns: []engine.Column{{Name: "a", Type: 23, NotNull: true, NotNullName: "n"}}}),
+		table(engine.Table{Columns: []engine.Column{{Name: "a", Type: 23, Generated: true, Virtual: true,
+			Default: &engine.Default{OID: 16387, Pieces: []string{"1"}}}}}),
+		table(engine.Table{Constraints: []engine.Constraint{
+			{OID: 16387, Name: "c", Kind: engine.ConstraintCheck, Check: "false", NotValid: true, NotEnforced: true}}}),
+	} {
+		writes = append(writes, &engine.Put{Object: o})
+	}
+	return writes
+}
+
+// TestOptionsNeedTheirFormat checks that each option raises the format of a log entry and the snapshot version of a
+// backup, and that the backup preserves the option.
+func TestOptionsNeedTheirFormat(t *testing.T) {
+	for _, w := range everyOption() {
+		o, writes := w.(*engine.Put).Object, []engine.Write{w}
+		for _, e := range []Entry{{Command: &engine.Commit{Writes: writes}}, {Chunk: &Chunk{Writes: writes}}} {
+			if got := FormatOf(e); got != OptionsFormat {
+				t.Errorf("%+v: entry format %d", o, got)
+			}
+		}
+		var backup bytes.Buffer
+		if err := WriteBackup(&backup, BackupInfo{}, Header{}, storeWith(t, o), &Cluster{}); err != nil {
+			t.Fatal(err)
+		}
+		snapshot := backup.Bytes()[bytes.Index(backup.Bytes(), []byte(snapshotMagic)):]
+		if got := snapshot[len(snapshotMagic)]; got != optionsSnapshot {
+			t.Errorf("%+v: snapshot version %d", o, got)
+		}
+		_, back, _, err := ReadSnapshot(bytes.NewReader(snapshot))
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := false
+		find := func(x engine.Object) bool { found = found || reflect.DeepEqual(x, o); return true }
+		back.Catalog().Shared(find)
+		for db := range back.Catalog().Databases {
+			db.Objects(find)
+		}
+		if !found {
+			t.Errorf("%+v is missing from the backup", o)
+		}
+	}
+}
+
+// storeWith returns a store that holds o and the objects that o refers to.
+func storeWith(t *testing.T, o engine.Object) *engine.Store {
+	r := engine.NewRestore(20000)
+	for _, o := range []engine.Object{&engine.Role{OID: 10, Name: "a"}, &engine.Role{OID: 3373, Name: "b"},
+		&engine.DatabaseInfo{OID: 5, Name: "d", Owner: 10}, &engine.Schema{OID: 2200, Name: "n", Owner: 10}, o} {
+		var err error
+		if o.Key().Class.Shared() {
+			err = r.Shared(o)
+		} else {
+			err = r.In(5, o)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := r.Store()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
