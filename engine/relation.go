@@ -40,9 +40,10 @@ type Table struct {
 	ACL         acl.ACL
 	Version     uint64
 	View        *View // nil for an ordinary table
-	// TriggersDisabled is set by ALTER TABLE … DISABLE TRIGGER ALL. Changes to the table's rows then neither check
-	// foreign keys nor run their actions.
-	TriggersDisabled bool
+	// DisabledTriggers lists the constraints whose triggers on this table were disabled by ALTER TABLE … DISABLE
+	// TRIGGER ALL. Changes to the table's rows neither check these constraints nor run their actions. The list can
+	// include constraints that have been dropped since. It is never modified in place.
+	DisabledTriggers []OID
 }
 
 // Column is a row of pg_attribute.
@@ -117,6 +118,8 @@ type Constraint struct {
 	OnUpdate          byte // a, r, c, n or d, as in pg_constraint.confupdtype
 	OnDelete          byte
 	Match             byte // f, p or s, as in pg_constraint.confmatchtype
+	// DeleteColumns is the column list of ON DELETE SET NULL or SET DEFAULT, or nil if the action sets all columns.
+	DeleteColumns []int16
 	// Check is the expression of a check constraint.
 	Check      string
 	NoInherit  bool
@@ -232,7 +235,7 @@ func (i *Index) at(version uint64) Object {
 }
 
 func (t *Table) size() int {
-	n := len(t.Name) + aclSize(t.ACL) + t.View.size()
+	n := len(t.Name) + aclSize(t.ACL) + t.View.size() + 4*len(t.DisabledTriggers)
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		n += 64 + len(c.Name) + len(c.NotNullName) + aclSize(c.ACL)

@@ -20,7 +20,10 @@ func appendTable(b []byte, o *engine.Table) []byte {
 	if o.View != nil {
 		b = appendMessage(b, 10, func(b []byte) []byte { return appendView(b, o.View) })
 	}
-	return appendBool(b, 11, o.TriggersDisabled)
+	for _, oid := range o.DisabledTriggers {
+		b = appendUint(b, 11, uint64(oid))
+	}
+	return b
 }
 
 func decodeTable(b []byte, o *engine.Table) error {
@@ -48,7 +51,8 @@ func decodeTable(b []byte, o *engine.Table) error {
 			o.View = &engine.View{}
 			return embedded(x, func(b []byte) error { return decodeView(b, o.View) })
 		case 11:
-			return x.bool(&o.TriggersDisabled)
+			o.DisabledTriggers = append(o.DisabledTriggers, 0)
+			return into(x, &o.DisabledTriggers[len(o.DisabledTriggers)-1])
 		}
 		return errUnknownField
 	})
@@ -74,7 +78,8 @@ func appendConstraint(b []byte, o *engine.Constraint) []byte {
 	b = appendBool(b, 13, o.Deferrable)
 	b = appendBool(b, 14, o.Deferred)
 	b = appendBool(b, 15, o.NotValid)
-	return appendBool(b, 16, o.NotEnforced)
+	b = appendBool(b, 16, o.NotEnforced)
+	return appendNumbers(b, 17, o.DeleteColumns)
 }
 
 func decodeConstraint(b []byte, o *engine.Constraint) error {
@@ -112,6 +117,8 @@ func decodeConstraint(b []byte, o *engine.Constraint) error {
 			return x.bool(&o.NotValid)
 		case 16:
 			return x.bool(&o.NotEnforced)
+		case 17:
+			return repeatedNumber(x, &o.DeleteColumns)
 		}
 		return errUnknownField
 	})

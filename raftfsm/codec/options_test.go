@@ -22,7 +22,9 @@ func everyOption() []engine.Write {
 		&engine.Membership{Role: 3373, Member: 10, Grantor: 10, NoSet: true},
 		&engine.DefaultACL{OID: 16391, Role: 10, Kind: 'r', ACL: maintain},
 		table(engine.Table{ACL: maintain}),
-		table(engine.Table{TriggersDisabled: true}),
+		table(engine.Table{DisabledTriggers: []engine.OID{16387, 16388}}),
+		table(engine.Table{Columns: []engine.Column{{Name: "a", Type: 23}}, Constraints: []engine.Constraint{
+			{OID: 16387, Name: "c", Kind: engine.ConstraintForeign, Columns: []int16{1}, OnDelete: 'n', DeleteColumns: []int16{1}}}}),
 		table(engine.Table{Columns: []engine.Column{{Name: "a", Type: 23, NotNull: true, NotNullName: "n"}}}),
 		table(engine.Table{Columns: []engine.Column{{Name: "a", Type: 23, Generated: true, Virtual: true,
 			Default: &engine.Default{OID: 16387, Pieces: []string{"1"}}}}}),
