@@ -19,6 +19,9 @@ type DatabaseInfo struct {
 	Version          uint64
 }
 
+// UnicodeCase reports whether case conversion and character classes cover all of Unicode instead of only ASCII.
+func (d *DatabaseInfo) UnicodeCase() bool { return false }
+
 // Schema is a row of pg_namespace.
 type Schema struct {
 	OID     OID

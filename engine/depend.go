@@ -60,7 +60,7 @@ func (r Ref) counterOID() OID {
 
 // appendIfUses appends the object x to list if the declared type of x is the type r or an array of that type.
 func appendIfUses(list []dependent, r Ref, x Ref, declared OID) []dependent {
-	if DefinedType(declared) != r.OID {
+	if declared&^ArrayTypes != r.OID {
 		return list
 	}
 	return append(list, dependent{Ref: x, via: declared & ArrayTypes})
@@ -185,6 +185,10 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 			}
 			return true
 		})
+	case ClassExtension:
+		if x, ok := d.ExtensionByOID(r.OID); ok && d.ExtensionType(x.Name) != InvalidOID {
+			add(Ref{Class: ClassType, OID: d.ExtensionType(x.Name)}, true)
+		}
 	case ClassType:
 		return d.dependentsOfType(r)
 	case ClassConstraint:
@@ -347,7 +351,8 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			}
 			continue
 		}
-		if (x.Class != ClassRelation && x.Class != ClassSchema && x.Class != ClassType) || x.Sub != 0 {
+		if (x.Class != ClassRelation && x.Class != ClassSchema && x.Class != ClassType) || x.Sub != 0 ||
+			x.Class == ClassType && IsExtensionType(x.OID) {
 			continue
 		}
 		if err := t.Drop(Key{Class: x.Class, OID: x.OID}); err != nil {

@@ -106,3 +106,30 @@ func (d *Database) ExtensionByOID(oid OID) (*Extension, bool) {
 	}
 	return nil, false
 }
+
+// OIDs of the types that extensions provide. Package engine/sql/pgtypes has the same numbers, and explains why
+// citext has two.
+const (
+	hstoreType        OID = 0x2ffffff0
+	citextType        OID = 0x2ffffff1
+	citextUnicodeType OID = 0x2ffffff2
+)
+
+// IsExtensionType reports whether oid is a type that an extension provides, or an array of such a type.
+func IsExtensionType(oid OID) bool {
+	return oid&^ArrayTypes >= hstoreType && oid&^ArrayTypes <= citextUnicodeType
+}
+
+// ExtensionType returns the type that the named extension provides in this database, or InvalidOID if it provides
+// none. The type has the same name and schema as the extension.
+func (d *DatabaseInfo) ExtensionType(name string) OID {
+	switch {
+	case name == "hstore":
+		return hstoreType
+	case name != "citext":
+		return InvalidOID
+	case d.UnicodeCase():
+		return citextUnicodeType
+	}
+	return citextType
+}

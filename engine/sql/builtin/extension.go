@@ -20,11 +20,11 @@ type Extension struct {
 	Comment                         string
 }
 
-// supportedExtensions lists the extensions that can be created. Those without functions only affect how rows are
+// supportedExtensions lists the extensions that can be created. Those without functions or types only affect how rows are
 // stored, indexed or counted, so they have no effect in seqd.
 var supportedExtensions = map[string]bool{
 	"plpgsql": true, "btree_gin": true, "btree_gist": true, "pg_prewarm": true, "pg_stat_statements": true, "pg_trgm": true,
-	"pgcrypto": true, "uuid-ossp": true,
+	"pgcrypto": true, "uuid-ossp": true, "citext": true, "hstore": true,
 }
 
 // Supported reports whether the extension can be created in seqd.
@@ -34,24 +34,44 @@ type extensionTables struct {
 	list      []*Extension
 	byName    map[string]*Extension
 	functions map[string][]*Function
+	operators map[string][]*Operator
+	casts     map[castKey]*Cast
 	members   map[uint32]ExtensionMember
 }
 
-// ExtensionMember is a function or an operator class that belongs to an extension.
+// ExtensionMember is a function, operator, operator class or type that belongs to an extension.
 type ExtensionMember struct {
 	Extension, Name string
-	Args            string // Argument types, such as "(text,text)"; "" for an operator class.
+	Args            string // Argument types, such as "(text,text)"; "" if the member is not a function.
+	Operator        bool
 }
 
-// opClasses are the operator classes for text of extensions, by method and name.
-var opClasses = map[[2]string]ExtensionMember{
-	{"gin", "gin_trgm_ops"}: {"pg_trgm", "gin_trgm_ops", ""}, {"gist", "gist_trgm_ops"}: {"pg_trgm", "gist_trgm_ops", ""},
+// ExtensionOpClass is an operator class that an extension provides.
+type ExtensionOpClass struct {
+	ExtensionMember
+	Method  string
+	Takes   string // Name of the input type.
+	Default bool
 }
 
-func (m ExtensionMember) oid() uint32 { return uint32(engine.ExtensionOID(m.Extension + "." + m.Name)) }
+func opClass(extension, name, method, takes string, isDefault bool) ExtensionOpClass {
+	return ExtensionOpClass{ExtensionMember{Extension: extension, Name: name}, method, takes, isDefault}
+}
+
+var opClasses = []ExtensionOpClass{
+	opClass("pg_trgm", "gin_trgm_ops", "gin", "text", false), opClass("pg_trgm", "gist_trgm_ops", "gist", "text", false),
+	opClass("citext", "citext_ops", "btree", "citext", true), opClass("citext", "citext_ops", "hash", "citext", true),
+	opClass("citext", "citext_pattern_ops", "btree", "citext", false),
+	opClass("hstore", "btree_hstore_ops", "btree", "hstore", true), opClass("hstore", "hash_hstore_ops", "hash", "hstore", true),
+	opClass("hstore", "gin_hstore_ops", "gin", "hstore", true), opClass("hstore", "gist_hstore_ops", "gist", "hstore", true),
+}
+
+// OID returns the OID of an operator class, or the OID that stands for an operator's name in stored expressions.
+func (m ExtensionMember) OID() uint32 { return uint32(engine.ExtensionOID(m.Extension + "." + m.Name)) }
 
 var extensions = sync.OnceValue(func() *extensionTables {
-	t := &extensionTables{byName: map[string]*Extension{}, functions: map[string][]*Function{}, members: map[uint32]ExtensionMember{}}
+	t := &extensionTables{byName: map[string]*Extension{}, functions: map[string][]*Function{}, members: map[uint32]ExtensionMember{},
+		operators: map[string][]*Operator{}, casts: map[castKey]*Cast{}}
 	lines("extensions", func(f []string) {
 		x := t.byName[f[0]]
 		if x == nil {
@@ -67,18 +87,25 @@ var extensions = sync.OnceValue(func() *extensionTables {
 		}
 		fn.OID = uint32(engine.ExtensionOID(f[0] + "." + f[1] + "(" + f[3] + ")"))
 		fn.names(nil, "", quotedNames(f[7]))
-		t.functions[fn.Name] = append(t.functions[fn.Name], fn)
-		args := make([]string, len(fn.Args))
-		for i, typ := range fn.Args {
-			args[i] = pgtypes.Format(typ)
-		}
-		t.members[fn.OID] = ExtensionMember{fn.Extension, fn.Name, "(" + strings.Join(args, ",") + ")"}
+		t.addFunction(fn)
 	})
-	for _, m := range opClasses {
-		t.members[m.oid()] = m
+	for _, c := range opClasses {
+		t.members[c.OID()] = c.ExtensionMember
 	}
+	t.addCitext(pgtypes.Citext)
+	t.addCitext(pgtypes.CitextUnicode)
+	t.addHstore()
 	return t
 })
+
+func (t *extensionTables) addFunction(fn *Function) {
+	t.functions[fn.Name] = append(t.functions[fn.Name], fn)
+	args := make([]string, len(fn.Args))
+	for i, typ := range fn.Args {
+		args[i] = pgtypes.Format(typ)
+	}
+	t.members[fn.OID] = ExtensionMember{Extension: fn.Extension, Name: fn.Name, Args: "(" + strings.Join(args, ",") + ")"}
+}
 
 // Extensions returns all extensions, sorted by name. The caller must not modify the slice.
 func Extensions() []*Extension { return extensions().list }
@@ -92,14 +119,21 @@ func FindExtension(name string) (*Extension, bool) {
 // ExtensionFunctions returns the functions with the given name from all extensions.
 func ExtensionFunctions(name string) []*Function { return extensions().functions[name] }
 
-// ExtensionMemberByOID returns the extension function or operator class with the given OID.
+// ExtensionMemberByOID returns the extension member with the given OID.
 func ExtensionMemberByOID(oid uint32) (ExtensionMember, bool) {
 	m, ok := extensions().members[oid]
 	return m, ok
 }
 
-// ExtensionOpClass returns the OID of the named operator class that an extension provides for an index method.
-func ExtensionOpClass(method, name string) (oid uint32, ok bool) {
-	m, ok := opClasses[[2]string{method, name}]
-	return m.oid(), ok
+// FindExtensionOpClass returns the named operator class that an extension provides for an index method.
+func FindExtensionOpClass(method, name string) (ExtensionOpClass, bool) {
+	for _, c := range opClasses {
+		if c.Method == method && c.Name == name {
+			return c, true
+		}
+	}
+	return ExtensionOpClass{}, false
 }
+
+// ExtensionOperators returns the operators with the given name from all extensions.
+func ExtensionOperators(name string) []*Operator { return extensions().operators[name] }

@@ -60,6 +60,10 @@ func typeIsVisible(s Session, oid uint32) (is, exists bool) {
 		return namespace.TypeVisible(s, pgtypes.OID(made.OID)), true
 	}
 	t, ok := pgtypes.TypeByOID(oid)
+	if ok && t.Extension != "" {
+		_, ok = s.Database().Extension(t.Extension)
+		return namespace.ExtensionTypeVisible(s, t.Name), ok
+	}
 	return ok && inPath(s, t.Schema), ok
 }
 

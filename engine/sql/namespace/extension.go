@@ -3,14 +3,16 @@ package namespace
 import (
 	"slices"
 
+	"seqd/engine"
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
 )
 
 // ExtensionFunctions returns the functions of the database's extensions that match a possibly qualified name.
 func ExtensionFunctions(s Session, names []string) (list []*builtin.Function) {
 	for _, fn := range builtin.ExtensionFunctions(names[len(names)-1]) {
-		if memberVisible(s, names, fn.OID) {
+		if inThisDatabase(s, fn) && memberVisible(s, names, fn.OID) {
 			list = append(list, fn)
 		}
 	}
@@ -32,13 +34,56 @@ func memberVisible(s Session, names []string, oid uint32) bool {
 	return ok && schema == x.Schema
 }
 
-// memberName returns the name of an extension's function or operator class as definitions show it.
-func memberName(s Session, m builtin.ExtensionMember) string {
-	name := parser.QuoteIdent(m.Name)
+// inThisDatabase reports whether a function is declared for the database's variant of citext, or does not involve
+// citext at all.
+func inThisDatabase(s Session, fn *builtin.Function) bool {
+	own := pgtypes.OID(s.Database().ExtensionType("citext"))
+	return fn.Extension != "citext" || fn.Result == own || fn.Args[0] == own
+}
+
+// ExtensionOperators returns the operators of the database's extensions that match a possibly qualified name.
+func ExtensionOperators(s Session, names []string) (list []*builtin.Operator) {
+	for _, op := range builtin.ExtensionOperators(names[len(names)-1]) {
+		if inThisDatabase(s, op.Func) && memberVisible(s, names, op.OID) {
+			list = append(list, op)
+		}
+	}
+	return list
+}
+
+// ExtensionTypeIn returns the type with the given name that an extension provides in a schema, or InvalidOID.
+func ExtensionTypeIn(db *engine.Database, schema engine.OID, name string) engine.OID {
+	if typ := db.ExtensionType(name); typ != engine.InvalidOID {
+		if x, ok := db.Extension(name); ok && x.Schema == schema {
+			return typ
+		}
+	}
+	return engine.InvalidOID
+}
+
+// ExtensionTypeVisible reports whether the search path finds an extension's type by its unqualified name.
+func ExtensionTypeVisible(s Session, name string) bool {
+	for _, in := range s.SearchPath() {
+		if t, ok := definedIn(s, in, name); ok {
+			return t.Extension != ""
+		}
+	}
+	return false
+}
+
+// memberName returns the name of an extension's member as definitions show it.
+func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
+	name := m.Name
+	if !m.Operator {
+		name = parser.QuoteIdent(name)
+	}
 	x, ok := s.Database().Extension(m.Extension)
-	if !ok || slices.Contains(s.SearchPath(), x.Schema) {
+	if !ok || slices.Contains(s.SearchPath(), x.Schema) && (!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name)) {
 		return name
 	}
 	schema, _ := SchemaName(s, x.Schema)
-	return parser.QuoteIdent(schema) + "." + name
+	if name = parser.QuoteIdent(schema) + "." + name; m.Operator {
+		return "OPERATOR(" + name + ")"
+	}
+	return name
 }

@@ -62,7 +62,7 @@ func (s *Style) appendDim(dst []byte, a *Array, dims []Dim, at *int) []byte {
 	dst = append(dst, '{')
 	for i := range int(dims[0].Len) {
 		if i > 0 {
-			dst = append(dst, ',')
+			dst = append(dst, delimiter(a.Elem))
 		}
 		if len(dims) > 1 {
 			dst = s.appendDim(dst, a, dims[1:], at)
@@ -74,13 +74,21 @@ func (s *Style) appendDim(dst []byte, a *Array, dims []Dim, at *int) []byte {
 			dst = append(dst, "NULL"...)
 			continue
 		}
-		dst = appendQuoted(dst, s.TextOf(a.Elem, v))
+		dst = appendQuoted(dst, s.TextOf(a.Elem, v), delimiter(a.Elem))
 	}
 	return append(dst, '}')
 }
 
-func appendQuoted(dst []byte, s string) []byte {
-	if s != "" && !strings.EqualFold(s, "null") && !strings.ContainsAny(s, "{},\"\\ \t\n\v\f\r") {
+// delimiter returns the character that separates the elements of an array (pg_type.typdelim).
+func delimiter(elem OID) byte {
+	if elem == Box {
+		return ';'
+	}
+	return ','
+}
+
+func appendQuoted(dst []byte, s string, delim byte) []byte {
+	if s != "" && !strings.EqualFold(s, "null") && strings.IndexByte(s, delim) < 0 && !strings.ContainsAny(s, "{}\"\\ \t\n\v\f\r") {
 		return append(dst, s...)
 	}
 	dst = append(dst, '"')
@@ -270,7 +278,7 @@ func (r *arrayReader) level(depth int) error {
 		count++
 		r.space()
 		switch r.peek() {
-		case ',':
+		case delimiter(r.elem):
 			r.off++
 			r.space()
 			if r.peek() == '}' {
@@ -327,7 +335,7 @@ func (r *arrayReader) item() error {
 			continue
 		case c == '{':
 			return r.malformed(`Unexpected "{" character.`)
-		case c == ',' || c == '}':
+		case c == delimiter(r.elem) || c == '}':
 			return r.store(b.String()[:end], quoted)
 		case strings.IndexByte(spaces, c) >= 0:
 			if !quoted {

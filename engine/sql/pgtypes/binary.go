@@ -32,10 +32,11 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 	case Float4:
 		return be.AppendUint32(dst, math.Float32bits(float32(v.Float()))), nil
 	case Char:
-		if v.str == "" {
-			return append(dst, 0), nil
-		}
-		return append(dst, v.str...), nil
+		return append(dst, v.Char()), nil
+	case TID:
+		return be.AppendUint16(be.AppendUint32(dst, uint32(v.num>>16)), uint16(v.num)), nil
+	case PgSnapshot, TxidSnapshot:
+		return appendSnapshotBinary(dst, v.str)
 	case Numeric:
 		return appendNumericBinary(dst, v.Numeric()), nil
 	case JSONB:
@@ -66,7 +67,10 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 		return be.AppendUint32(dst, uint32(v.num)), nil
 	}
 	if a := v.Array(); a != nil {
-		return appendArrayBinary(enc, dst, a)
+		return appendArrayBinary(dst, a, encoderFor(enc))
+	}
+	if err := checkBinaryFormat(typ); err != nil {
+		return nil, err
 	}
 	return appendEncoded(enc, dst, v.str)
 }
@@ -78,12 +82,22 @@ func appendEncoded(enc *charset.Encoding, dst []byte, text string) ([]byte, erro
 	return enc.Encode(dst, []byte(text))
 }
 
-func appendSized(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, error) {
+// encoder appends a non-NULL value in some format.
+type encoder func(dst []byte, typ OID, v Value) ([]byte, error)
+
+// decoder is the inverse of an encoder.
+type decoder func(typ OID, b []byte) (Value, error)
+
+func encoderFor(enc *charset.Encoding) encoder {
+	return func(dst []byte, typ OID, v Value) ([]byte, error) { return AppendBinaryIn(enc, dst, typ, v) }
+}
+
+func appendSized(dst []byte, typ OID, v Value, encode encoder) ([]byte, error) {
 	if v.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, math.MaxUint32), nil
 	}
 	at := len(dst)
-	dst, err := AppendBinaryIn(enc, append(dst, 0, 0, 0, 0), typ, v)
+	dst, err := encode(append(dst, 0, 0, 0, 0), typ, v)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +105,7 @@ func appendSized(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, e
 	return dst, nil
 }
 
-func appendArrayBinary(enc *charset.Encoding, dst []byte, a *Array) ([]byte, error) {
+func appendArrayBinary(dst []byte, a *Array, encode encoder) ([]byte, error) {
 	be := binary.BigEndian
 	hasNull := uint32(0)
 	for _, e := range a.Elems {
@@ -109,7 +123,7 @@ func appendArrayBinary(enc *charset.Encoding, dst []byte, a *Array) ([]byte, err
 	}
 	var err error
 	for _, e := range a.Elems {
-		if dst, err = appendSized(enc, dst, a.Elem, e); err != nil {
+		if dst, err = appendSized(dst, a.Elem, e, encode); err != nil {
 			return nil, err
 		}
 	}
@@ -121,7 +135,7 @@ func appendRecordBinary(enc *charset.Encoding, dst []byte, r *RecordValue) ([]by
 	var err error
 	for i, v := range r.Fields {
 		dst = binary.BigEndian.AppendUint32(dst, r.Types[i])
-		if dst, err = appendSized(enc, dst, r.Types[i], v); err != nil {
+		if dst, err = appendSized(dst, r.Types[i], v, encoderFor(enc)); err != nil {
 			return nil, err
 		}
 	}
@@ -190,10 +204,9 @@ func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	case UUID, Bytea:
 		return NewBytes(b), nil
 	case Char:
-		if b[0] == 0 {
-			return NewText(""), nil
-		}
-		return NewText(clipChar(string(b))), nil
+		return NewChar(b[0]), nil
+	case TID:
+		return NewTID(be.Uint32(b), be.Uint16(b[4:])), nil
 	case Numeric:
 		return parseNumericBinary(b)
 	}
@@ -202,7 +215,7 @@ func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 
 func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	switch typ {
-	case Text, Varchar, BPChar, Unknown, Name, JSON, XML, Cstring, Refcursor:
+	case Text, Varchar, BPChar, Unknown, Name, JSON, XML, Cstring, Refcursor, Citext, CitextUnicode:
 		s, err := validText(enc, b)
 		if err != nil {
 			return Null(), err
@@ -234,7 +247,10 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 		return NewText(s), err
 	}
 	if e := ElemOf(typ); e != 0 {
-		return parseArrayBinary(enc, e, b)
+		return parseArrayBinary(e, b, func(typ OID, b []byte) (Value, error) { return ParseBinaryIn(enc, typ, b) })
+	}
+	if err := checkBinaryFormat(typ); err != nil {
+		return Null(), err
 	}
 	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary input function available for type %s", Format(typ))
 }
@@ -254,6 +270,8 @@ func fixedSize(typ OID) int {
 		return 16
 	case Timetz:
 		return 12
+	case TID:
+		return 6
 	}
 	if IsReg(typ) {
 		return 4
@@ -271,7 +289,7 @@ func validText(enc *charset.Encoding, b []byte) (string, error) {
 }
 
 // parseArrayBinary is array_recv.
-func parseArrayBinary(enc *charset.Encoding, elem OID, b []byte) (Value, error) {
+func parseArrayBinary(elem OID, b []byte, decode decoder) (Value, error) {
 	be := binary.BigEndian
 	if len(b) < 12 {
 		return Null(), tooShort()
@@ -314,7 +332,7 @@ func parseArrayBinary(enc *charset.Encoding, elem OID, b []byte) (Value, error) 
 		return NewArray(a), nil
 	}
 	for range count {
-		v, rest, err := parseSized(enc, elem, b)
+		v, rest, err := parseSized(elem, b, decode)
 		if err != nil {
 			return Null(), err
 		}
@@ -326,7 +344,7 @@ func parseArrayBinary(enc *charset.Encoding, elem OID, b []byte) (Value, error) 
 	return NewArray(a), nil
 }
 
-func parseSized(enc *charset.Encoding, elem OID, b []byte) (Value, []byte, error) {
+func parseSized(elem OID, b []byte, decode decoder) (Value, []byte, error) {
 	if len(b) < 4 {
 		return Null(), nil, tooShort()
 	}
@@ -338,6 +356,6 @@ func parseSized(enc *charset.Encoding, elem OID, b []byte) (Value, []byte, error
 	if n < 0 || int(n) > len(b) {
 		return Null(), nil, tooShort()
 	}
-	v, err := ParseBinaryIn(enc, elem, b[:n])
+	v, err := decode(elem, b[:n])
 	return v, b[n:], err
 }

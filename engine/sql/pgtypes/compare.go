@@ -22,6 +22,10 @@ func Compare(typ OID, a, b Value) int {
 		return CompareNumeric(a.Numeric(), b.Numeric())
 	case BPChar:
 		return strings.Compare(strings.TrimRight(a.str, " "), strings.TrimRight(b.str, " "))
+	case Char:
+		return cmp.Compare(a.Char(), b.Char())
+	case Citext, CitextUnicode:
+		return strings.Compare(FoldCitext(typ, a.str), FoldCitext(typ, b.str))
 	case Interval:
 		return compareInterval(a.Interval(), b.Interval())
 	case Timetz:
@@ -155,6 +159,8 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 		dst = appendNumeric(dst, trimNumeric(v.Numeric()))
 	case typ == BPChar:
 		dst = append(dst, strings.TrimRight(v.str, " ")...)
+	case IsCitext(typ):
+		dst = append(dst, FoldCitext(typ, v.str)...)
 	case typ == JSONB:
 		dst = appendJSONBKey(dst, v.str)
 	case typ == Interval:

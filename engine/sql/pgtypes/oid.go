@@ -27,6 +27,8 @@ const (
 	JSON                    OID = 114
 	XML                     OID = 142
 	JSONArray               OID = 199
+	pgNodeTree              OID = 194
+	Box                     OID = 603
 	Cidr                    OID = 650
 	Float4                  OID = 700
 	Float8                  OID = 701

@@ -1,6 +1,7 @@
 package pgtypes
 
 import (
+	"encoding/binary"
 	"math"
 	"strconv"
 	"strings"
@@ -75,4 +76,14 @@ func (s Snapshot) Visible(id uint64) bool {
 		}
 	}
 	return true
+}
+
+// appendSnapshotBinary appends the binary format of the snapshot that has the given text.
+func appendSnapshotBinary(dst []byte, text string) ([]byte, error) {
+	s, err := ParseSnapshot("pg_snapshot", text)
+	dst = binary.BigEndian.AppendUint32(dst, uint32(len(s.Running)))
+	for _, id := range append([]uint64{s.Min, s.Max}, s.Running...) {
+		dst = binary.BigEndian.AppendUint64(dst, id)
+	}
+	return dst, err
 }

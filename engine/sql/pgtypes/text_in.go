@@ -35,12 +35,12 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 			return Null(), err
 		}
 		return NewText(snapshot.String()), nil
-	case Text, Varchar, Unknown, Cstring, BPChar, XML, Refcursor, AclItem:
+	case Text, Varchar, Unknown, Cstring, BPChar, Refcursor, AclItem, Citext, CitextUnicode:
 		return NewText(s), nil
 	case Name:
 		return NewText(ClipName(s)), nil
 	case Char:
-		return NewText(clipChar(s)), nil
+		return NewChar(NewText(s).Char()), nil
 	case Bool:
 		return parseBool(s)
 	case Float8:
@@ -89,6 +89,9 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 		return parseVector(Int2, s)
 	case OidVector:
 		return parseVector(Oid, s)
+	}
+	if IsOpaque(typ) {
+		return NewText(s), nil
 	}
 	if IsReg(typ) {
 		return ParseReg(typ, s)
@@ -314,15 +317,6 @@ func ClipName(s string) string {
 		n--
 	}
 	return s[:n]
-}
-
-// clipChar is charin: the first byte; of a character beyond ASCII seqd keeps
-// nothing, since half of one would not be valid UTF-8.
-func clipChar(s string) string {
-	if s == "" || s[0] >= utf8.RuneSelf {
-		return ""
-	}
-	return s[:1]
 }
 
 func parseBytea(s string) (Value, error) {

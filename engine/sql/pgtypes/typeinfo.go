@@ -30,6 +30,7 @@ type Type struct {
 	Base       OID
 	BaseTypmod int32
 	Relation   OID
+	Extension  string // Name of the extension that provides the type; "" for a type that initdb creates.
 }
 
 // types.tsv holds pg_type's rows as PostgreSQL 15 has them after initdb;
@@ -57,6 +58,9 @@ var typesOnce = sync.OnceValue(func() *typeTable {
 		t.byOID[typ.OID], t.byName[typ.Schema+"."+typ.Name] = typ, typ
 		t.all = append(t.all, typ)
 	}
+	t.addExtensionType(Hstore, "hstore", 'U')
+	t.addExtensionType(Citext, "citext", 'S')
+	t.addExtensionType(CitextUnicode, "citext", 'S')
 	return t
 })
 

@@ -1,7 +1,10 @@
 package query
 
 import (
+	"cmp"
+
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -9,6 +12,9 @@ import (
 // support is rejected with 0A000 (feature_not_supported).
 func (a *analyzer) bind(c *callExpr) error {
 	c.Result, c.Args = c.t, typesOf(c.args)
+	if err := a.checkOpaqueCall(c.Fn, c.args); err != nil {
+		return err
+	}
 	if c.impl = function.Find(c.Fn); c.impl != nil {
 		return nil
 	}
@@ -18,6 +24,9 @@ func (a *analyzer) bind(c *callExpr) error {
 	what := "function " + signature([]string{c.Fn.Name}, nil, c.Fn.Args)
 	if c.op != "" {
 		what = "operator " + c.op
+		if typ := cmp.Or(pgtypes.OpaqueIn(c.Args[0]), pgtypes.OpaqueIn(c.Args[len(c.Args)-1])); typ != 0 && !a.lax {
+			return pgtypes.OpaqueError(what, typ)
+		}
 	}
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).
 		WithHint("This server implements a subset of PostgreSQL's built-in functions and operators.")

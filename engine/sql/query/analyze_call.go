@@ -118,7 +118,6 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 		return nil, sqlstate.New(sqlstate.SyntaxError, "positional argument cannot follow named argument").
 			At(int(c.OrderBy[0].Expr.Location()))
 	}
-	name := c.Name[len(c.Name)-1]
 	given := typesOf(args)
 	if err := s.checkFunctionName(c, given); err != nil {
 		return nil, err
@@ -141,13 +140,16 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	}
 	found, ok := exactFunction(list, inputs)
 	if !ok && len(args) == 1 && !c.Variadic && !c.Distinct && len(c.OrderBy) == 0 && c.Over == nil && filter == nil {
-		if e, err := s.callAsCast(name, args[0], c.Pos); e != nil || err != nil {
+		if e, err := s.callAsCast(c.Name, args[0], c.Pos); e != nil || err != nil {
 			return e, err
 		}
 	}
 	if !ok {
 		var n int
 		found, ok, n = nearFunction(list, inputs)
+		if typ := rangeAmong(inputs...); n == 0 && typ != 0 && slices.ContainsFunc(s.functionsNamed(c.Name), takesRange) {
+			return nil, pgtypes.OpaqueError("function "+c.Name[len(c.Name)-1], typ).At(int(c.Pos))
+		}
 		if n == 0 {
 			return nil, noFunction(c, given)
 		}
@@ -321,8 +323,12 @@ func (s *scope) defaults(fn *builtin.Function) ([]expr, error) {
 
 // callAsCast is func_get_detail's reading of type(x) as a cast, where the name is
 // a type's and the cast is free or by text.
-func (s *scope) callAsCast(name string, arg expr, at parser.Pos) (expr, error) {
+func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error) {
+	name := names[len(names)-1]
 	t, ok := pgtypes.TypeByName(name)
+	if typ := s.a.s.Database().ExtensionType(name); typ != 0 && namespace.ExtensionFunctions(s.a.s, names) != nil {
+		t, ok = pgtypes.TypeByOID(pgtypes.OID(typ))
+	}
 	if !ok || t.Kind == 'p' {
 		return nil, nil
 	}
@@ -367,6 +373,9 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	}
 	if n := len(args) - 1; c.Variadic && fn.Variadic == pgtypes.Any && pgtypes.ElemOf(inputs[n]) == 0 {
 		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "VARIADIC argument must be an array").At(int(args[n].pos()))
+	}
+	if err := s.a.checkOpaqueCall(fn, args); err != nil {
+		return nil, sqlstate.CopyAt(err, int(c.Pos))
 	}
 	switch {
 	case c.Over != nil:

@@ -65,6 +65,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 			return nil, err
 		}
 		row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
+		s.a.noteFields(args)
 		return row, s.resolveUnknowns(row.args)
 	case *parser.Indirection:
 		return s.indirection(n)
@@ -313,6 +314,9 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 	}
 	if !ordered(t) {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify a comparison function for type %s", pgtypes.Format(t)).At(int(n.Pos))
+	}
+	if err := s.a.rejectOpaque("comparison", t, n.Pos); err != nil {
+		return nil, err
 	}
 	return &minMaxExpr{info: info{t: t, mod: mod, at: n.Pos}, least: n.Least, args: args}, nil
 }

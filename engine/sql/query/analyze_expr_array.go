@@ -86,6 +86,9 @@ func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 		for j < len(n.Path) && n.Path[j].Field == "" && !n.Path[j].Star {
 			j++
 		}
+		if pgtypes.IsOpaque(e.typ()) {
+			return nil, pgtypes.OpaqueError("subscripting", e.typ()).At(int(e.pos()))
+		}
 		if e.typ() == pgtypes.JSONB {
 			e, err = s.jsonbSubscripts(e, n.Path[i:j])
 		} else {

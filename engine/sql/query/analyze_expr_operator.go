@@ -406,5 +406,8 @@ func ordered(t pgtypes.OID) bool {
 		pgtypes.JSONArray, pgtypes.AclItemArray, pgtypes.Refcursor:
 		return false
 	}
+	if opaque := pgtypes.OpaqueIn(t); opaque != 0 {
+		return HasOpClass("btree", opaque)
+	}
 	return true
 }

@@ -73,7 +73,7 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 		agg.orderBy = append(agg.orderBy, k)
 	}
 	for _, arg := range agg.args {
-		if err := needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
+		if err := s.a.needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,12 @@
 package query
 
 import (
+	"slices"
 	"strings"
 
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -13,14 +15,14 @@ import (
 // lookupOperator finds the operator that types of operands choose (oper, left_oper). left is 0
 // for a prefix operator. The second result is how many candidates there were: with several and no
 // operator the name is ambiguous.
-func lookupOperator(name string, left, right pgtypes.OID) (*builtin.Operator, int) {
+func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builtin.Operator, int) {
 	var inputs []pgtypes.OID
 	if left != 0 {
 		inputs = append(inputs, left)
 	}
 	inputs = append(inputs, right)
 	var list []candidate
-	for _, op := range builtin.Operators(name) {
+	for _, op := range named {
 		if (op.Left == 0) != (left == 0) {
 			continue
 		}
@@ -59,37 +61,47 @@ func lookupOperator(name string, left, right pgtypes.OID) (*builtin.Operator, in
 	return c.op, 1
 }
 
-// operatorName checks the qualification and returns the bare name.
-func (s *scope) operatorName(op []string, at parser.Pos) (string, bool, error) {
+// findOperator resolves a possibly qualified operator name for the types of its operands. left is 0 for a prefix
+// operator.
+func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos) (*builtin.Operator, error) {
 	name := op[len(op)-1]
+	var named []*builtin.Operator
 	if len(op) == 1 || op[0] == "pg_catalog" && len(op) == 2 {
-		return name, true, nil
+		named = builtin.Operators(name)
+	} else if _, ok := s.a.s.Database().Schema(op[0]); !ok && len(op) == 2 {
+		return nil, sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, op[0]).At(int(at))
 	}
-	if len(op) == 2 {
-		if _, ok := s.a.s.Database().Schema(op[0]); !ok {
-			return "", false, sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, op[0]).At(int(at))
+	// The operators of hstore are not declared, and || must not resolve to string concatenation.
+	if (left == pgtypes.Hstore || right == pgtypes.Hstore) && (name != "||" || !concatenates(left, right)) {
+		return nil, pgtypes.OpaqueError("operator "+name, pgtypes.Hstore).At(int(at))
+	}
+	if pgtypes.IsCitext(left) || pgtypes.IsCitext(right) || named == nil {
+		named = slices.Concat(named, namespace.ExtensionOperators(s.a.s, op))
+	}
+	found, n := lookupOperator(named, left, right)
+	if found == nil {
+		if typ := rangeAmong(left, right); typ != 0 && slices.ContainsFunc(named, func(o *builtin.Operator) bool { return takesRange(o.Func) }) {
+			return nil, pgtypes.OpaqueError("operator "+name, typ).At(int(at))
 		}
+		return nil, noOperator(op, left, right, n, at)
 	}
-	return name, false, nil
+	return found, nil
+}
+
+// concatenates reports whether the operator || joins strings or arrays, given that one operand is an hstore.
+func concatenates(left, right pgtypes.OID) bool {
+	return strings.ContainsAny("SA", string([]byte{category(left), category(right)}))
 }
 
 // operator is make_op: an operator over analysed operands, left nil for a prefix one.
 func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExpr, error) {
-	name, known, err := s.operatorName(op, at)
-	if err != nil {
-		return nil, err
-	}
 	lt := pgtypes.OID(0)
 	if left != nil {
 		lt = left.typ()
 	}
-	var found *builtin.Operator
-	n := 0
-	if known {
-		found, n = lookupOperator(name, lt, right.typ())
-	}
-	if found == nil {
-		return nil, noOperator(op, lt, right.typ(), n, at)
+	found, err := s.findOperator(op, lt, right.typ(), at)
+	if err != nil {
+		return nil, err
 	}
 	if found.Func == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator is only a shell: %s", operatorSignature(op, lt, right.typ())).At(int(at))
@@ -151,17 +163,9 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 			return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(int(at))
 		}
 	}
-	name, known, err := s.operatorName(op, at)
+	found, err := s.findOperator(op, left.typ(), elem, at)
 	if err != nil {
 		return nil, err
-	}
-	var found *builtin.Operator
-	n := 0
-	if known {
-		found, n = lookupOperator(name, left.typ(), elem)
-	}
-	if found == nil {
-		return nil, noOperator(op, left.typ(), elem, n, at)
 	}
 	if found.Result != pgtypes.Bool {
 		return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean").At(int(at))

@@ -37,6 +37,8 @@ type analyzer struct {
 	refusedSet bool
 	// calls are the functions in it that not everybody may execute, those in views, too.
 	calls []uint32
+	// opaqueFields lists the opaque types among the fields of the row values that were analyzed so far.
+	opaqueFields []pgtypes.OID
 	// argNames are the parameters' names in the body of a function.
 	argNames []string
 	// value is what VALUE means in the check of a domain.

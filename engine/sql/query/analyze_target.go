@@ -246,6 +246,9 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 		return k, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s", pgtypes.Format(e.typ())).
 			WithHint("Use an explicit ordering operator or modify the query.").At(int(sb.Expr.Location()))
 	}
+	if err := s.a.rejectOpaque("sorting", e.typ(), sb.Expr.Location()); err != nil {
+		return k, err
+	}
 	switch sb.Nulls {
 	case parser.NullsFirst:
 		k.nullsFirst = true
@@ -324,10 +327,10 @@ func (s *scope) key(x parser.Expr) (expr, error) {
 	return s.a.coerce(e, pgtypes.Text, -1, coerceImplicit, 0)
 }
 
-// needEquality refuses a type whose values can't be told equal.
-func needEquality(t pgtypes.OID, at parser.Pos) error {
+// needEquality rejects a type whose values cannot be tested for equality.
+func (a *analyzer) needEquality(t pgtypes.OID, at parser.Pos) error {
 	if ordered(t) || t == pgtypes.XID || t == pgtypes.CID || t == pgtypes.AclItem || t == pgtypes.AclItemArray {
-		return nil
+		return a.rejectOpaque("comparison", t, at)
 	}
 	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(t)).At(int(at))
 }
@@ -366,7 +369,7 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 			return err
 		}
 		for _, item := range t.items {
-			if err := needEquality(item.e.typ(), item.e.pos()); err != nil {
+			if err := s.a.needEquality(item.e.typ(), item.e.pos()); err != nil {
 				return err
 			}
 		}
@@ -380,7 +383,7 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 	for _, x := range list {
 		i, err := s.findTarget(x, t, kindDistinctOn, true)
 		if err == nil {
-			err = needEquality(t.items[i].e.typ(), x.Location())
+			err = s.a.needEquality(t.items[i].e.typ(), x.Location())
 		}
 		if err != nil {
 			return err

@@ -91,6 +91,9 @@ func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 		if a[at].IsNull() != b[at].IsNull() || !a[at].IsNull() && pgtypes.Compare(rel.columns[at].Type, a[at], b[at]) != 0 {
 			return false
 		}
+		if pgtypes.IsCitext(rel.columns[at].Type) && !a[at].Same(b[at]) { // A change of case cascades too.
+			return false
+		}
 	}
 	return true
 }
@@ -174,6 +177,12 @@ func (k *foreignKey) side(d *engine.Database, referenced bool) *indexKey {
 	}
 	key := newHeapRelation(d, t).plainKey(i)
 	key.referenced = referenced
+	for i, typ := range key.types {
+		// The referenced column determines the comparison, so citext is case-sensitive if it references text.
+		if pgtypes.IsCitext(typ) && !referenced && k.parent.ColumnAt(k.ReferencedColumns[i]).Type != engine.OID(typ) {
+			key.types[i] = pgtypes.Text
+		}
+	}
 	return key
 }
 

@@ -184,7 +184,7 @@ func (src *relationSource) indexedColumn(e expr) (int, bool) {
 func bareColumn(e expr) (*columnExpr, bool) {
 	for {
 		r, ok := e.(*relabelExpr)
-		if !ok {
+		if !ok || pgtypes.IsCitext(r.t) || pgtypes.IsCitext(r.arg.typ()) {
 			break
 		}
 		e = r.arg
@@ -203,6 +203,8 @@ func equalityType(c *callExpr) pgtypes.OID {
 		return pgtypes.Oid
 	case "nameeq", "texteq", "nameeqtext", "texteqname":
 		return pgtypes.Text
+	case "citext_eq":
+		return c.Fn.Args[0]
 	case "chareq":
 		return pgtypes.Char
 	case "uuid_eq":

@@ -48,6 +48,12 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 		if err != nil {
 			return nil, false, false, err
 		}
+		if k.index.Unique && !v.IsNull() {
+			if typ := pgtypes.OpaqueIn(k.types[i]); typ != 0 {
+				return nil, false, false, pgtypes.OpaqueError("unique keys", typ).
+					WithHint("Drop \"%s\", or replace it with a unique index on the value cast to text.", k.index.Name)
+			}
+		}
 		null = null || v.IsNull()
 		key = appendIndexKey(key, k.types[i], v)
 	}

@@ -13,6 +13,10 @@ func init() {
 	add(map[string]Func{
 		"binary_encode": encode,
 		"binary_decode": decode,
+		"byteaGetByte":  getBits(8),
+		"byteaGetBit":   getBits(1),
+		"byteaSetByte":  setBits(8),
+		"byteaSetBit":   setBits(1),
 		"bytea_substr": func(a []Value) (Value, error) {
 			return byteSubstr(a[0].Text(), a[1].Int(), a[2].Int(), true)
 		},
@@ -85,4 +89,41 @@ func byteSubstr(s string, start, n int64, limited bool) (Value, error) {
 		return text("")
 	}
 	return text(s[start-1 : end-1])
+}
+
+// locateBits finds the byte (width 8) or bit (width 1) with index n in a bytea. Bits are numbered from the least
+// significant bit of each byte.
+func locateBits(s string, n, width int64) (at int64, shift, mask byte, err error) {
+	if count := int64(len(s)) * 8 / width; n < 0 || n >= count {
+		return 0, 0, 0, sqlstate.Errorf(sqlstate.ArraySubscriptError, "index %d out of valid range, 0..%d", n, count-1)
+	}
+	shift = byte(n * width % 8)
+	return n * width / 8, shift, byte(int(1)<<width-1) << shift, nil
+}
+
+// getBits returns the implementation of get_byte (width 8) or get_bit (width 1).
+func getBits(width int64) Func {
+	return func(a []Value) (Value, error) {
+		at, shift, mask, err := locateBits(a[0].Text(), a[1].Int(), width)
+		if err != nil {
+			return Value{}, err
+		}
+		return integer(int(a[0].Text()[at] & mask >> shift))
+	}
+}
+
+// setBits returns the implementation of set_byte (width 8) or set_bit (width 1).
+func setBits(width int64) Func {
+	return func(a []Value) (Value, error) {
+		at, shift, mask, err := locateBits(a[0].Text(), a[1].Int(), width)
+		if err != nil {
+			return Value{}, err
+		}
+		if width == 1 && a[2].Int()&^1 != 0 {
+			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "new bit must be 0 or 1")
+		}
+		b := []byte(a[0].Text())
+		b[at] = b[at]&^mask | byte(a[2].Int())<<shift
+		return pgtypes.NewBytes(b), nil
+	}
 }

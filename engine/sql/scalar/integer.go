@@ -64,11 +64,12 @@ func init() {
 		},
 		"to_hex32": func(a []Value) (Value, error) { return text(strconv.FormatUint(uint64(uint32(a[0].Int())), 16)) },
 		"to_hex64": func(a []Value) (Value, error) { return text(strconv.FormatUint(uint64(a[0].Int()), 16)) },
-		"chartoi4": func(a []Value) (Value, error) {
-			if a[0].Text() == "" {
-				return integer(0)
+		"chartoi4": func(a []Value) (Value, error) { return integer(int(int8(a[0].Char()))) },
+		"i4tochar": func(a []Value) (Value, error) {
+			if n := a[0].Int(); n != int64(int8(n)) {
+				return Value{}, outOfRange(`"char"`)
 			}
-			return integer(int(int8(a[0].Text()[0])))
+			return pgtypes.NewChar(byte(a[0].Int())), nil
 		},
 	})
 }

@@ -250,7 +250,9 @@ func regexFlags(flags string, allowGlobal bool) (global bool, rest string, err e
 			global = true
 		case 'i', 'n', 'm':
 			rest += string(f)
-		case 'c', 's', 'e', 't':
+		case 'c':
+			rest = strings.ReplaceAll(rest, "i", "")
+		case 's', 'e', 't':
 		default:
 			return false, "", sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid regular expression option: "%c"`, f)
 		}

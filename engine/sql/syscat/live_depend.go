@@ -49,7 +49,7 @@ func inSchema(relation, schema engine.OID) dependency {
 func tableDependencies(t *engine.Table) []dependency {
 	list := append([]dependency{inSchema(t.OID, t.Schema)}, typeDependencies(t)...)
 	for i := range t.Columns {
-		if typ := max(t.Columns[i].Type, t.Columns[i].Domain); engine.IsDefinedType(typ) && !t.Columns[i].Dropped {
+		if typ := max(t.Columns[i].Type, t.Columns[i].Domain); droppableType(typ) && !t.Columns[i].Dropped {
 			list = append(list, dependency{class: classCatalog, object: t.OID, column: int16(i + 1), refClass: typeCatalog, ref: typ, kind: 'n'})
 		}
 		d := t.Columns[i].Default
@@ -171,7 +171,7 @@ func dependants(env Env, key value) Rows {
 		return true
 	})
 	to := func(d *dependency) bool { return d.ref == ref }
-	if _, ok := db.TypeByOID(ref); ok {
+	if _, ok := db.TypeByOID(ref); ok || engine.IsExtensionType(ref) {
 		list = declared(env)
 	}
 	return chain(dependsWhere(env, list, to), func() Rows { return typesDepend(env, to) })

@@ -82,7 +82,7 @@ var recordedTypes = sync.OnceValue(func() map[string][]value {
 func typesWhere(column string, table func(key engine.OID) engine.OID) func(env Env, key value) Rows {
 	return func(env Env, key value) Rows {
 		r, _ := builtin.FindRelation("", "pg_type")
-		var rows [][]value
+		rows := slices.DeleteFunc(extensionTypes(env), func(row []value) bool { return row[r.ColumnAt(column)].OID() != key.OID() })
 		for _, t := range found(env.Database().TypeByOID(keyOID(key))) {
 			for _, row := range definedTypes(env, t) {
 				if row[r.ColumnAt(column)].OID() == key.OID() {
@@ -111,7 +111,7 @@ func typesNamed(env Env, key value) Rows {
 	case strings.HasPrefix(name, "_"):
 		tables = append(tables, tablesNamed(env, name[1:])...)
 	}
-	rows := flat(tables, typeRows)
+	rows := append(extensionTypes(env), flat(tables, typeRows)...)
 	env.Database().Types(func(t *engine.Type) bool {
 		if t.Name == name || strings.HasPrefix(name, "_") {
 			rows = append(rows, definedTypes(env, t)...)

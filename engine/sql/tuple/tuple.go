@@ -4,7 +4,7 @@
 // item for each column, including dropped columns, in order of column number:
 //
 //	0                        if the value is NULL
-//	length + 1 (uvarint)     followed by the value in PostgreSQL's binary wire format
+//	length + 1 (uvarint)     followed by the value in the format of pgtypes.AppendStored
 //
 // Trailing NULLs are omitted, so an encoded row stays valid when a column is added to its table.
 package tuple
@@ -34,7 +34,7 @@ func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 		start := len(b)
 		b = append(b, 0) // the length fits in one byte, usually
 		var err error
-		if b, err = pgtypes.AppendBinary(b, types[i], v); err != nil {
+		if b, err = pgtypes.AppendStored(b, types[i], v); err != nil {
 			return "", err
 		}
 		length := uint64(len(b)-start-1) + 1
@@ -64,7 +64,7 @@ func Decode(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) 
 			row[i] = pgtypes.Null()
 			continue
 		}
-		if row[i], err = pgtypes.ParseBinary(types[i], []byte(value)); err != nil {
+		if row[i], err = pgtypes.ParseStored(types[i], []byte(value)); err != nil {
 			return err
 		}
 	}
