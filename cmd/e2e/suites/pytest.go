@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// python is Debian's interpreter, which finds Debian's Python packages.
+const python = "/usr/bin/python3"
+
+// pytest is the framework for tests that an installed Python module contains. The directory testdata/MODULE has
+// the files with which pytest finds and configures them.
+type pytest struct {
+	module string
+}
+
+// pytestEvent is a line that testdata/suites_plugin.py prints, without the prefix pytestPrefix.
+type pytestEvent struct {
+	Test   string
+	Status status // empty when the test starts
+	Output string
+}
+
+const pytestPrefix = "suites-event: "
+
+func (p pytest) prepare(ctx context.Context, dir string) (*program, error) {
+	version, err := output(ctx, dir, python, "-c", fmt.Sprintf("import pytest, psycopg2, %s as m; print(m.__version__)", p.module))
+	if err != nil {
+		return nil, fmt.Errorf("install the Debian packages python3-pytest, python3-psycopg2 and python3-%s: %w", p.module, err)
+	}
+	source, err := filepath.Abs(filepath.Join(testdata, p.module))
+	return &program{Version: strings.TrimSpace(string(version)), Source: source}, err
+}
+
+func (p pytest) list(ctx context.Context, w *workspace) ([]string, error) {
+	var tests []string
+	err := p.start(ctx, w, func(e pytestEvent) { tests = append(tests, e.Test) }, "--collect-only")
+	if err == nil && len(tests) == 0 {
+		err = errors.New("pytest found no tests")
+	}
+	return tests, err
+}
+
+func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (results, error) {
+	selection := filepath.Join(w.temp, "selection")
+	if err := os.WriteFile(selection, []byte(strings.Join(tests, "\n")), 0o644); err != nil {
+		return nil, err
+	}
+	found := results{}
+	err := p.start(ctx, w, func(e pytestEvent) {
+		switch e.Status {
+		case "":
+			found[e.Test] = &result{Status: failed, Failures: []string{"pytest crashed or hung during the test\n"}}
+		case failed:
+			found[e.Test] = &result{Status: failed, Failures: []string{e.Output}}
+		default:
+			found[e.Test] = &result{Status: e.Status}
+		}
+	}, "--selection="+selection)
+	return found, err
+}
+
+// start runs pytest and passes the events of the plugin to onEvent.
+func (p pytest) start(ctx context.Context, w *workspace, onEvent func(pytestEvent), flag string) error {
+	plugins, err := filepath.Abs(testdata)
+	if err != nil {
+		return err
+	}
+	args := []string{"env", "PYTHONPATH=" + plugins, "PYTHONHASHSEED=0", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1",
+		python, "-B", "-m", "pytest", "-p", "suites_plugin", "-qq", "--tb=native", "--assert=plain", flag}
+	return w.runProcess(ctx, w.source, args, func(line string) {
+		var e pytestEvent
+		if text, ok := strings.CutPrefix(line, pytestPrefix); ok && json.Unmarshal([]byte(text), &e) == nil {
+			onEvent(e)
+		}
+	})
+}
