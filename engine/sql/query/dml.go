@@ -25,6 +25,7 @@ type modification struct {
 	returns    bool
 	onConflict *onConflict
 	viewChecks []viewCheck
+	databases  bool // The statement is UPDATE pg_database.
 }
 
 type verb byte
@@ -121,13 +122,14 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 	case *sequenceRelation:
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "cannot change sequence \"%s\"", r.name)
 	}
-	return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", n.Name)
+	return s.catalogTarget(m, found, n.Name)
 }
 
 // rowAccess is what a statement does to the rows of a table, and to which columns: nil for all.
 type rowAccess struct {
 	table     engine.OID
-	anyColumn bool // the privilege on one column is enough, whichever it is
+	catalog   string // name of the table if it is a system catalog, which only a superuser can modify
+	anyColumn bool   // the privilege on one column is enough, whichever it is
 	privilege acl.Privileges
 	columns   []int16
 	as        engine.OID // the owner of the view through which it is done; 0: the current user needs the privilege

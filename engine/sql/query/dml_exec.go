@@ -200,9 +200,12 @@ type changer struct {
 // changer starts one of the statement's modifications. outer is the frame of the level around it, nil
 // if it is the statement itself.
 func (c *changes) changer(m *modification, outer *frame, out *returned) (*changer, error) {
-	t, err := c.table(m.guard.rel.t, m.guard)
-	if err != nil {
-		return nil, err
+	t := &changedTable{guard: m.guard, f: &frame{}}
+	if !m.databases {
+		var err error
+		if t, err = c.table(m.guard.rel.t, m.guard); err != nil {
+			return nil, err
+		}
 	}
 	f := &frame{execution: c.execution, outer: outer, row: make([]value, m.q.slots)}
 	return &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}, nil
@@ -254,6 +257,9 @@ func (c *changer) all() error {
 }
 
 func (c *changer) one() error {
+	if c.databases {
+		return c.updateDatabase()
+	}
 	switch c.verb {
 	case verbInsert:
 		return c.insertOne(c.set)

@@ -17,6 +17,11 @@ func (s *scope) update(m *modification, stmt *parser.UpdateStmt) error {
 	if m.set, err = s.setClauses(m, rel, stmt.Set); err != nil {
 		return err
 	}
+	if m.databases {
+		if err := m.finishDatabaseUpdate(stmt.Set); err != nil {
+			return err
+		}
+	}
 	if stmt.Where != nil {
 		if m.q.where, err = s.condition(stmt.Where, kindWhere, "WHERE"); err != nil {
 			return err
@@ -61,8 +66,10 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 		src = j.left
 	}
 	m.table = src.(*relationSource)
-	m.number = s.newSlots(1)
-	m.table.number = m.number + 1
+	if !m.databases { // The rows of a system catalog have no numbers.
+		m.number = s.newSlots(1)
+		m.table.number = m.number + 1
+	}
 	for i := range s.a.reads {
 		if s.a.reads[i].source == m.table {
 			s.a.reads[i].changed = true

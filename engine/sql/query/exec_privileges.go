@@ -122,6 +122,12 @@ func (k *indexKey) readable(s function.Session) bool {
 func mayChange(s function.Session, changes []rowAccess) error {
 	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, function.CurrentRole(s)
 	for _, c := range changes {
+		if c.catalog != "" {
+			if err := requireSuperuser(s, c.catalog); err != nil {
+				return err
+			}
+			continue
+		}
 		refused := allowAs(s, c.as, c.table, c.privilege)
 		if refused == nil {
 			continue

@@ -40,13 +40,19 @@ func (r *execution) versionsOf(rel *heapRelation) *versions {
 // freeze locks the tables whose rows the plan changes or locks. It returns the session with the rows of
 // all tables that the plan reads, as they are then.
 func (p *Plan) freeze(s Session) (Session, error) {
-	if len(p.tables) == 0 {
+	if len(p.tables) == 0 && len(p.changes) == 0 {
 		return s, nil
 	}
 	if err := mayChange(&execution{Session: s}, p.changes); err != nil {
 		return nil, err
 	}
+	if len(p.tables) == 0 {
+		return s, nil
+	}
 	for _, m := range p.modifications {
+		if m.databases {
+			continue
+		}
 		if _, err := s.LockTable(m.guard.rel.t.OID, engine.RowExclusive); err != nil {
 			return nil, err
 		}
