@@ -23,17 +23,17 @@ func (a Access) Superuser(role OID) bool {
 
 // Inherits reports whether member has the privileges of role, like PostgreSQL's has_privs_of_role. The result is
 // true if the two are the same role, if member is a superuser, or if member belongs to role through a chain of
-// roles that all have INHERIT.
+// memberships that all inherit.
 func (a Access) Inherits(member, role OID) bool {
 	return member == role || a.Superuser(member) || slices.Contains(a.Inherited(member), role)
 }
 
 // Inherited returns the roles whose privileges member has, starting with member itself.
-func (a Access) Inherited(member OID) []OID { return a.closure(member, true, nil) }
+func (a Access) Inherited(member OID) []OID { return a.closure(member, (*Membership).Inherits) }
 
-// IsMember reports whether member can SET ROLE to role, like PostgreSQL's is_member_of_role. The result is true if
-// the two are the same role, if member is a superuser, or if member belongs to role directly or indirectly. INHERIT
-// does not matter.
+// IsMember reports whether member belongs to role, like PostgreSQL's is_member_of_role. The result is true if
+// the two are the same role, if member is a superuser, or if member belongs to role directly or indirectly. The
+// options of the memberships do not matter.
 func (a Access) IsMember(member, role OID) bool {
 	return a.Superuser(member) || a.IsMemberNotSuper(member, role)
 }
@@ -41,7 +41,14 @@ func (a Access) IsMember(member, role OID) bool {
 // IsMemberNotSuper is like IsMember but does not treat superusers as members of every role (PostgreSQL's
 // is_member_of_role_nosuper). It is used to reject circular memberships.
 func (a Access) IsMemberNotSuper(member, role OID) bool {
-	return member == role || slices.Contains(a.closure(member, false, nil), role)
+	return member == role || slices.Contains(a.closure(member, func(*Membership, *Role) bool { return true }), role)
+}
+
+// CanSetRole reports whether member can SET ROLE to role, like member_can_set_role in PostgreSQL 16. It is like
+// IsMember, but ignores memberships that were granted WITH SET FALSE.
+func (a Access) CanSetRole(member, role OID) bool {
+	return member == role || a.Superuser(member) ||
+		slices.Contains(a.closure(member, func(m *Membership, _ *Role) bool { return !m.NoSet }), role)
 }
 
 // IsAdmin reports whether member can grant role to other roles, like PostgreSQL's is_admin_of_role.
@@ -53,14 +60,19 @@ func (a Access) IsAdmin(member, role OID) bool {
 		return false // a role never has ADMIN OPTION on itself
 	}
 	admin := false
-	a.closure(member, false, func(m *Membership) { admin = admin || (m.Role == role && m.Admin) })
+	a.closure(member, func(m *Membership, _ *Role) bool {
+		admin = admin || m.Role == role && m.Admin
+		return true
+	})
 	return admin
 }
 
-// closure returns member and all roles that member directly or indirectly belongs to, in breadth-first order. If
-// the parameter "inherit" is true, the memberships of NOINHERIT roles are not followed. The last parameter is an
-// optional callback, which is called for every membership found.
-func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID {
+// ofDatabaseOwner represents the implicit membership of a database's owner in pg_database_owner.
+var ofDatabaseOwner = Membership{Role: PgDatabaseOwner}
+
+// closure returns member and all roles that member directly or indirectly belongs to, in breadth-first order. It
+// uses only the memberships for which follow returns true. The second argument of follow is the membership's member.
+func (a Access) closure(member OID, follow func(*Membership, *Role) bool) []OID {
 	list := []OID{member}
 	add := func(role OID) {
 		if !slices.Contains(list, role) {
@@ -69,17 +81,17 @@ func (a Access) closure(member OID, inherit bool, each func(*Membership)) []OID 
 	}
 	for i := 0; i < len(list); i++ {
 		at := list[i]
-		if r, ok := a.Catalog.RoleByOID(at); inherit && (!ok || !r.Inherit) {
+		r, ok := a.Catalog.RoleByOID(at)
+		if !ok {
 			continue
 		}
 		a.Catalog.RolesOf(at, func(m *Membership) bool {
-			if each != nil {
-				each(m)
+			if follow(m, r) {
+				add(m.Role)
 			}
-			add(m.Role)
 			return true
 		})
-		if a.Database != nil && a.Database.Owner == at {
+		if a.Database != nil && a.Database.Owner == at && follow(&ofDatabaseOwner, r) {
 			add(PgDatabaseOwner)
 		}
 	}
@@ -96,7 +108,17 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 	if have == want {
 		return have
 	}
+	if want&acl.Maintain != 0 && a.maintains(role, owner) {
+		have |= acl.Maintain
+	}
 	return have | want&a.Everywhere(role, kind)
+}
+
+// maintains reports whether role has the MAINTAIN privilege on a table without a grant. The owner always has it,
+// because the owner's default privileges are those of PostgreSQL 15 and do not list it.
+func (a Access) maintains(role, owner OID) bool {
+	all, ok := a.Catalog.Role(PgMaintain)
+	return a.Owns(role, owner) || ok && a.Inherits(role, all.OID)
 }
 
 // Everywhere returns the privileges that role holds on every object of the given kind. Such privileges come from

@@ -49,6 +49,15 @@ type Membership struct {
 	NoSet   bool // Member cannot use SET ROLE to become Role (WITH SET FALSE)
 }
 
+// Inherits reports whether the membership gives the role's privileges to member without SET ROLE.
+func (m *Membership) Inherits(member *Role) bool {
+	return m.Inherit == InheritTrue || m.Inherit == InheritDefault && member.Inherit
+}
+
+// PgMaintain is the name of the predefined role that has the MAINTAIN privilege on all tables. PostgreSQL 15 lacks
+// this role, so it is created on first use and has no fixed OID.
+const PgMaintain = "pg_maintain"
+
 // Inheritance is the INHERIT option of a membership. It determines whether the member has the role's privileges
 // without SET ROLE.
 type Inheritance uint8

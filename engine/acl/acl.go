@@ -44,11 +44,11 @@ const (
 )
 
 // letters holds the letter that represents each privilege in an aclitem, in bit order.
-const letters = "arwdDxtXUCTcsA"
+const letters = "arwdDxtXUCTcsAm"
 
 // names holds the SQL name of each privilege, in bit order.
 var names = [...]string{"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER",
-	"EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT", "SET", "ALTER SYSTEM"}
+	"EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT", "SET", "ALTER SYSTEM", "MAINTAIN"}
 
 // Count returns the number of privileges in the set.
 func (p Privileges) Count() int { return bits.OnesCount16(uint16(p)) }
@@ -121,6 +121,14 @@ var kinds = map[Kind]struct{ all, public Privileges }{
 
 // All returns the privileges that ALL PRIVILEGES includes for a kind of object.
 func All(k Kind) Privileges { return kinds[k].all }
+
+// Valid returns the privileges that can be granted on a kind of object. For a relation, this is more than All.
+func Valid(k Kind) Privileges {
+	if k == Relation {
+		return All(k) | Maintain
+	}
+	return All(k)
+}
 
 // Item holds the privileges that one role granted to another.
 type Item struct {

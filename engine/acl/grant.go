@@ -53,7 +53,7 @@ func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor 
 func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	grantor, can := effective.BestGrantor(roles, owner, actor, g.Privileges)
 	if can == None && !roles.Superuser(grantor) && roles.Everywhere(grantor, kind) == None &&
-		effective.Has(roles, grantor, All(kind)) == None && effective.Options(roles, owner, grantor, All(kind)) == None {
+		effective.Has(roles, grantor, Valid(kind)) == None && effective.Options(roles, owner, grantor, Valid(kind)) == None {
 		return a, Denied, nil
 	}
 	list := a

@@ -21,6 +21,28 @@ func (s *executor) mustOwnRelation(r engine.Relation) error {
 	return s.mustOwn(s.OwnerOf(r), namespace.KindName(r.Kind()), name)
 }
 
+// mayMaintain reports whether the current role owns a relation, or has the MAINTAIN privilege on it. For an index,
+// the privilege on its table counts.
+func (s *executor) mayMaintain(r engine.Relation) bool {
+	oid := r.Key().OID
+	if i, ok := r.(*engine.Index); ok {
+		oid = i.Table
+	}
+	var list acl.ACL
+	if t, ok := s.Database().TableByOID(oid); ok {
+		list = t.ACL
+	}
+	return s.Authority().Has(s.CurrentRole().OID, acl.Relation, s.OwnerOf(r), list, acl.Maintain) != 0
+}
+
+// mustMaintain returns an error unless mayMaintain is true. The error is that of PostgreSQL 15.
+func (s *executor) mustMaintain(r engine.Relation) error {
+	if s.mayMaintain(r) {
+		return nil
+	}
+	return s.mustOwnRelation(r)
+}
+
 // mayGiveTo refuses to make a role the owner of an object in a schema in which it may not create
 // one. The session's role must be a member of the new owner.
 func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
@@ -40,11 +62,14 @@ func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
 
 const deniedDatabase = "permission denied for database %s"
 
-// mustBeMember refuses unless the session's role is a member of another, which it wants to make the
-// owner of something.
+// mustBeMember returns an error unless the current role can SET ROLE to owner. This is required to make that role
+// the owner of an object.
 func (s *executor) mustBeMember(owner *engine.Role) error {
-	if s.Authority().IsMember(s.CurrentRole().OID, owner.OID) {
+	switch me := s.CurrentRole().OID; {
+	case s.Authority().CanSetRole(me, owner.OID):
 		return nil
+	case s.Authority().IsMember(me, owner.OID):
+		return namespace.Denied("must be able to SET ROLE \"%s\"", owner.Name)
 	}
 	return namespace.Denied("must be member of role \"%s\"", owner.Name)
 }

@@ -135,12 +135,19 @@ type DropRoleStmt struct {
 // forms can be distinguished only by the words after the list. A column list on a role is rejected when the
 // statement runs.
 type GrantRoleStmt struct {
-	Revoke      bool
-	Granted     []Privilege
-	Grantees    []RoleSpec
-	AdminOption bool // WITH ADMIN OPTION, or ADMIN OPTION FOR
-	GrantedBy   *RoleSpec
-	Behavior    DropBehavior
+	Revoke    bool
+	Granted   []Privilege
+	Grantees  []RoleSpec
+	Options   []MemberOption // The options after WITH, or the option of REVOKE … OPTION FOR.
+	GrantedBy *RoleSpec
+	Behavior  DropBehavior
+}
+
+// MemberOption is an option of a role membership, such as INHERIT TRUE.
+type MemberOption struct {
+	Name  string
+	Value bool
+	Pos   Pos
 }
 
 // Privilege is a privilege as written, with the columns to which it applies.

@@ -6,7 +6,9 @@ func (p *parser) grantStmt() Statement {
 	list, all := p.privileges()
 	if !all && p.got(kwTo) {
 		s := &GrantRoleStmt{Granted: list, Grantees: p.roleList()}
-		s.AdminOption = p.gotOption(kwAdmin)
+		if p.gotWith() {
+			p.list(func() { s.Options = append(s.Options, p.memberOption()) })
+		}
 		s.GrantedBy = p.grantedBy()
 		return s
 	}
@@ -15,29 +17,41 @@ func (p *parser) grantStmt() Statement {
 	p.grantTarget(s)
 	p.want(kwTo)
 	s.Grantees = p.grantees()
-	s.GrantOption = p.gotOption(kwGrant)
+	s.GrantOption = p.gotGrantOption()
 	s.GrantedBy = p.grantedBy()
 	return s
+}
+
+// memberOption parses an option of GRANT of a role, such as ADMIN OPTION or INHERIT FALSE.
+func (p *parser) memberOption() MemberOption {
+	o := MemberOption{Pos: p.tok.pos}
+	o.Name = p.colID()
+	if o.Value = p.got(kwOption) || p.got(kwTrue); !o.Value {
+		p.want(kwFalse)
+	}
+	return o
 }
 
 // revokeStmt is REVOKE, of privileges or of roles.
 func (p *parser) revokeStmt() Statement {
 	p.want(kwRevoke)
-	admin := p.tok.kind == kwAdmin && p.peek() == kwOption
-	grant := p.tok.kind == kwGrant
-	if admin || grant {
-		p.advance()
+	var options []MemberOption
+	grant := p.got(kwGrant)
+	if pos := p.tok.pos; !grant && p.tok.kind.isColID() && p.peek() == kwOption {
+		options = []MemberOption{{Name: p.colID(), Pos: pos}}
+	}
+	if options != nil || grant {
 		p.wants(kwOption, kwFor)
-		if admin && p.tok.kind == kwAll {
+		if options != nil && p.tok.kind == kwAll {
 			p.unexpected()
 		}
 	}
 	list, all := p.privileges()
 	if !all && !grant && p.got(kwFrom) {
-		return &GrantRoleStmt{Revoke: true, AdminOption: admin, Granted: list, Grantees: p.roleList(),
+		return &GrantRoleStmt{Revoke: true, Options: options, Granted: list, Grantees: p.roleList(),
 			GrantedBy: p.grantedBy(), Behavior: p.dropBehavior()}
 	}
-	if admin {
+	if options != nil {
 		p.unexpected()
 	}
 	s := &GrantStmt{Revoke: true, GrantOption: grant, Privileges: list}
@@ -203,12 +217,12 @@ func (p *parser) grantees() (list []RoleSpec) {
 	return list
 }
 
-// gotOption takes WITH word OPTION.
-func (p *parser) gotOption(word kind) bool {
+// gotGrantOption parses an optional WITH GRANT OPTION.
+func (p *parser) gotGrantOption() bool {
 	if !p.gotWith() {
 		return false
 	}
-	p.wants(word, kwOption)
+	p.wants(kwGrant, kwOption)
 	return true
 }
 
@@ -272,6 +286,6 @@ func (p *parser) defaultsAction() *GrantStmt {
 	}
 	p.want(kwTo)
 	s.Grantees = p.grantees()
-	s.GrantOption = p.gotOption(kwGrant)
+	s.GrantOption = p.gotGrantOption()
 	return s
 }

@@ -58,7 +58,14 @@ func (n names) fields(o engine.Object) []field {
 	case *engine.Role:
 		return roleFields(o)
 	case *engine.Membership:
-		return []field{yesNo("admin", o.Admin), {name: "grantor", value: n.role(o.Grantor)}}
+		fields := []field{yesNo("admin", o.Admin), {name: "grantor", value: n.role(o.Grantor)}}
+		if o.Inherit != engine.InheritDefault || o.NoSet {
+			fields = append(fields, yesNo("set", !o.NoSet))
+		}
+		if o.Inherit != engine.InheritDefault {
+			fields = append(fields, yesNo("inherit", o.Inherit == engine.InheritTrue))
+		}
+		return fields
 	case *engine.DefaultACL:
 		return []field{n.acl(o.ACL)}
 	case *engine.Setting:
