@@ -1,6 +1,11 @@
 package engine
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+
+	"seqd/protocol/sqlstate"
+)
 
 // Temp holds the temporary objects of one session: the schema pg_temp_N and its contents. They are never written to
 // the Raft log. The method Over returns a catalog that includes them. A Tx changes them, and Tx.KeepTemp saves the
@@ -9,15 +14,16 @@ import "strconv"
 // Temporary objects use a separate OID range. A session can therefore allocate these OIDs without contacting the
 // leader, and they cannot collide with the OIDs of permanent objects.
 type Temp struct {
-	database  OID
-	name      string
-	schema    OID // 0 until the schema is created
-	objects   []Object
-	at        map[Key]int // index in objects
-	positions map[OID]*PrivatePosition
-	rows      map[OID]*Rows // rows of each temporary table
-	epoch     uint64        // counter that generates PrivatePosition.Epoch and the versions of temporary objects
-	next      OID
+	database   OID
+	name       string
+	schema     OID // 0 until the schema is created
+	objects    []Object
+	at         map[Key]int // index in objects
+	positions  map[OID]*PrivatePosition
+	rows       map[OID]*Rows // rows of each temporary table
+	epoch      uint64        // counter that generates PrivatePosition.Epoch and the versions of temporary objects
+	next       OID
+	deleteRows []OID // tables with ON COMMIT DELETE ROWS
 
 	base, view *Catalog // cache for the method Over: its last argument and its last result
 }
@@ -122,6 +128,43 @@ func (t *Tx) KeepTemp() {
 		}
 	}
 	t.temp.keepRows(t.rows)
+	t.temp.deleteRows = slices.DeleteFunc(append(t.temp.deleteRows, t.deleteRows...), func(table OID) bool {
+		_, exists := t.temp.at[RelationKey(table)]
+		return !exists
+	})
+}
+
+// DeleteRowsOnCommit records that the transaction has created a temporary table with ON COMMIT DELETE ROWS.
+func (t *Tx) DeleteRowsOnCommit(table OID) { t.deleteRows = append(t.deleteRows, table) }
+
+// EmptyTemporaryTables deletes the rows of the session's ON COMMIT DELETE ROWS tables. Call it before the transaction
+// commits. It fails if a table that keeps its rows references one of those tables.
+func (t *Tx) EmptyTemporaryTables() error {
+	if t.temp == nil {
+		return nil
+	}
+	tables := slices.Concat(t.temp.deleteRows, t.deleteRows)
+	for _, oid := range tables {
+		table, ok := t.Database().TableByOID(oid)
+		if !ok {
+			continue
+		}
+		var err error
+		t.Database().Referencing(oid, func(other *Table) bool {
+			if !slices.Contains(tables, other.OID) {
+				err = sqlstate.New(sqlstate.FeatureNotSupported, "unsupported ON COMMIT and foreign key combination").
+					WithDetail("Table \"%s\" references \"%s\", but they do not have the same ON COMMIT setting.", other.Name, table.Name)
+			}
+			return err == nil
+		})
+		if err != nil {
+			return err
+		}
+		if r := t.rows[oid]; r != nil && r.now.Len() > 0 {
+			t.Truncate(oid)
+		}
+	}
+	return nil
 }
 
 // nextVersion returns a new version for a temporary object.

@@ -22,6 +22,8 @@ type Tx struct {
 	epoch    uint64 // counter that generates PrivatePosition.Epoch; used only if the field temp is nil
 	undo     undo
 	rows     map[OID]*txRows // keyed by table OID
+	// deleteRows lists the tables that the transaction has created with ON COMMIT DELETE ROWS.
+	deleteRows []OID
 	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
 	// canceled. If it returns an error, the change fails with that error.
 	Interrupted func() error

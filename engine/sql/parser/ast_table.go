@@ -144,8 +144,10 @@ const (
 	AlterOwner
 	AlterLogged
 	AlterUnlogged
-	AlterIgnored // Storage, statistics and similar subcommands, which have no effect in seqd.
-	AlterOther   // An unsupported subcommand, described by Name.
+	AlterEnableTriggers  // ENABLE TRIGGER ALL
+	AlterDisableTriggers // DISABLE TRIGGER ALL
+	AlterIgnored         // Storage, statistics and similar subcommands, which have no effect in seqd.
+	AlterOther           // An unsupported subcommand, described by Name.
 )
 
 // AlterTableCmd is one subcommand of ALTER TABLE.

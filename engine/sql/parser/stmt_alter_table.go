@@ -297,7 +297,7 @@ func (p *parser) alterSet() AlterTableCmd {
 	return c
 }
 
-// alterOther reads a command about what seqd's tables do not have.
+// alterOther parses a subcommand about inheritance, typed tables, triggers, rules, row security or foreign tables.
 func (p *parser) alterOther() AlterTableCmd {
 	c := AlterTableCmd{Kind: AlterOther, Name: upper(p.tok.text), Action: upper(p.tok.text)}
 	k := p.tok.kind
@@ -326,7 +326,14 @@ func (p *parser) alterOther() AlterTableCmd {
 		p.wants(kwRow, kwLevel, kwSecurity)
 		c.Action = "FORCE ROW SECURITY"
 	case kwEnable, kwDisable:
-		c.Action += p.enabled(k)
+		switch c.Action += p.enabled(k); c.Action {
+		case "ENABLE TRIGGER ALL":
+			c.Kind = AlterEnableTriggers
+		case "DISABLE TRIGGER ALL":
+			c.Kind = AlterDisableTriggers
+		case "ENABLE TRIGGER USER", "DISABLE TRIGGER USER": // seqd has no user-defined triggers.
+			c.Kind, c.Name = AlterIgnored, ""
+		}
 	case kwOptions:
 		if p.tok.kind != '(' {
 			p.unexpected()
@@ -347,7 +354,7 @@ func (p *parser) enabled(k kind) (what string) {
 	}
 	if p.got(kwTrigger) {
 		what += " TRIGGER"
-		if p.tok.kind == kwAll || p.tok.kind == kwUser {
+		if what == " TRIGGER" && (p.tok.kind == kwAll || p.tok.kind == kwUser) {
 			what += " " + upper(p.tok.text)
 			p.advance()
 		} else {

@@ -9,10 +9,38 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// AlterRows converts the rows of a table from the definition was to the definition is, and returns an error if a
-// row violates the new definition. The transaction must already contain the new definition. using maps column
-// numbers to the expressions of ALTER COLUMN … TYPE … USING.
-func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) error {
+// TableChange describes how a statement has changed the definition of a table.
+type TableChange struct {
+	Old, New *engine.Table
+	// Added is the definition right after the new columns were added. Existing rows get the defaults that it has,
+	// even if the statement then sets other defaults.
+	Added *engine.Table
+	// Using maps column numbers to the expressions of ALTER COLUMN … TYPE … USING. They read the old row.
+	Using map[int16]parser.Expr
+}
+
+// Converts reports whether the values of an existing column must be computed again.
+func (c *TableChange) Converts(column int16) bool {
+	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
+	return old != nil && now != nil &&
+		(c.Using[column] != nil || old.Type != now.Type || old.Typmod != now.Typmod && now.Typmod >= 0 || old.Domain != now.Domain)
+}
+
+// CheckConversion returns an error if the values of a column cannot be converted from its type in the table was to
+// its type in the table is. It ignores unsupported features, because an empty table needs no conversion.
+func CheckConversion(s Session, was, is *engine.Table, column int16, using parser.Expr) error {
+	now := newHeapRelation(s.Database(), is)
+	_, err := (&analyzer{s: s}).converted(newHeapRelation(s.Database(), was), now, now.place(column), using)
+	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		return nil
+	}
+	return err
+}
+
+// AlterRows converts the rows of a table to its new definition, and returns an error if a row violates that
+// definition. The transaction must already contain the new definition.
+func AlterRows(s Session, change TableChange) error {
+	was, is := change.Old, change.New
 	mode := engine.AccessExclusive
 	if was == is { // Only an index is being added.
 		mode = engine.ShareRowExclusive
@@ -27,9 +55,9 @@ func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) er
 	a.guard = &guard{rel: newHeapRelation(s.Database(), is)}
 	rows, _ := tx.Rows(was.OID)
 	if rows.Len() == 0 {
-		return a.retype(was, is, using)
+		return a.retype(&change)
 	}
-	if err := a.columns(was, is, using); err != nil {
+	if err := a.columns(&change); err != nil {
 		return err
 	}
 	if a.guard, err = newGuard(s, a.guard.rel); err != nil {
@@ -39,27 +67,17 @@ func AlterRows(s Session, was, is *engine.Table, using map[int16]parser.Expr) er
 	return a.all(rows, was)
 }
 
-// retype checks, independently of any rows, that a column's values and constraints can be converted to its new
-// type. It ignores unsupported features, because nothing needs to be evaluated yet.
-func (a *alteration) retype(was, is *engine.Table, using map[int16]parser.Expr) error {
-	changed := false
-	for i := range was.Columns {
-		old, now := &was.Columns[i], &is.Columns[i]
-		changed = changed || !old.Dropped && !now.Dropped && (old.Type != now.Type || using[int16(i+1)] != nil)
-	}
-	if !changed {
+// retype checks that the constraints of an empty table are still valid for the new types of its columns. It ignores
+// unsupported features, because nothing needs to be evaluated yet.
+func (a *alteration) retype(change *TableChange) error {
+	if !slices.ContainsFunc(a.old.columns, func(c RelationColumn) bool { return change.Converts(c.Attnum) }) {
 		return nil
 	}
-	err := a.columns(was, is, using)
-	if err == nil {
-		if _, err = newGuard(a.s, a.guard.rel); err != nil {
-			err = sqlstate.CopyAt(err, 0)
-		}
-	}
-	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+	_, err := newGuard(a.s, a.guard.rel)
+	if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 		return nil
 	}
-	return err
+	return sqlstate.CopyAt(err, 0)
 }
 
 // alteration is an ALTER TABLE at work on the rows.
@@ -75,24 +93,22 @@ type alteration struct {
 }
 
 // columns finds out where the value of each column comes from.
-func (a *alteration) columns(was, is *engine.Table, using map[int16]parser.Expr) error {
+func (a *alteration) columns(change *TableChange) error {
 	an := &analyzer{s: a.s}
-	now := a.guard.rel
+	now, added := a.guard.rel, newHeapRelation(a.s.Database(), change.Added)
 	for i, c := range now.columns {
 		var e expr
 		var err error
-		old := was.ColumnAt(c.Attnum)
 		switch {
-		case old == nil:
-			if e, err = an.defaultOf(now, i); err != nil {
+		case change.Old.ColumnAt(c.Attnum) == nil:
+			if e, err = an.defaultOf(added, i); err != nil {
 				return err
 			}
-			if k, ok := e.(*constExpr); !ok || !k.v.IsNull() || is.Columns[c.Attnum-1].Generated {
+			if k, ok := e.(*constExpr); !ok || !k.v.IsNull() || now.t.Columns[c.Attnum-1].Generated {
 				a.rewrite = true
 			}
-		case using[c.Attnum] != nil || pgtypes.OID(old.Type) != c.Type || old.Typmod != c.Typmod && c.Typmod >= 0,
-			is.Columns[c.Attnum-1].Domain != old.Domain:
-			if e, err = an.converted(a.old, now, i, using[c.Attnum]); err != nil {
+		case change.Converts(c.Attnum):
+			if e, err = an.converted(a.old, now, i, change.Using[c.Attnum]); err != nil {
 				return err
 			}
 			a.rewrite = true
@@ -129,18 +145,31 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 		WithHint("You might need to specify \"USING %s::%s\".", parser.QuoteIdent(c.Name), pgtypes.FormatTypmod(c.Type, c.Typmod))
 }
 
-// all goes through the rows.
+// all converts and validates every row. Like PostgreSQL, it builds new unique indexes first, unless the rows must be
+// rewritten.
 func (a *alteration) all(rows *engine.Rows, was *engine.Table) error {
 	from := &frame{execution: a.execution, row: make([]value, len(a.old.columns))}
 	to := &frame{execution: a.execution, row: make([]value, len(a.guard.rel.columns))}
+	if !a.rewrite {
+		for _, k := range a.guard.keys {
+			if was.ConstraintOf(k.index.OID) != nil {
+				continue
+			}
+			if err := a.unique(k, to); err != nil {
+				return err
+			}
+		}
+	}
 	for row := range rows.All {
 		if err := a.one(row, from, to, was); err != nil {
 			return err
 		}
 	}
-	for _, k := range a.guard.keys {
-		if err := a.unique(k, to); err != nil {
-			return err
+	if a.rewrite {
+		for _, k := range a.guard.keys {
+			if err := a.unique(k, to); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

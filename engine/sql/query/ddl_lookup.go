@@ -1,10 +1,13 @@
 package query
 
 import (
+	"cmp"
+
 	"seqd/engine"
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/syscat"
 )
 
 // ParseStored parses an expression that is stored as text in the catalog.
@@ -30,4 +33,14 @@ func SystemRelation(schema, name string) (*builtin.Relation, bool) {
 // SystemRelationByOID calls builtin.RelationByOID.
 func SystemRelationByOID(oid engine.OID) (*builtin.Relation, bool) {
 	return builtin.RelationByOID(uint32(oid))
+}
+
+// Triggers calls syscat.Triggers.
+func Triggers(db *engine.Database, t *engine.Table) []syscat.Trigger { return syscat.Triggers(db, t) }
+
+// IndexColumnName returns the word that an index expression contributes to a generated index name (PostgreSQL's
+// FigureIndexColname).
+func IndexColumnName(s Session, x parser.Expr) string {
+	name, _ := (&scope{level: &level{}, a: &analyzer{s: s}}).figure(x)
+	return cmp.Or(name, "expr")
 }

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 )
@@ -15,6 +17,8 @@ type changes struct {
 	items  map[*cte]*cteState // the WITH items that have run
 	// validating tells that all rows are looked at for a new foreign key.
 	validating bool
+	// replicationRole caches the setting session_replication_role. It is empty until it is first needed.
+	replicationRole string
 }
 
 // changedTable is a table that a statement changes.
@@ -24,6 +28,16 @@ type changedTable struct {
 	f   *frame // its row is the one that is being written, or looked at
 	out []*foreignKey
 	in  []*foreignKey
+}
+
+// fires reports whether a change to the table's rows enforces a foreign key or a deferrable key. PostgreSQL enforces
+// these constraints with triggers, which DISABLE TRIGGER ALL and session_replication_role can turn off. The answer
+// applies when the row is written, so a check that has already been deferred still runs.
+func (c *changes) fires(t *changedTable, constraint *engine.Constraint) bool {
+	if c.replicationRole == "" {
+		c.replicationRole, _ = c.live.Setting("session_replication_role")
+	}
+	return c.replicationRole != "replica" && !slices.Contains(t.rel.t.DisabledTriggers, constraint.OID)
 }
 
 // table returns a table for changes.
@@ -93,7 +107,7 @@ func (c *changes) write(t *changedTable, origin uint64, old []value) (uint32, er
 		if err != nil {
 			return 0, err
 		}
-		if twice {
+		if twice && c.fires(t, t.rel.t.ConstraintOf(k.index.OID)) {
 			later = append(later, k)
 		}
 	}

@@ -218,12 +218,12 @@ func shown(style *pgtypes.Style, t pgtypes.OID, v value) string {
 	return text[:end] + "..."
 }
 
-// describeKey returns the columns of an index and the values of a row in them, as "(a, b)=(1, 2)".
+// describe returns the columns of an index and a row's values in them, as "(a, b)=(1, 2)". Names are quoted as in SQL.
 func (k *indexKey) describe(f *frame) string {
 	var names, values []string
 	for i, e := range k.exprs {
 		if at := k.rel.place(k.index.Columns[i].Number); at >= 0 {
-			names = append(names, k.rel.columns[at].Name)
+			names = append(names, parser.QuoteIdent(k.rel.columns[at].Name))
 		} else {
 			text := k.index.Columns[i].Expression
 			if text[0] == '(' { // those around it belong to the definition of the index

@@ -69,7 +69,7 @@ func (c *changes) refer(t *changedTable, number uint32, before []value, made boo
 				continue // it refers to nothing now
 			}
 		}
-		if made || !sameColumns(t.rel, k.Columns, before, t.f.row) {
+		if c.fires(t, k.Constraint) && (made || !sameColumns(t.rel, k.Columns, before, t.f.row)) {
 			c.events = append(c.events, event{key: k, t: t, number: number})
 		}
 	}
@@ -79,7 +79,7 @@ func (c *changes) refer(t *changedTable, number uint32, before []value, made boo
 // one in the table's frame.
 func (c *changes) unrefer(t *changedTable, old []value, number uint32) {
 	for _, k := range t.in {
-		if number == 0 || !sameColumns(t.rel, k.ReferencedColumns, old, t.f.row) {
+		if c.fires(t, k.Constraint) && (number == 0 || !sameColumns(t.rel, k.ReferencedColumns, old, t.f.row)) {
 			c.events = append(c.events, event{key: k, t: t, number: number, old: old})
 		}
 	}
@@ -122,6 +122,14 @@ func (e *event) action() byte {
 		return e.key.OnDelete
 	}
 	return e.key.OnUpdate
+}
+
+// assigned returns the referencing columns that the event's action sets.
+func (e *event) assigned() []int16 {
+	if e.number == 0 && e.key.DeleteColumns != nil {
+		return e.key.DeleteColumns
+	}
+	return e.key.Columns
 }
 
 func (c *changes) follow(e event) error {
@@ -347,7 +355,7 @@ func (c *changes) act(e event, values []value) error {
 			continue
 		}
 		old := slices.Clone(t.f.row)
-		for i, n := range e.key.Columns {
+		for i, n := range e.assigned() {
 			at := t.rel.place(n)
 			switch e.action() {
 			case 'c':

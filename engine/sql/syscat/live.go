@@ -34,6 +34,9 @@ var lives = map[string]live{
 		},
 		"oid": constraintByOID,
 	}},
+	"pg_trigger": {rows: func(env Env) Rows { return triggerRows(env, collect(env.Database().Tables)) }, by: finder{
+		"tgrelid": func(env Env, key value) Rows { return triggerRows(env, tableOf(env, key)) },
+	}},
 	"pg_sequence": {
 		rows: func(env Env) Rows { return each(collect(env.Database().Sequences), sequenceRow) }, size: sequenceCount,
 		by: finder{"seqrelid": func(env Env, key value) Rows {

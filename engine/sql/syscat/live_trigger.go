@@ -1,0 +1,94 @@
+package syscat
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"seqd/engine"
+	"seqd/engine/sql/pgtypes"
+)
+
+// Trigger is an internal trigger, a row of pg_trigger. PostgreSQL enforces each foreign key with four such triggers,
+// and each deferrable primary key or unique constraint with one. seqd derives them from the constraints.
+type Trigger struct {
+	OID        engine.OID
+	Constraint *engine.Constraint
+	Table      *engine.Table // table whose rows fire the trigger
+	Other      engine.OID    // other table of a foreign key, or 0
+	Events     int64         // bit mask of OnInsert, OnDelete and OnUpdate
+	Function   engine.OID
+	Deferrable bool
+	prefix     string // name without the OID
+}
+
+// Events that fire a trigger, as in pg_trigger.tgtype.
+const (
+	OnInsert = 4
+	OnDelete = 8
+	OnUpdate = 16
+)
+
+// TriggersPerConstraint is the factor between the OID of a constraint and the OID of its first trigger.
+const TriggersPerConstraint = 4
+
+// OIDs of trigger functions. The function for updates has the OID after the one for inserts or deletes.
+const (
+	recheckFunction = 1250 // unique_key_recheck
+	checkFunction   = 1644 // RI_FKey_check_ins
+)
+
+// actionFunctions maps each ON DELETE action to its trigger function.
+var actionFunctions = map[byte]engine.OID{'c': 1646, 'r': 1648, 'n': 1650, 'd': 1652, 'a': 1654}
+
+// Name returns the name of the trigger.
+func (t *Trigger) Name() string { return t.prefix + strconv.FormatUint(uint64(t.OID), 10) }
+
+// Triggers returns the triggers on a table in the order of their creation.
+func Triggers(db *engine.Database, t *engine.Table) (list []Trigger) {
+	add := func(c *engine.Constraint, position engine.OID, x Trigger) {
+		x.OID, x.Constraint, x.Table = c.OID*TriggersPerConstraint+position, c, t
+		x.Deferrable = x.Deferrable && c.Deferrable
+		list = append(list, x)
+	}
+	const action, check = "RI_ConstraintTrigger_a_", "RI_ConstraintTrigger_c_"
+	db.Referencing(t.OID, func(child *engine.Table) bool {
+		for i := range child.Constraints {
+			if c := &child.Constraints[i]; c.References == t.OID && !c.NotEnforced {
+				add(c, 0, Trigger{prefix: action, Other: child.OID, Events: OnDelete, Function: actionFunctions[c.OnDelete], Deferrable: c.OnDelete == 'a'})
+				add(c, 1, Trigger{prefix: action, Other: child.OID, Events: OnUpdate, Function: actionFunctions[c.OnUpdate] + 1, Deferrable: c.OnUpdate == 'a'})
+			}
+		}
+		return true
+	})
+	for i := range t.Constraints {
+		switch c := &t.Constraints[i]; {
+		case c.Kind == engine.ConstraintForeign && !c.NotEnforced:
+			add(c, 2, Trigger{prefix: check, Other: c.References, Events: OnInsert, Function: checkFunction, Deferrable: true})
+			add(c, 3, Trigger{prefix: check, Other: c.References, Events: OnUpdate, Function: checkFunction + 1, Deferrable: true})
+		case c.Kind == engine.ConstraintPrimary && c.Deferrable:
+			add(c, 0, Trigger{prefix: "PK_ConstraintTrigger_", Events: OnInsert | OnUpdate, Function: recheckFunction, Deferrable: true})
+		case c.Kind == engine.ConstraintUnique && c.Deferrable:
+			add(c, 0, Trigger{prefix: "Unique_ConstraintTrigger_", Events: OnInsert | OnUpdate, Function: recheckFunction, Deferrable: true})
+		}
+	}
+	slices.SortFunc(list, func(a, b Trigger) int { return cmp.Compare(a.OID, b.OID) })
+	return list
+}
+
+// triggerRows returns the rows of pg_trigger for the given tables.
+func triggerRows(env Env, tables []*engine.Table) Rows {
+	const forEachRow = 1
+	list := flat(tables, func(t *engine.Table) []Trigger { return Triggers(env.Database(), t) })
+	return each(list, func(row []value, t Trigger) {
+		c, enabled := t.Constraint, byte('O')
+		if slices.Contains(t.Table.DisabledTriggers, c.OID) {
+			enabled = 'D'
+		}
+		copy(row, []value{
+			oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
+			oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),
+			vector(pgtypes.Int2, nil), pgtypes.NewBytes(nil), null, null, null,
+		})
+	})
+}
