@@ -18,6 +18,8 @@ type txRows struct {
 	exclusive bool
 	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
 	rewritten bool
+	// truncations is the number of times that the transaction has truncated the table.
+	truncations int
 	// dropped is set if the transaction itself has dropped the table.
 	dropped bool
 }
@@ -180,6 +182,23 @@ func (t *Tx) Truncate(table OID) {
 	r := t.writable(table)
 	*r = Rows{Table: table, Next: 1, changed: true, origin: r.origin}
 	t.rows[table].rewritten = true
+	t.rows[table].truncations++
+}
+
+// CreatedOrTruncated reports whether the transaction has created or truncated a table after the savepoint since. A
+// nil savepoint means the start of the transaction.
+func (t *Tx) CreatedOrTruncated(table OID, since *Savepoint) bool {
+	if since == nil {
+		since = &Savepoint{view: t.Base()}
+	}
+	if r := t.rows[table]; r != nil && r.truncations > since.rows[table].truncations {
+		return true
+	}
+	db, ok := since.view.DatabaseByOID(t.database)
+	if ok {
+		_, ok = db.TableByOID(table)
+	}
+	return !ok
 }
 
 // rowChanges returns the row changes to commit, ordered by table OID.

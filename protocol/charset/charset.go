@@ -79,27 +79,42 @@ func (e *Encoding) Decode(dst, text []byte) ([]byte, error) {
 		}
 		return append(dst, text...), nil
 	}
+	dst, _, err := e.DecodePrefix(dst, text)
+	return dst, err
+}
+
+// DecodePrefix is like Decode, but it appends all characters before the first error. It also returns the number of
+// bytes of text that it converted.
+func (e *Encoding) DecodePrefix(dst, text []byte) ([]byte, int, error) {
+	if e.Plain() {
+		n, err := ValidUTF8Prefix(text)
+		return append(dst, text[:n]...), n, err
+	}
 	if e.text == nil {
-		return dst, NoConversion(e, UTF8)
+		return dst, 0, NoConversion(e, UTF8)
 	}
 	t := e.tables()
-	for len(text) > 0 {
-		if c := text[0]; c < utf8.RuneSelf && c != 0 {
-			dst, text = append(dst, c), text[1:]
+	for i := 0; i < len(text); {
+		if c := text[i]; c < utf8.RuneSelf && c != 0 {
+			dst, i = append(dst, c), i+1
 			continue
 		}
-		n := e.length(text)
+		n := e.length(text[i:])
 		if n <= 0 {
-			return dst, e.invalid(text)
+			return dst, i, e.invalid(text[i:])
 		}
-		r, ok := t.decode(e, text[:n])
+		r, ok := t.decode(e, text[i:i+n])
 		if !ok {
-			return dst, untranslatable(e, UTF8, text[:n])
+			return dst, i, untranslatable(e, UTF8, text[i:i+n])
 		}
-		dst, text = utf8.AppendRune(dst, r), text[n:]
+		dst, i = utf8.AppendRune(dst, r), i+n
 	}
-	return dst, nil
+	return dst, len(text), nil
 }
+
+// CharacterLength returns the length in bytes of the first character of text, or 1 if that character is invalid.
+// The text must not be empty, and e must be a supported encoding that needs conversion.
+func (e *Encoding) CharacterLength(text []byte) int { return max(e.length(text), 1) }
 
 // Encode converts text from UTF-8 to e and appends the result to dst.
 func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
@@ -189,8 +204,18 @@ func invalid(e *Encoding, sequence []byte) *sqlstate.Error {
 // InvalidUTF8 returns an error if text is not valid UTF-8 or contains a zero byte, and nil otherwise. The message
 // shows the first invalid byte sequence.
 func InvalidUTF8(text []byte) error {
+	_, err := ValidUTF8Prefix(text)
+	if err != nil && isUTF16(text) {
+		return sqlstate.From(err).WithHint("The input is UTF-16, which PowerShell's > operator produces. Write the file with pg_dump -f instead, or convert it to UTF-8.")
+	}
+	return err
+}
+
+// ValidUTF8Prefix returns the number of bytes at the start of text that are valid UTF-8 without a zero byte. If
+// that is not all of text, it also returns PostgreSQL's error for the following bytes.
+func ValidUTF8Prefix(text []byte) (int, error) {
 	if utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 {
-		return nil
+		return len(text), nil
 	}
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
@@ -207,13 +232,9 @@ func InvalidUTF8(text []byte) error {
 		case c&0xf8 == 0xf0:
 			announced = 4
 		}
-		err := invalid(UTF8, text[i:min(i+announced, len(text))])
-		if i == 0 && isUTF16(text) {
-			return err.WithHint("The input is UTF-16, which PowerShell's > operator produces. Write the file with pg_dump -f instead, or convert it to UTF-8.")
-		}
-		return err
+		return i, invalid(UTF8, text[i:min(i+announced, len(text))])
 	}
-	return nil
+	return len(text), nil
 }
 
 // isUTF16 reports whether text starts with a UTF-16 byte order mark followed by an ASCII character.

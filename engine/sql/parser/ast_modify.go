@@ -12,6 +12,7 @@ type InsertStmt struct {
 	OnConflict *OnConflictClause
 	Returning  []ResTarget
 	Where      Expr // WHERE clause of COPY FROM, when COPY uses this statement to insert its rows.
+	Defaults   bool // Whether COPY FROM has the DEFAULT option.
 	Pos        Pos
 }
 

@@ -99,6 +99,8 @@ func (p *parser) copyOption() (o CopyOption) {
 	case p.got('('):
 		p.list(func() { o.List = append(o.List, p.booleanOrString()) })
 		p.want(')')
+	case p.got(kwDefault):
+		o.Text = "default"
 	case p.startsNumber():
 		o.Text, _ = p.signedNumber()
 	default:
@@ -136,19 +138,17 @@ func (p *parser) oldCopyOption(s *CopyStmt) bool {
 	return true
 }
 
-// forceOption reads what follows FORCE.
+// forceOption parses the rest of an option that starts with FORCE.
 func (p *parser) forceOption(s *CopyStmt, pos Pos) {
-	switch {
-	case p.got(kwQuote):
-		o := s.option("force_quote", pos)
-		if o.Star = p.got('*'); !o.Star {
-			o.List = p.nameList()
+	name := "force_quote"
+	if !p.got(kwQuote) {
+		if name = "force_null"; p.got(kwNot) {
+			name = "force_not_null"
 		}
-	case p.got(kwNot):
 		p.want(kwNull)
-		s.option("force_not_null", pos).List = p.nameList()
-	default:
-		p.want(kwNull)
-		s.option("force_null", pos).List = p.nameList()
+	}
+	o := s.option(name, pos)
+	if o.Star = p.got('*'); !o.Star {
+		o.List = p.nameList()
 	}
 }

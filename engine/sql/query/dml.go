@@ -25,7 +25,8 @@ type modification struct {
 	returns    bool
 	onConflict *onConflict
 	viewChecks []viewCheck
-	databases  bool // The statement is UPDATE pg_database.
+	databases  bool  // The statement is UPDATE pg_database.
+	defaults   []int // For the DEFAULT option of COPY: the target with each column's default, or -1.
 }
 
 type verb byte

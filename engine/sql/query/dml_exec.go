@@ -83,64 +83,6 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	return r, out, err
 }
 
-// Loader inserts the rows of COPY FROM one at a time.
-type Loader struct {
-	c *changer
-	p *Plan
-	// Column is the index of the value that caused Insert to fail, or -1 if the error was not caused by a single
-	// value.
-	Column int
-}
-
-// Load returns a Loader that runs a single-row INSERT plan repeatedly. The plan's parameters are the values of a
-// row.
-func (p *Plan) Load(s Session) (*Loader, error) {
-	r, out, err := p.begin(s, make([]value, len(p.Params)))
-	if err != nil {
-		return nil, err
-	}
-	c, err := r.changes.changer(p.change, nil, out)
-	return &Loader{c, p, -1}, err
-}
-
-// Insert inserts a row, unless the WHERE clause of COPY excludes it.
-func (l *Loader) Insert(values []pgtypes.Value) error {
-	l.c.args, l.Column = values, -1
-	for _, a := range l.c.modification.set {
-		v, err := l.c.q.targets[a.target].eval(l.c.f)
-		if err != nil {
-			if p := paramIn(l.c.q.targets[a.target]); p != nil {
-				l.Column = p.n
-			}
-			return err
-		}
-		l.c.t.f.row[a.column] = v
-	}
-	if l.c.q.where != nil {
-		l.c.see(0)
-		if v, err := l.c.q.where.eval(l.c.f); err != nil || !v.Bool() {
-			return err
-		}
-	}
-	return l.c.insertRow()
-}
-
-func paramIn(e expr) (p *paramExpr) {
-	anyExpr(e, func(e expr) bool {
-		if found, ok := e.(*paramExpr); ok {
-			p = found
-		}
-		return p != nil
-	})
-	return p
-}
-
-// Finish runs the end-of-statement checks and returns the number of inserted rows.
-func (l *Loader) Finish() (int, error) {
-	defer l.c.out.Close()
-	return l.c.out.count, l.c.finish(l.p)
-}
-
 // returned are the rows of RETURNING.
 type returned struct {
 	memory budget.Account

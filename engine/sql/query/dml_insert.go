@@ -24,6 +24,11 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	if m.set, err = s.insertAssignments(m, rel, stmt); err != nil {
 		return err
 	}
+	if stmt.Defaults {
+		if err := s.loaderDefaults(m, rel); err != nil {
+			return err
+		}
+	}
 	// RETURNING and ON CONFLICT see the table, and nothing else of the statement.
 	s.names = nil
 	item := s.row(m, rel, &stmt.Relation)
