@@ -6,8 +6,7 @@ import (
 	"seqd/engine/acl"
 )
 
-// DatabaseInfo is a row of pg_database. Encoding (UTF8) and locale (C.UTF-8) are not stored,
-// because they are the same for all databases.
+// DatabaseInfo is a row of pg_database. The encoding is not stored, because it is always UTF8.
 type DatabaseInfo struct {
 	OID              OID
 	Name             string
@@ -17,10 +16,13 @@ type DatabaseInfo struct {
 	ConnectionLimit  int32 // -1 means no limit
 	IsTemplate       bool
 	Version          uint64
+	// Collate and Ctype are LC_COLLATE and LC_CTYPE, or "" for the C locale. They never change. Collate is only
+	// displayed, because strings are always sorted by code point.
+	Collate, Ctype string
 }
 
 // UnicodeCase reports whether case conversion and character classes cover all of Unicode instead of only ASCII.
-func (d *DatabaseInfo) UnicodeCase() bool { return false }
+func (d *DatabaseInfo) UnicodeCase() bool { return d.Ctype != "" }
 
 // Schema is a row of pg_namespace.
 type Schema struct {

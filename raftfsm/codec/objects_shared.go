@@ -140,7 +140,9 @@ func appendDatabase(b []byte, o *engine.DatabaseInfo) []byte {
 	b = appendBool(b, 5, o.AllowConnections)
 	b = appendSint(b, 6, int64(o.ConnectionLimit))
 	b = appendBool(b, 7, o.IsTemplate)
-	return appendUint(b, 8, o.Version)
+	b = appendUint(b, 8, o.Version)
+	b = appendString(b, 9, o.Collate)
+	return appendString(b, 10, o.Ctype)
 }
 
 func decodeDatabase(b []byte, o *engine.DatabaseInfo) error {
@@ -162,6 +164,10 @@ func decodeDatabase(b []byte, o *engine.DatabaseInfo) error {
 			return x.bool(&o.IsTemplate)
 		case 8:
 			return x.uint(&o.Version)
+		case 9:
+			return x.string(&o.Collate)
+		case 10:
+			return x.string(&o.Ctype)
 		}
 		return errUnknownField
 	})

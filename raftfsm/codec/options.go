@@ -19,6 +19,11 @@ var errOptions = errors.New("the catalog contains options that require snapshot 
 // hasOptions reports whether an object uses an option that was added in OptionsFormat.
 func hasOptions(o engine.Object) bool {
 	switch o := o.(type) {
+	case *engine.DatabaseInfo:
+		return o.Collate != "" || o.Ctype != ""
+	case *engine.SecurityLabel: // Older releases do not know the types citext and hstore.
+		x := o.Extension()
+		return x != nil && new(engine.DatabaseInfo).ExtensionType(x.Name) != engine.InvalidOID
 	case *engine.Membership:
 		return o.Inherit != engine.InheritDefault || o.NoSet
 	case *engine.DefaultACL:
@@ -37,6 +42,9 @@ func grantsMaintain(a acl.ACL) bool {
 
 // writesOptions reports whether an entry writes an object that requires OptionsFormat.
 func writesOptions(e Entry) bool {
+	if c, ok := e.Command.(*engine.CreateDatabase); ok {
+		return hasOptions(&c.Database)
+	}
 	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
 		put, ok := w.(*engine.Put)
 		return ok && hasOptions(put.Object)

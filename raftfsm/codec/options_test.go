@@ -91,3 +91,24 @@ func storeWith(t *testing.T, o engine.Object) *engine.Store {
 	}
 	return s
 }
+
+// localeDatabase returns a database that has a locale other than C.
+func localeDatabase() engine.DatabaseInfo {
+	return engine.DatabaseInfo{OID: 16384, Name: "u", Owner: 10, Collate: "C.UTF-8", Ctype: "en_US.UTF-8"}
+}
+
+// TestLocalesAndExtensionTypesNeedTheirFormat checks that older nodes never receive a locale or the type citext.
+func TestLocalesAndExtensionTypesNeedTheirFormat(t *testing.T) {
+	db := localeDatabase()
+	citext := &engine.Extension{OID: engine.ExtensionOID("citext"), Name: "citext", Version: "1.6", Schema: 2200, Owner: 10}
+	for _, c := range []engine.Command{&engine.CreateDatabase{Database: db},
+		&engine.Commit{Writes: []engine.Write{&engine.Put{Object: citext.Object()}}}} {
+		if got := FormatOf(Entry{Command: c}); got != OptionsFormat {
+			t.Errorf("%+v: entry format %d", c, got)
+		}
+	}
+	var back engine.DatabaseInfo
+	if err := decodeDatabase(appendDatabase(nil, &db), &back); err != nil || !reflect.DeepEqual(back, db) {
+		t.Errorf("decoded %+v, %v; want %+v", back, err, db)
+	}
+}

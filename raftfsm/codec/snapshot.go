@@ -188,6 +188,7 @@ func (w *recordWriter) shared(c *engine.Catalog) {
 		w.record(tagShared, func(b []byte) []byte { return appendObject(b, o) })
 	}
 	for db := range c.Databases {
+		w.checkOptions(&db.DatabaseInfo)
 		w.record(tagShared, func(b []byte) []byte { return appendObject(b, &db.DatabaseInfo) })
 	}
 }

@@ -1,6 +1,12 @@
 package pgtypes
 
-import "seqd/protocol/sqlstate"
+import (
+	"regexp"
+	"strings"
+	"sync"
+
+	"seqd/protocol/sqlstate"
+)
 
 // IsOpaque reports whether seqd stores the values of a type as the text that the client sent, without interpreting
 // it. Different texts can denote the same value, so opaque values must never be compared, sorted or hashed.
@@ -15,6 +21,34 @@ func IsOpaque(typ OID) bool {
 		return true
 	}
 	return false
+}
+
+// opaqueShapes holds a pattern for each family of opaque types. Every valid value matches its pattern, but some
+// invalid values match too.
+var opaqueShapes = sync.OnceValue(func() map[string]*regexp.Regexp {
+	const number = `[-+]?(\.?\d[\w.+-]*|nan|inf|infinity)`
+	shape := func(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?is)^(` + pattern + `)$`) }
+	return map[string]*regexp.Regexp{
+		"geometry":   shape(`[(\[{<\s]*` + number + `([()\[\]{}<>\s,]+` + number + `)+[)\]}>\s,]*`),
+		"macaddr":    shape(`[\da-fx:.+\s-]{11,}`),
+		"range":      shape(`empty|[(\[].*,.*[)\]]`),
+		"multirange": shape(`\{.*\}`),
+	}
+})
+
+// parseOpaque returns the text unchanged, unless it clearly cannot be a value of the type.
+func parseOpaque(typ OID, s string) (Value, error) {
+	t, _ := TypeByOID(typ)
+	matches := func(family string) bool { return opaqueShapes()[family].MatchString(strings.Trim(s, spaces)) }
+	switch {
+	case t.Category == 'G' && !matches("geometry"), strings.HasPrefix(t.Name, "macaddr") && !matches("macaddr"):
+		return Null(), invalidSyntax(t.Name, s)
+	case t.Kind == 'r' && !matches("range"):
+		return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed range literal: "%s"`, s)
+	case t.Kind == 'm' && !matches("multirange"):
+		return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed multirange literal: "%s"`, s)
+	}
+	return NewText(s), nil
 }
 
 // OpaqueIn returns typ if it is opaque, or its element type if that is opaque. Otherwise it returns 0.

@@ -91,7 +91,7 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 		return parseVector(Oid, s)
 	}
 	if IsOpaque(typ) {
-		return NewText(s), nil
+		return parseOpaque(typ, s)
 	}
 	if IsReg(typ) {
 		return ParseReg(typ, s)

@@ -16,6 +16,9 @@ func (a *analyzer) bind(c *callExpr) error {
 		return err
 	}
 	if c.impl = function.Find(c.Fn); c.impl != nil {
+		if a.s != nil && a.s.Database().UnicodeCase() {
+			a.bindUnicode(c)
+		}
 		return nil
 	}
 	if c.Fn.Body != "" {
@@ -35,6 +38,23 @@ func (a *analyzer) bind(c *callExpr) error {
 		return nil
 	}
 	return err
+}
+
+// bindUnicode switches a call to the implementation that follows the database's LC_CTYPE, unless an argument has the
+// collation "C". An argument has that collation if it contains a COLLATE clause or a value of type name.
+func (a *analyzer) bindUnicode(c *callExpr) {
+	impl := function.FindUnicode(c.Fn)
+	if impl != nil && !anyExpr(c, func(e expr) bool { return a.collatedC[e] || e.typ() == pgtypes.Name }) {
+		c.impl = impl
+	}
+}
+
+// noteCollatedC records that an expression has the collation "C".
+func (a *analyzer) noteCollatedC(e expr) {
+	if a.collatedC == nil {
+		a.collatedC = map[expr]bool{}
+	}
+	a.collatedC[e] = true
 }
 
 // alwaysFailing returns an implementation that fails with err whenever it is called.

@@ -227,6 +227,9 @@ func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coe
 // point at the literal.
 func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr, error) {
 	out := &constExpr{info: typed(target, c.at)}
+	if a.collatedC[c] {
+		a.noteCollatedC(out)
+	}
 	if c.v.IsNull() {
 		return out, nil
 	}

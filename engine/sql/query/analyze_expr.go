@@ -267,7 +267,10 @@ func (s *scope) collate(n *parser.CollateClause) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(t)).At(int(n.Pos))
 	}
 	switch name := n.Collation[len(n.Collation)-1]; name {
-	case "C", "POSIX", "default", "ucs_basic":
+	case "C", "POSIX", "ucs_basic":
+		s.a.noteCollatedC(arg)
+		return arg, nil
+	case "default":
 		return arg, nil
 	default:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(n.Collation, ".")).At(int(n.Pos))

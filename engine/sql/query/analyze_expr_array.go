@@ -86,9 +86,6 @@ func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 		for j < len(n.Path) && n.Path[j].Field == "" && !n.Path[j].Star {
 			j++
 		}
-		if pgtypes.IsOpaque(e.typ()) {
-			return nil, pgtypes.OpaqueError("subscripting", e.typ()).At(int(e.pos()))
-		}
 		if e.typ() == pgtypes.JSONB {
 			e, err = s.jsonbSubscripts(e, n.Path[i:j])
 		} else {
@@ -136,6 +133,9 @@ func (s *scope) jsonbSubscripts(e expr, steps []parser.IndirectionStep) (expr, e
 
 func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptExpr, error) {
 	t, ok := pgtypes.TypeByOID(e.typ())
+	if ok && pgtypes.IsOpaque(t.OID) && (t.Elem != 0 || t.OID == pgtypes.Hstore) {
+		return nil, pgtypes.OpaqueError("subscripting", t.OID).At(int(e.pos()))
+	}
 	if !ok || t.Elem == 0 || (t.Len != -1 || t.Category != 'A') && e.typ() != pgtypes.Name {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting",
 			pgtypes.Format(e.typ())).At(int(e.pos()))

@@ -75,7 +75,12 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 	if (left == pgtypes.Hstore || right == pgtypes.Hstore) && (name != "||" || !concatenates(left, right)) {
 		return nil, pgtypes.OpaqueError("operator "+name, pgtypes.Hstore).At(int(at))
 	}
-	if pgtypes.IsCitext(left) || pgtypes.IsCitext(right) || named == nil {
+	switch citext := pgtypes.IsCitext(left) || pgtypes.IsCitext(right); {
+	case citext && len(op) == 1 && (s.a.stored || s.a.value != nil):
+		// A constraint must mean the same for every search path, but NULLIF, CASE and IS DISTINCT FROM have no
+		// syntax for the schema of their operator.
+		named = slices.Concat(named, builtin.ExtensionOperators(name))
+	case citext || named == nil:
 		named = slices.Concat(named, namespace.ExtensionOperators(s.a.s, op))
 	}
 	found, n := lookupOperator(named, left, right)

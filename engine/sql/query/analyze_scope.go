@@ -39,6 +39,10 @@ type analyzer struct {
 	calls []uint32
 	// opaqueFields lists the opaque types among the fields of the row values that were analyzed so far.
 	opaqueFields []pgtypes.OID
+	// collatedC holds the expressions that a COLLATE clause gives the C locale.
+	collatedC map[expr]bool
+	// stored is set while a stored expression of a table is analyzed.
+	stored bool
 	// argNames are the parameters' names in the body of a function.
 	argNames []string
 	// value is what VALUE means in the check of a domain.

@@ -105,7 +105,7 @@ func (w *viewWriter) groupItems(items []parser.Expr, sets bool, key func(parser.
 
 func (w *viewWriter) aggregate(n *aggExpr) {
 	defer w.here().overRows()()
-	w.put(parser.QuoteIdent(n.fn.Name), "(")
+	w.put(functionName(n.fn), "(")
 	if c := w.calls[writtenCall{n.at, n.fn.Name}]; c != nil && c.WithinGroup {
 		w.list("", n.direct, ") WITHIN GROUP (")
 	} else {
@@ -131,7 +131,7 @@ func (w *viewWriter) filter(condition expr) {
 
 func (w *viewWriter) windowCall(n *windowExpr) {
 	c, l := w.calls[writtenCall{n.at, n.call.fn.Name}], w.here()
-	w.list(parser.QuoteIdent(n.call.fn.Name)+"(", n.call.args, "")
+	w.list(functionName(n.call.fn)+"(", n.call.args, "")
 	w.putIf(c.Star, "*")
 	w.filter(n.call.filter)
 	w.put(" OVER ")

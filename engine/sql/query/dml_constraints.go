@@ -76,6 +76,8 @@ func (a *analyzer) ofRow(rel *heapRelation, text string) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer func(before bool) { a.stored = before }(a.stored)
+	a.stored = true
 	return a.overRow(rel, x)
 }
 

@@ -22,14 +22,14 @@ type sqlFunction struct {
 	cell    *cellExpr
 }
 
-// sqlFunctions are the bodies analysed so far. They depend on no session: names in
-// them mean what pg_catalog has.
+// sqlFunctions are the bodies analysed so far. Their names are resolved in pg_catalog, so
+// they depend only on the argument types and on the database's LC_CTYPE.
 var sqlFunctions sync.Map // string → *sqlFunction
 
 // sqlBody gives a call of a function in SQL its implementation.
 func (a *analyzer) sqlBody(c *callExpr) error {
 	inputs := typesOf(c.args)
-	key := fmt.Sprint(c.Fn.OID, c.t, inputs)
+	key := fmt.Sprint(c.Fn.OID, c.t, inputs, a.s.Database().UnicodeCase())
 	known, ok := sqlFunctions.Load(key)
 	if !ok {
 		fn, err := a.compile(c, inputs)

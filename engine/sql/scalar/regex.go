@@ -68,11 +68,12 @@ func compile(pattern, flags string) (*regexp.Regexp, error) {
 	if ok {
 		return re, nil
 	}
+	pattern, unicode := strings.CutPrefix(pattern, unicodePrefix)
 	whole := pattern
 	if before, rest, ok := strings.Cut(strings.TrimPrefix(pattern, "^(?:"), beforePart); ok {
 		whole = "^(?U:" + before + ")(" + rest // Go asks each repetition in a group, PostgreSQL the group
 	}
-	translated, err := translateRegex(whole)
+	translated, err := translateRegex(whole, unicode)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +140,7 @@ func regexError(err error) error {
 
 // translateRegex maps what the two dialects spell differently. What Go has no like
 // of (back references, look-around) is 0A000.
-func translateRegex(p string) (string, error) {
+func translateRegex(p string, unicode bool) (string, error) {
 	if rest, ok := strings.CutPrefix(p, "***="); ok {
 		return regexp.QuoteMeta(rest), nil
 	}
@@ -150,6 +151,11 @@ func translateRegex(p string) (string, error) {
 		c := p[i]
 		switch {
 		case c == '\\' && i+1 < len(p):
+			if class, ok := unicodeEscape(p[i:i+2], inClass); ok && unicode {
+				b.WriteString(class)
+				i++
+				continue
+			}
 			n, err := translateEscape(&b, p[i+1:])
 			if err != nil {
 				return "", err
@@ -170,7 +176,11 @@ func translateRegex(p string) (string, error) {
 			continue
 		case c == '[' && i+1 < len(p) && p[i+1] == ':':
 			if end := strings.Index(p[i:], ":]"); end > 0 {
-				b.WriteString(p[i : i+end+2])
+				class := p[i : i+end+2]
+				if members, ok := unicodeClasses[class]; ok && unicode {
+					class = members
+				}
+				b.WriteString(class)
 				i += end + 1
 				continue
 			}

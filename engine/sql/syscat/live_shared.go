@@ -96,7 +96,8 @@ func databases(env Env, list []*engine.Database) Rows {
 	return each(list, func(row []value, d *engine.Database) {
 		copy(row, []value{
 			oid(d.OID), text(d.Name), oid(d.Owner), num(utf8), char('c'), flag(d.IsTemplate), flag(d.AllowConnections),
-			num(int64(d.ConnectionLimit)), num(717), num(1), num(defaultTablespace), text("C"), text("C"), null, null, ACL(env.Catalog(), d.ACL),
+			num(int64(d.ConnectionLimit)), num(717), num(1), num(defaultTablespace),
+			text(cmp.Or(d.Collate, "C")), text(cmp.Or(d.Ctype, "C")), null, null, ACL(env.Catalog(), d.ACL),
 		})
 	})
 }
