@@ -80,7 +80,7 @@ func TestLoad(t *testing.T) {
 	} {
 		fresh()
 		out := clientRun(t, seqd, c.program, c.args...)
-		if told := len(warning.FindAllString(out, -1)); strings.Contains(out, "rror") || c.program == psql && (told < 4 || told > 7) {
+		if told := len(warning.FindAllString(out, -1)); strings.Contains(out, "rror") || c.program == psql && (told < 4 || told > 10) {
 			t.Errorf("%s says\n%s", c.how, out)
 		}
 		if got := sequences(seqd); got != want {

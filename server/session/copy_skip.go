@@ -1,6 +1,22 @@
 package session
 
-import "bytes"
+import (
+	"bytes"
+
+	"seqd/engine/sql/parser"
+)
+
+// copyIntoMissingColumn handles COPY with an invalid column list. While a dump is being restored, the rows are read
+// and discarded. Otherwise psql would run the rows as SQL and lose the next statement, which may be a setval.
+func (s *Session) copyIntoMissingColumn(c *parser.CopyStmt, err error) (result, error) {
+	if !c.From || !s.canSkipChange(c, err, true) {
+		return result{}, err
+	}
+	if err := s.startCopyIn(len(c.Columns), false); err != nil {
+		return result{}, err
+	}
+	return s.skipCopyRows(err, true)
+}
 
 // skippedRows checks the COPY rows that a dump restore discards. It looks for an end marker (\.) with trailing
 // characters, such as a space added by an editor. psql does not recognize such a marker, and sends the rest of the

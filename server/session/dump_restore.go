@@ -8,6 +8,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/ddl"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
 
@@ -18,6 +19,9 @@ import (
 // A session is in restore mode while check_function_bodies is off. pg_dump and pg_restore turn that setting off at
 // the start of each connection, whereas interactive users normally leave it on. A user who types CREATE FUNCTION
 // therefore still gets an error, and is not misled into thinking that the function exists.
+//
+// Migrations turn the setting off too, so restore mode must be safe for any script. It never skips a statement that
+// could change a sequence. Package restore has the rules.
 //
 // Each kind of omission is reported once per session. The report is a WARNING, because dumps suppress notices. In
 // addition, every statement that is omitted entirely returns the command tag SKIPPED.
@@ -36,7 +40,13 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitEncoding: {"%s: the database is created with encoding UTF8 instead", ""},
 	ddl.OmitType:     {"%s: columns of missing types are created with type text instead", ""},
 	ddl.OmitTable:    {"%s: such tables are created as ordinary tables instead", ""},
-	ddl.OmitPart:     {"%s: such defaults, constraints and expressions are skipped in this restore", ""},
+	ddl.OmitPart:     {"%s: such constraints and expressions are skipped in this restore", ""},
+	ddl.OmitDefault: {"%s: such defaults are skipped in this restore",
+		"An INSERT that needs a skipped default fails. Give the column a value, or set another default."},
+	ddl.OmitGenerated: {"%s: such generated columns are created as ordinary columns instead",
+		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
+	ddl.OmitTrigger: {"%s: triggers and rules are skipped in this restore",
+		"They will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
 }
 
 // omittable lists the errors that restore mode tolerates. They indicate that seqd lacks a feature or an object, not
@@ -84,36 +94,34 @@ func omissionOf(err error) ddl.Omission {
 }
 
 // runDDL executes a DDL statement. While a dump is being restored, it tolerates errors about unsupported features
-// and missing objects, and skips the statement. It never skips a statement if that could lose a sequence.
+// and missing objects, and skips the statement. It never skips a statement that could change a sequence.
 func (s *state) runDDL(stmt parser.Statement) (string, error) {
-	if !s.restoringDump() || makesSequences(stmt) {
+	if !s.restoringDump() {
 		return ddl.Run(ddlSession{s}, stmt)
 	}
-	undo := s.internalSavepoint()
+	skippable, undo := restore.CanSkipDDL(stmt), func() {}
+	if skippable {
+		undo = s.internalSavepoint()
+	}
 	tag, err := ddl.Run(ddlSession{s}, stmt)
-	if err == nil {
-		return tag, nil
+	if err != nil {
+		if !skippable || s.omit(omissionOf(err), err) != nil {
+			s.noteFailedChild(stmt)
+			return "", err
+		}
+		undo()
+		tag = ddl.Skipped
 	}
-	if err := s.omit(omissionOf(err), err); err != nil {
-		return "", err
-	}
-	undo()
-	return ddl.Skipped, nil
+	return tag, ddl.RecordInheritance(ddlSession{s}, stmt)
 }
 
-// makesSequences reports whether skipping stmt could lose a sequence or its position.
-func makesSequences(stmt parser.Statement) bool {
-	switch stmt := stmt.(type) {
-	case *parser.CreateSequenceStmt, *parser.CreateSchemaStmt, *parser.CreateDatabaseStmt:
-		return true
-	case *parser.CreateTableStmt:
-		return stmt.Unsupported != "OF" // CREATE TABLE … OF can be skipped: it needs a composite type, which seqd does not have.
-	case *parser.AlterSequenceStmt:
-		return !stmt.OnlyOwnedBy()
-	case *parser.AlterTableStmt:
-		return slices.ContainsFunc(stmt.Commands, func(c parser.AlterTableCmd) bool { return c.Kind == parser.AlterAddIdentity })
-	}
-	return false
+// canSkipChange reports whether a restore can continue without a COPY or a data-modifying statement that failed with
+// err. analyzed is false if the error came from the analysis of the statement. Whatever the result, the statement's
+// table is marked if it now lacks rows.
+func (s *state) canSkipChange(stmt parser.Statement, err error, analyzed bool) bool {
+	s.noteFailedLoad(stmt, err)
+	return s.restoringDump() && slices.Contains(omittable, sqlstate.CodeOf(err)) && s.db() != nil &&
+		restore.CanSkipChange(s.db(), stmt, s.targetOf(stmt), analyzed)
 }
 
 // internalSavepoint sets a savepoint that is invisible to the client, and returns a function that rolls back to it.
@@ -133,10 +141,25 @@ func (s *state) internalSavepoint() (undo func()) {
 	}
 }
 
-// omitStatement handles an unsupported statement. It skips the statement in restore mode, and returns an error
-// otherwise.
+// omitStatement handles an unsupported statement. It skips the statement in restore mode, unless the statement could
+// change a sequence. Otherwise it returns an error.
 func (s *state) omitStatement(u *parser.UnsupportedStmt) (string, error) {
-	return ddl.Skipped, s.omit(ddl.OmitStatement, ddl.Unsupported(u.Tag))
+	err, kind := ddl.Unsupported(u.Tag), ddl.OmitStatement
+	if !s.restoringDump() || !restore.CanSkipDDL(u) {
+		return "", err
+	}
+	if u.Tag == "CREATE TRIGGER" || u.Tag == "CREATE RULE" {
+		kind = ddl.OmitTrigger
+	}
+	if u.Inherits != nil {
+		if err := s.beginDDL(); err != nil {
+			return "", err
+		}
+		if err := ddl.RecordInheritance(ddlSession{s}, u); err != nil {
+			return "", err
+		}
+	}
+	return ddl.Skipped, s.omit(kind, err)
 }
 
 // logOmissions writes the number of omissions of each kind to the server log.
@@ -145,7 +168,8 @@ func (s *Session) logOmissions() {
 		return
 	}
 	names := map[ddl.Omission]string{ddl.OmitRows: "rows", ddl.OmitStatement: "statements", ddl.OmitMissing: "on_missing_objects", ddl.OmitRole: "on_missing_roles",
-		ddl.OmitType: "column_types", ddl.OmitTable: "table_kinds", ddl.OmitPart: "defaults_and_constraints", ddl.OmitEncoding: "encodings", ddl.OmitView: "views"}
+		ddl.OmitType: "column_types", ddl.OmitTable: "table_kinds", ddl.OmitPart: "defaults_and_constraints", ddl.OmitEncoding: "encodings", ddl.OmitView: "views",
+		ddl.OmitDefault: "defaults", ddl.OmitGenerated: "generated_columns", ddl.OmitTrigger: "triggers_and_rules"}
 	attrs := []any{"pid", s.pid, "database", s.dbName}
 	for _, what := range slices.Sorted(maps.Keys(s.omitted)) {
 		attrs = append(attrs, names[what], s.omitted[what])

@@ -2,29 +2,85 @@ package session
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
+	"seqd/engine/sql/restore"
+	"seqd/protocol/sqlstate"
 )
 
-// A dump can contain more rows than seqd has memory for. A table then holds only some of its rows, and its largest
-// key may be smaller than the keys of the missing rows. Setting a sequence from that key would produce duplicates.
+// A table can lack some of its imported rows, for example because they did not fit in memory. Its largest key may
+// then be smaller than the keys of the missing rows, and setting a sequence from that key would produce duplicates.
 //
-// A table that has rejected imported rows is therefore marked as partial until it is truncated or dropped. A
-// statement that reads a partial table cannot call setval (see setval_guard.go).
+// Such a table is marked as incomplete until it is truncated, or until its owner clears the mark. A statement that
+// reads an incomplete table cannot call setval (see setval_guard.go).
 
-// markPartialTimeout limits the time that a session spends recording in the catalog that tables are missing
-// imported rows.
+// markPartialTimeout limits the time that a session spends storing markers after a transaction.
 const markPartialTimeout = 10 * time.Second
+
+// tables returns the session's view of which tables are incomplete.
+func (s *Session) tables() restore.Tables {
+	return restore.Tables{DB: s.db(), Rows: evaluator{s}.Rows, Pending: s.partial}
+}
 
 // notePartial remembers that a table has rejected an imported row. When the transaction ends, markPartial records
 // this in the catalog.
-func (s *state) notePartial(table engine.OID) {
-	if !engine.IsTemporary(table) && !slices.Contains(s.partial, table) {
-		s.partial = append(s.partial, table)
+func (s *state) notePartial(table engine.OID, reason string) {
+	if s.partial == nil {
+		s.partial = map[engine.OID]string{}
+	}
+	if !engine.IsTemporary(table) && s.partial[table] == "" {
+		s.partial[table] = reason
+	}
+}
+
+// targetOf returns the table into which an INSERT or a COPY FROM writes. It returns nil if there is no such table,
+// or if stmt is another kind of statement.
+func (s *state) targetOf(stmt parser.Statement) *engine.Table {
+	name := restore.Target(stmt)
+	if name == nil {
+		return nil
+	}
+	found, _ := s.lookUpRelation(*name)
+	t, _ := found.(*engine.Table)
+	return t
+}
+
+// noteFailedLoad marks the target of an INSERT or a COPY FROM as incomplete if the statement fails while a dump is
+// being restored. It does not matter whether the error is reported or the statement is skipped. Rows that would
+// have taken their keys from a sequence do not count, because their keys cannot be above the sequence.
+func (s *state) noteFailedLoad(stmt parser.Statement, err error) {
+	if err == nil || !s.restoringDump() || s.db() == nil || sqlstate.CodeOf(err) == sqlstate.ReadOnlySQLTransaction {
+		return
+	}
+	t := s.targetOf(stmt)
+	if t != nil && s.checkRelationPrivilege(t.OID, acl.Insert) == nil && restore.SuppliesKeys(s.db(), stmt, t) {
+		// The reason omits the error's message, which can contain values that other roles must not see.
+		s.notePartial(t.OID, fmt.Sprintf("rows of a dump were rejected with SQLSTATE %s", sqlstate.CodeOf(err)))
+	}
+}
+
+// noteFailedChild marks the parents of a table as incomplete if a dump has failed to create that table.
+func (s *state) noteFailedChild(stmt parser.Statement) {
+	c, ok := stmt.(*parser.CreateTableStmt)
+	if !ok || s.db() == nil || s.checkWritable("CREATE TABLE") != nil {
+		return
+	}
+	if _, exists := s.lookUpRelation(c.Name); exists {
+		return
+	}
+	for _, name := range c.Parents {
+		found, _ := s.lookUpRelation(name)
+		if parent, ok := found.(*engine.Table); ok && s.checkRelationPrivilege(parent.OID, acl.Insert) == nil {
+			s.notePartial(parent.OID, fmt.Sprintf("its partition or child table \"%s\" could not be created", c.Name.Name))
+		}
 	}
 }
 
@@ -41,15 +97,57 @@ func (e evaluator) Refused(table engine.OID, value func(column int16) pgtypes.Va
 		return !allocated
 	})
 	if !allocated {
-		e.s.notePartial(table)
+		e.s.notePartial(table, "some rows did not fit in table memory")
 	}
 }
 
-// markPartial records in the catalog which tables are missing imported rows (see notePartial). It is called after
-// both commit and rollback, because the rejected rows are missing in either case.
-func (s *state) markPartial() {
-	tables := s.partial
-	s.partial = nil
+// markCopy marks a table as incomplete if the plan that fills it reads another table that is incomplete. The marker
+// is part of the transaction, like the rows.
+func (s *Session) markCopy(target engine.OID, plan *query.Plan) error {
+	for _, source := range plan.Sources() {
+		if source.Table == target || s.db().LacksRows(target) || s.tables().WhyIncomplete(source.Table, source.Only) == "" {
+			continue
+		}
+		if t, ok := s.db().TableByOID(source.Table); ok {
+			return s.changes().Put(engine.RowsMissing(target, fmt.Sprintf("it was filled from the incomplete table \"%s\"", t.Name)))
+		}
+	}
+	return nil
+}
+
+// markCopies calls markCopy for each table into which a statement has inserted rows together with their keys.
+func (s *Session) markCopies(p *prepared) error {
+	if len(p.plan.Sources()) == 0 {
+		return nil
+	}
+	named := s.targetOf(p.stmt)
+	for _, target := range p.plan.InsertTargets() {
+		if named != nil && named.OID == target && !restore.SuppliesKeys(s.db(), p.stmt, named) {
+			continue
+		}
+		if err := s.markCopy(target, p.plan); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markPartial stores the markers that notePartial and setvalGuard.NextVal have collected. It is called after both commit
+// and rollback, because rejected rows are missing and sequence values are used in either case.
+func (s *Session) markPartial() {
+	var markers []*engine.Comment
+	for _, table := range slices.Sorted(maps.Keys(s.partial)) {
+		markers = append(markers, engine.RowsMissing(table, s.partial[table]))
+	}
+	for _, table := range s.firstInserts {
+		if !(evaluator{s}).Rows(table).Used() {
+			markers = append(markers, engine.HadRowsMarker(table))
+		}
+	}
+	s.partial, s.firstInserts = nil, nil
+	if markers == nil {
+		return
+	}
 	// Do not use s.interrupt, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), markPartialTimeout)
 	defer cancel()
@@ -59,22 +157,17 @@ func (s *state) markPartial() {
 		if db == nil {
 			return
 		}
-		for _, table := range tables {
-			if _, there := db.TableByOID(table); there && !db.LacksRows(table) {
-				_ = tx.Put(engine.RowsMissing(table, engine.DefaultReason)) // Cannot fail: the table exists.
+		for _, marker := range markers {
+			if _, there := db.TableByOID(marker.OID); there && !db.HasMarker(marker) {
+				_ = tx.Put(marker) // Cannot fail: the table exists.
 			}
 		}
 		if !tx.Dirty() {
 			return
 		}
-		if _, err := s.backend.Commit(ctx, uint64(s.pid), tx.Commit()); err == nil || s.backend.CatchUp(ctx) != nil {
+		result, err := s.backend.Commit(ctx, uint64(s.pid), tx.Commit())
+		if err == nil && result.Err == nil || s.backend.CatchUp(ctx) != nil {
 			return
 		}
 	}
-}
-
-// readsPartialTable reports whether a plan reads a table that is missing some of its imported rows.
-func (s *state) readsPartialTable(plan *query.Plan) bool {
-	db := s.db()
-	return slices.ContainsFunc(plan.Tables(), db.LacksRows)
 }

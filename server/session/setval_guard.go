@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/engine/sequence"
@@ -16,34 +18,59 @@ import (
 //
 // Two rules prevent such duplicates:
 //   - A statement that reads a table that has never had rows cannot move a sequence backward.
-//   - A statement that reads a table with missing imported rows (see partial_table.go) cannot call setval at all.
-//     The largest key may be in a missing row.
+//   - A statement that reads an incomplete table (see partial_table.go) cannot call setval at all. The largest key
+//     may be in a missing row.
 
-// setvalGuard is a query.Session that restricts setval to prevent duplicates. It is used when a statement reads a
-// table whose largest key is unreliable. Such a table has never had rows, or is missing some of its imported rows.
+// setvalGuard is the query.Session of a statement that uses tables. It restricts setval to prevent duplicates.
 type setvalGuard struct {
 	evaluator
-	partial bool // The statement reads a table that is missing imported rows, so any setval is rejected.
+	sources []query.Source // Tables that the statement reads.
+	// unused lists the tables that receive their first rows from this statement. See NextVal.
+	unused   []engine.OID
+	complete bool // An earlier setval call of this statement found that all sources are complete.
 }
 
-// evaluatorFor returns the query.Session with which to run a plan. If the plan reads a table whose largest key is
-// unreliable, the result is a setvalGuard, which restricts setval.
+// evaluatorFor returns the query.Session with which to run a plan.
 func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	e := evaluator{s}
-	if len(plan.Tables()) > 0 && s.readsPartialTable(plan) {
-		return setvalGuard{e, true}
-	}
-	for _, table := range plan.Tables() {
-		if !e.Rows(table).Used() {
-			return setvalGuard{e, false}
+	var unused []engine.OID
+	for _, table := range plan.InsertTargets() {
+		if !e.Rows(table).Used() && !s.db().HasMarker(engine.HadRowsMarker(table)) {
+			unused = append(unused, table)
 		}
 	}
-	return e
+	if unused == nil && len(plan.Sources()) == 0 {
+		return e
+	}
+	return &setvalGuard{evaluator: e, sources: plan.Sources(), unused: unused}
 }
 
-// SetVal implements query.Session. It always fails if the statement reads a table that is missing imported rows. If
-// the statement reads a table that has never had rows, it fails only if the sequence would move backward.
-func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
+// NextVal implements query.Session. If the first rows of a table take their keys from the beginning of a sequence,
+// the table's rows are evidently stored in seqd. The table then counts as having had rows even if the transaction
+// rolls back. The second value of a sequence also counts as its beginning, because setval(…, 1) skips the first.
+func (e *setvalGuard) NextVal(oid engine.OID) (int64, error) {
+	value, err := e.evaluator.NextVal(oid)
+	if err != nil || e.unused == nil {
+		return value, err
+	}
+	if seq, ok := e.s.db().SequenceByOID(oid); ok && (value == seq.Params.Start || value-seq.Params.Increment == seq.Params.Start) {
+		for _, table := range e.unused {
+			if !slices.Contains(e.s.firstInserts, table) {
+				e.s.firstInserts = append(e.s.firstInserts, table)
+			}
+		}
+		e.unused = nil
+	}
+	return value, nil
+}
+
+// SetVal implements query.Session. It always fails if the statement reads an incomplete table. If the statement
+// reads a table that has never had rows, it fails only if the sequence would move backward.
+func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, error) {
+	incomplete, why := e.incompleteSource()
+	if why == "" && !e.readsUnusedTable(oid) {
+		return e.evaluator.SetVal(oid, value, isCalled)
+	}
 	m, err := e.s.entryFor(oid)
 	if err == nil {
 		err = e.s.checkSequencePrivilege(m, acl.Update)
@@ -59,10 +86,10 @@ func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, 
 	if err != nil {
 		return 0, err
 	}
-	if e.partial {
+	if why != "" {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot set sequence \"%s\" from a table that is missing rows", seq.Name).
-			WithDetail("This statement reads a table that seqd could load only in part, so a value such as max(id) may be too low. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
-			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. This restriction applies until the table is truncated.")
+			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and setval was called with %d.", incomplete, why, now.LastValue, value).
+			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
 	}
 	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
@@ -70,6 +97,47 @@ func (e setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64, 
 			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
 	}
 	return e.evaluator.SetVal(oid, value, isCalled)
+}
+
+// incompleteSource returns the name of an incomplete table that the statement reads, and the reason why the table is
+// incomplete. The reason is "" if there is no such table.
+func (e *setvalGuard) incompleteSource() (name, why string) {
+	if e.complete {
+		return "", ""
+	}
+	tables := e.s.tables()
+	for _, source := range e.sources {
+		if t, ok := tables.DB.TableByOID(source.Table); ok {
+			if why := tables.WhyIncomplete(source.Table, source.Only); why != "" {
+				return t.Name, why
+			}
+		}
+	}
+	e.complete = true
+	return "", ""
+}
+
+// readsUnusedTable reports whether the new value of a sequence may come from a table that has never had rows. One
+// statement often sets several sequences, each from its own table. If the statement reads a table that uses this
+// sequence, tables that use only other sequences are therefore ignored.
+func (e *setvalGuard) readsUnusedTable(seq engine.OID) bool {
+	if engine.IsTemporary(seq) {
+		return false // No other database has rows with keys from a temporary sequence.
+	}
+	tables := e.s.tables()
+	readsOwn, unusedOther := false, false
+	for _, source := range e.sources {
+		sequences := tables.Sequences(source.Table)
+		own := slices.Contains(sequences, seq)
+		readsOwn = readsOwn || own
+		if !tables.HadRows(source.Table) && !slices.Contains(e.s.firstInserts, source.Table) {
+			if own || sequences == nil {
+				return true
+			}
+			unusedOther = true
+		}
+	}
+	return unusedOther && !readsOwn
 }
 
 // movesBackward reports whether changing a sequence from state b to state a could make it repeat values.

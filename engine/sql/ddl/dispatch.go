@@ -36,6 +36,9 @@ func (s *executor) runDDL(stmt parser.Statement) (string, error) {
 	case *parser.ViewStmt:
 		return s.createView(stmt)
 	case *parser.AlterTableStmt:
+		if err := s.resetIncomplete(stmt); err != nil {
+			return "", err
+		}
 		return s.alterTable(stmt)
 	case *parser.RenamePartStmt:
 		return s.renamePart(stmt)

@@ -1,5 +1,13 @@
 package ddl
 
+import (
+	"seqd/engine/sql/namespace"
+	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/query"
+	"seqd/engine/sql/restore"
+)
+
 // Skipped is the command tag of a statement that is skipped while a dump is being restored.
 const Skipped = "SKIPPED"
 
@@ -13,7 +21,35 @@ const (
 	OmitRole               // An owner or grantee that does not exist.
 	OmitType               // The type of a column.
 	OmitTable              // The partitioning or inheritance of a table.
-	OmitPart               // A default, a constraint or the expression of a generated column.
+	OmitPart               // A constraint or a collation.
 	OmitEncoding           // The encoding of a database.
 	OmitView               // A view whose query needs a missing object or feature.
+	OmitDefault            // The default of a column or a domain.
+	OmitGenerated          // The expression of a generated column.
+	OmitTrigger            // A trigger or a rule.
 )
+
+// checkDefault checks the default of a column or a domain, and reports whether it is NULL. While a dump is being
+// restored, it replaces a default that seqd cannot evaluate. It returns the expression to use, and updates text.
+func (s *executor) checkDefault(x parser.Expr, text *string, name string, typ pgtypes.OID, typmod int32) (parser.Expr, bool, error) {
+	ev := s.Evaluator()
+	null, err := query.CheckDefault(x, ev, name, typ, typmod)
+	if err == nil || !s.RestoringDump() {
+		return x, null, err
+	}
+	// A column of a missing type has become a text column, so it can keep a constant of that type.
+	if cast, ok := x.(*parser.TypeCast); ok && (typ == pgtypes.Text || typ == pgtypes.TextArray) {
+		_, constant := cast.Arg.(*parser.Const)
+		if _, missing := namespace.Resolve(ev, &cast.Type); constant && missing != nil {
+			if null, err := query.CheckDefault(cast.Arg, ev, name, typ, typmod); err == nil {
+				return cast.Arg, null, nil
+			}
+		}
+	}
+	if err := s.Omit(OmitDefault, err); err != nil {
+		return nil, false, err
+	}
+	*text = restore.FailingDefault(*text, pgtypes.Format(typ))
+	x, err = query.ParseStored(ev, *text)
+	return x, false, err
+}

@@ -7,6 +7,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/restore"
 	"seqd/protocol/sqlstate"
 )
 
@@ -72,6 +73,10 @@ func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error)
 // storeSetting changes the settings that a role, a database or both have stored for new sessions.
 // of names these two.
 func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) error {
+	if warning := restore.IgnoredSetting(v.Name); warning != nil {
+		s.Notice(warning)
+		return nil
+	}
 	if old, ok := s.Catalog().Setting(of.Database, of.Role); ok {
 		of.Config = slices.Clone(old.Config)
 	}

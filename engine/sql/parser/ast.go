@@ -326,7 +326,10 @@ type ExplainStmt struct {
 // The session rejects it with 0A000 (feature_not_supported).
 type UnsupportedStmt struct {
 	Tag string // PostgreSQL's command tag: "CREATE FUNCTION", "DO" …
-	Pos Pos
+	// RunsQuery is set if the statement would run a query: CREATE MATERIALIZED VIEW without WITH NO DATA.
+	RunsQuery bool
+	Inherits  *Inheritance // Set by ATTACH PARTITION, and by CREATE FOREIGN TABLE if the table has parents.
+	Pos       Pos
 }
 
 // CopyStmt is COPY of a relation or of the result of a query.

@@ -166,6 +166,7 @@ type AlterTableCmd struct {
 	// GeneratedAgain is the position of a duplicate SET GENERATED, or 0 if there is none. The duplicate is rejected
 	// when the statement runs.
 	GeneratedAgain Pos
+	Parent         *RangeVar // Argument of INHERIT.
 	Owner          RoleSpec
 	Behavior       DropBehavior
 }

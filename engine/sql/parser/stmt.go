@@ -9,7 +9,7 @@ func (p *parser) stmtMulti() (list []RawStmt) {
 			return list
 		}
 		start, pos := p.tok.start, p.tok.pos
-		stmt := p.stmt()
+		stmt := p.lenientStmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})
 		if p.tok.kind != ';' && p.tok.kind != tokEOF {
 			p.unexpected()

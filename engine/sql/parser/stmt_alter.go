@@ -45,6 +45,11 @@ func (p *parser) alterStmt() Statement {
 		}
 	}
 	switch k := p.tok.kind; {
+	case k == kwAttach && object == ObjectTable:
+		p.wants(kwAttach, kwPartition)
+		link := &Inheritance{Child: p.qualifiedName(), Parents: []RangeVar{name}, Partition: true}
+		p.skipStatement(false)
+		return &UnsupportedStmt{Tag: tag, Inherits: link, Pos: u.pos}
 	case (k == kwAttach || k == kwDetach) && (object == ObjectTable || object == ObjectIndex),
 		(k == kwDepends || k == kwNo && p.peek() == kwDepends) && object == ObjectIndex:
 		return p.alterRest(tag, u.pos)

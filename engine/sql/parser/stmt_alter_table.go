@@ -309,7 +309,8 @@ func (p *parser) alterOther() AlterTableCmd {
 	}
 	switch k {
 	case kwInherit:
-		p.qualifiedName()
+		parent := p.qualifiedName()
+		c.Parent = &parent
 	case kwOf:
 		p.anyName()
 	case kwNot:

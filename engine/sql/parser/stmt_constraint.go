@@ -68,7 +68,7 @@ func (p *parser) constraintAttribute(c *Constraint) bool {
 // textOf reads an expression and returns its source, too.
 func (p *parser) textOf(read func() Expr) (Expr, string) {
 	start := p.tok.start
-	e := read()
+	e := p.lenientExpr(read)
 	return e, p.src[start:p.prevEnd]
 }
 

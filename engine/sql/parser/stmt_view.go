@@ -103,7 +103,8 @@ func (s *ViewStmt) makeRecursive() {
 }
 
 // ParseWithoutViews is like ParseWith, but skips the queries of views and leaves ViewStmt.Query nil. It is used for
-// views whose syntax seqd does not support, such as those in a dump from a newer PostgreSQL.
+// views whose syntax seqd does not support, such as those in a dump from a newer PostgreSQL. It also tolerates
+// the newer syntax that lenient.go describes.
 func ParseWithoutViews(sql string, literals Strings) (r Result, ok bool) {
 	p, err := newParser(sql)
 	if err == nil {

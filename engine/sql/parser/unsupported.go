@@ -141,6 +141,7 @@ func (u *unsupportedWords) finish(p *parser) *UnsupportedStmt {
 		p.unexpected()
 	}
 	s := &UnsupportedStmt{Tag: u.at.tag, Pos: u.pos}
+	p.describe(s)
 	p.skipStatement(u.at.tag == "CREATE RULE")
 	return s
 }

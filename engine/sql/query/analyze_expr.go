@@ -71,6 +71,8 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 		return s.indirection(n)
 	case *parser.CollateClause:
 		return s.collate(n)
+	case *parser.UnsupportedExpr:
+		return nil, unsupported("SQL/JSON syntax", n.Pos)
 	case *parser.SetToDefault:
 		return nil, sqlstate.New(sqlstate.SyntaxError, "DEFAULT is not allowed in this context").At(int(n.Pos))
 	case *parser.GroupingSet:

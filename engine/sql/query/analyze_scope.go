@@ -27,6 +27,7 @@ type analyzer struct {
 	// and subqueries, too.
 	changes       []rowAccess
 	tables        []engine.OID
+	sources       []Source
 	modifications []*modification
 	locks         []lockedTable
 	// target is the table that UPDATE or DELETE change. WITH items of its name are not meant.

@@ -47,6 +47,9 @@ func storable(x parser.Expr, s Session, t *engine.Table, kind exprKind, check fu
 	if err == nil {
 		err = check(a, e)
 	}
+	if _, unparsed := x.(*parser.UnsupportedExpr); unparsed {
+		return err // The text cannot be stored, because it could not be parsed again.
+	}
 	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && !strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
 		return nil
 	}

@@ -1,0 +1,108 @@
+package parser
+
+import "strings"
+
+// A dump from a newer PostgreSQL can contain syntax that this parser does not know. A syntax error in one default
+// would lose a whole table and its identity sequences. ParseWithoutViews therefore replaces the constructs named in
+// this file with nodes that a restore can skip. All other syntax errors are still reported.
+
+// UnsupportedExpr is an expression that uses SQL/JSON syntax. Only ParseWithoutViews creates it.
+type UnsupportedExpr struct{ Pos Pos }
+
+// Location implements Expr.
+func (e *UnsupportedExpr) Location() Pos { return e.Pos }
+
+// attempt calls read. If read fails, attempt returns the parser to its previous state and returns false.
+func (p *parser) attempt(read func()) (ok bool) {
+	saved := *p
+	defer func() {
+		if r := recover(); r != nil {
+			if _, failed := r.(bailout); !failed {
+				panic(r)
+			}
+			*p = saved
+		}
+	}()
+	read()
+	return true
+}
+
+// skipUntil consumes tokens up to the end of the statement or of the enclosing parentheses. It also stops at a token
+// outside parentheses for which stop returns true. It returns the consumed text in upper case.
+func (p *parser) skipUntil(stop func(kind) bool) string {
+	start := p.tok.start
+	for depth := 0; p.tok.kind != tokEOF && p.tok.kind != ';'; p.advance() {
+		k := p.tok.kind
+		if depth == 0 && (k == ')' || stop(k)) {
+			break
+		}
+		switch k {
+		case '(', '[':
+			depth++
+		case ')', ']':
+			depth--
+		}
+	}
+	return strings.ToUpper(p.src[start:max(start, p.prevEnd)])
+}
+
+// usesSQLJSON reports whether upper-case text contains a predicate or a function of SQL/JSON.
+func usesSQLJSON(text string) bool {
+	for _, syntax := range []string{" IS JSON", " IS NOT JSON", "JSON(", "JSON_OBJECT(", "JSON_ARRAY(", "JSON_SERIALIZE(",
+		"JSON_EXISTS(", "JSON_QUERY(", "JSON_VALUE("} {
+		if strings.Contains(text, syntax) {
+			return true
+		}
+	}
+	return false
+}
+
+// lenientExpr calls read to parse a default, a check or a generation expression.
+func (p *parser) lenientExpr(read func() Expr) (e Expr) {
+	if !p.skipViews {
+		return read()
+	}
+	if p.attempt(func() { e = read() }) {
+		return e
+	}
+	saved := *p
+	if usesSQLJSON(p.skipUntil(func(k kind) bool {
+		return k == ',' || k == kwNot || k == kwConstraint || k == kwCollate || k == kwCheck || k == kwPrimary ||
+			k == kwUnique || k == kwReferences
+	})) {
+		return &UnsupportedExpr{Pos: saved.tok.pos}
+	}
+	*p = saved
+	return read() // Report the syntax error.
+}
+
+// lenientStmt parses a statement of a message.
+func (p *parser) lenientStmt() (s Statement) {
+	if !p.skipViews {
+		return p.stmt()
+	}
+	if p.attempt(func() { s = p.stmt() }) {
+		return s
+	}
+	saved, commas := *p, 0
+	text := p.skipUntil(func(k kind) bool {
+		if k == ',' {
+			commas++
+		}
+		return false
+	})
+	has := func(words string) bool { return strings.Contains(text, words) }
+	feature := ""
+	switch {
+	case (strings.HasPrefix(text, "CREATE INDEX ") || strings.HasPrefix(text, "CREATE UNIQUE INDEX ")) && usesSQLJSON(text):
+		feature = "SQL/JSON syntax"
+	case strings.HasPrefix(text, "ALTER TABLE ") && commas == 0 && has(" ADD CONSTRAINT ") && (has(" WITHOUT OVERLAPS)") || has(", PERIOD ")):
+		feature = "temporal constraints"
+	case strings.HasPrefix(text, "ALTER DEFAULT PRIVILEGES ") && has(" ON LARGE OBJECTS "):
+		feature = "large objects"
+	default:
+		*p = saved
+		return p.stmt() // Report the syntax error.
+	}
+	return &UnsupportedStmt{Tag: feature, Pos: saved.tok.pos}
+}

@@ -1,0 +1,164 @@
+package restore_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/server/session/sessiontest"
+)
+
+// PostgreSQL has no restore mode and no setval guard, so these tests are not scenarios.
+
+// runScript runs a script on a new server, starting in restore mode. Each line is a statement, optionally followed
+// by " => " and the expected outcome: a SQLSTATE, the first row, or else the command tag. Without an expected
+// outcome, the statement must succeed. The rows of a COPY follow " <= ", separated by "/".
+func runScript(t *testing.T, script string) {
+	t.Helper()
+	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	for line := range strings.Lines("SET check_function_bodies = off\n" + strings.TrimSpace(script)) {
+		sql, want, expected := strings.Cut(strings.TrimSpace(line), " => ")
+		got, err := outcome(t, conn, sql)
+		if e, ok := err.(*pgconn.PgError); ok {
+			got = e.Code
+		}
+		if expected && got != want || !expected && err != nil {
+			t.Errorf("%s: got %q (error: %v), want %q", sql, got, err, want)
+		}
+	}
+}
+
+func outcome(t *testing.T, conn *pgconn.PgConn, sql string) (string, error) {
+	if sql, rows, ok := strings.Cut(sql, " <= "); ok {
+		tag, err := conn.CopyFrom(t.Context(), strings.NewReader(strings.ReplaceAll(rows, "/", "\n")+"\n"), sql)
+		return tag.String(), err
+	}
+	results, err := conn.Exec(t.Context(), sql).ReadAll()
+	if err != nil {
+		return "", err
+	}
+	last := results[len(results)-1]
+	if len(last.Rows) == 0 {
+		return last.CommandTag.String(), nil
+	}
+	var values []string
+	for _, v := range last.Rows[0] {
+		values = append(values, string(v))
+	}
+	return strings.Join(values, "|"), nil
+}
+
+func TestSequenceChangesAreNeverSkipped(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE a (id serial, n int CHECK (n > 0)); CREATE TABLE i (id int GENERATED ALWAYS AS IDENTITY)
+		CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1' => SKIPPED
+		DO $$ BEGIN PERFORM setval('a_id_seq', 25); END $$ => 0A000
+		CALL p() => 0A000
+		SELECT f() => 42883
+		SELECT lo_reset_ids() => 42883
+		SELECT lo_open(lo_create(4711), 131072) => SKIPPED
+		SELECT lo_create(f()) => 42883
+		SELECT * FROM pg_catalog.pg_restore_relation_stats('relname', 'a', 'relpages', '0'::integer) => SKIPPED
+		CREATE MATERIALIZED VIEW m AS SELECT nextval('a_id_seq') => 0A000
+		CREATE MATERIALIZED VIEW m AS SELECT nextval('a_id_seq') WITH NO DATA => SKIPPED
+		INSERT INTO a VALUES (f(), 1) => 42883
+		INSERT INTO a (n) VALUES (0) => 23514
+		INSERT INTO a VALUES (DEFAULT, 0) => 23514
+		INSERT INTO a VALUES (abs(nextval('a_id_seq')), 0) => 23514
+		COPY a (n) FROM STDIN <= 0 => 23514
+		INSERT INTO missing VALUES (nextval('a_id_seq')) => 42P01
+		INSERT INTO missing VALUES (1) => SKIPPED
+		UPDATE a SET n = f() => 42883
+		WITH gone AS (DELETE FROM missing) SELECT setval('a_id_seq', 25) => 42P01
+		TRUNCATE a, missing RESTART IDENTITY => 42P01
+		ALTER TABLE i ALTER id RESTART WITH 100, ENABLE ROW LEVEL SECURITY => 0A000
+		DROP SEQUENCE a_id_seq, missing CASCADE => 42P01
+		DROP SEQUENCE missing => SKIPPED`)
+}
+
+func TestSkippedDefaultFailsWhenUsed(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE t (id bigint DEFAULT next_id('t'), path no_such_type DEFAULT 'a.b'::no_such_type, n int DEFAULT 1)
+		INSERT INTO t (n) VALUES (1) => 0A000
+		INSERT INTO t (id) VALUES (1) RETURNING * => 1|a.b|1
+		ALTER TABLE t ALTER n SET DEFAULT f()
+		INSERT INTO t (id) VALUES (2) => 0A000
+		ALTER TABLE t ADD m int DEFAULT f() => 0A000
+		CREATE DOMAIN code AS text DEFAULT f() CHECK (g(VALUE)); CREATE TABLE d (c code)
+		INSERT INTO d DEFAULT VALUES => 0A000`)
+}
+
+func TestSyntaxOfNewerVersions(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE t (id int, j json DEFAULT JSON_OBJECT('a' : 1 RETURNING json) NOT NULL, b text, CONSTRAINT c CHECK ((b IS JSON)))
+		INSERT INTO t VALUES (1, '{}', 'x') => INSERT 0 1
+		INSERT INTO t VALUES (1) => 0A000
+		CREATE INDEX i ON t (((b IS JSON))) => SKIPPED
+		ALTER TABLE ONLY t ADD CONSTRAINT k PRIMARY KEY (id, b WITHOUT OVERLAPS) => SKIPPED
+		CREATE TABLE typo (id int DEFAULT 1 +) => 42601
+		SET enable_presorted_aggregate = off => SET
+		ALTER ROLE postgres SET scram_iterations = 5000 => ALTER ROLE`)
+}
+
+func TestIncompleteTables(t *testing.T) {
+	const table = "CREATE TABLE t (id serial PRIMARY KEY, n int CHECK (n > 0)); INSERT INTO t VALUES (1, 1); SELECT setval('t_id_seq', 40)\n"
+	const child = "CREATE TABLE c (id int, n int); INSERT INTO c VALUES (40, 1)\n"
+	const guarded = " => 55000"
+	for name, load := range map[string]string{
+		"child":            "CREATE TABLE c (n int) INHERITS (t); INSERT INTO c VALUES (40, 1) RETURNING id => 40",
+		"grandchild":       "CREATE TABLE c () INHERITS (t); CREATE TABLE g () INHERITS (c); INSERT INTO g VALUES (40, 1)",
+		"attached":         child + "ALTER TABLE ONLY t ATTACH PARTITION c FOR VALUES IN (1)",
+		"altered child":    child + "ALTER TABLE ONLY c INHERIT t",
+		"foreign child":    "CREATE FOREIGN TABLE c (a int) INHERITS (t) SERVER s",
+		"failed child":     "CREATE TABLE c (a int, a int) INHERITS (t) => 42701",
+		"skipped INSERT":   "INSERT INTO t VALUES (40, 0)",
+		"unknown column":   "INSERT INTO t (id, gone) VALUES (40, 0)",
+		"failed INSERT":    "INSERT INTO t VALUES (40, 1 / 0) => 22012",
+		"duplicate key":    "COPY t FROM STDIN <= 1\t1/40\t1",
+		"failed COPY":      "COPY t FROM STDIN <= 40 => 22P04",
+		"COPY of a column": "COPY t (id, gone) FROM STDIN <= 40\t1",
+		"same transaction": "BEGIN; INSERT INTO t VALUES (40, 0)\nSELECT setval('t_id_seq', max(id)) FROM t" + guarded + "\nROLLBACK",
+	} {
+		t.Run(name, func(t *testing.T) {
+			runScript(t, table+load+`
+				RESET check_function_bodies; CREATE VIEW v AS SELECT id FROM t; CREATE TABLE log (n bigint)
+				SELECT setval('t_id_seq', (SELECT max(id) FROM t))`+guarded+`
+				WITH m AS (SELECT max(id) FROM v) SELECT setval('t_id_seq', max) FROM m`+guarded+`
+				INSERT INTO log SELECT setval('t_id_seq', max(id)) FROM t`+guarded+`
+				CREATE TEMP TABLE copied AS SELECT id FROM t; INSERT INTO log SELECT id FROM t
+				SELECT setval('t_id_seq', max(id)) FROM copied`+guarded+`
+				SELECT setval('t_id_seq', max(n)) FROM log`+guarded+`
+				SELECT nextval('t_id_seq') => 41
+				ALTER TABLE t RESET (seqd.incomplete)
+				SELECT setval('t_id_seq', max(id)) FROM t => 1`)
+		})
+	}
+}
+
+func TestGuardAllowsCompleteTables(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE p (id serial) PARTITION BY LIST (id); CREATE TABLE c PARTITION OF p DEFAULT; INSERT INTO p VALUES (7)
+		SELECT setval('p_id_seq', max(id)) FROM p => 7
+		SELECT setval('p_id_seq', coalesce(max(id), 9)) FROM c => 55000
+		INSERT INTO c VALUES (9)
+		SELECT setval('p_id_seq', max(id)) FROM ONLY p => 7
+		DROP TABLE c
+		SELECT setval('p_id_seq', max(id)) FROM p => 7
+		RESET check_function_bodies; CREATE TABLE t (id serial); CREATE TABLE empty (id serial)
+		BEGIN; INSERT INTO t SELECT FROM generate_series(1, 3); ROLLBACK
+		SELECT setval('t_id_seq', coalesce(max(id), 0) + 1, false) FROM t => 1
+		SELECT setval('p_id_seq', (SELECT max(id) - 1 FROM p)), setval('empty_id_seq', (SELECT coalesce(max(id), 5000) FROM empty)) => 6|5000
+		BEGIN; INSERT INTO empty DEFAULT VALUES; ROLLBACK
+		SELECT setval('empty_id_seq', coalesce(max(id), 1)) FROM empty => 55000`)
+}
