@@ -14,6 +14,9 @@ type Client struct {
 	Conn    *wire.Conn
 	Startup *wire.Startup // nil after Handler.Begin has succeeded
 	user    string
+	// SystemUser is the authentication method and the authenticated identity, separated by a colon. It is empty if
+	// the client did not have to authenticate.
+	SystemUser string
 	// PID and Secret are sent in BackendKeyData. PID is 0 during authentication.
 	PID    uint32
 	Secret []byte

@@ -167,6 +167,7 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		if err := c.password(ctx); err != nil {
 			return err
 		}
+		c.identified(startup.User)
 	case hba.Peer:
 		c.client.Conn.HandOff()
 		return c.systemUser(ctx, r.ident)
@@ -175,6 +176,11 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		return c.certificate(r.ident, encrypted)
 	}
 	return nil
+}
+
+// identified records the identity that the rule's authentication method has verified.
+func (c *conversation) identified(name string) {
+	c.client.SystemUser = string(c.rule.Method) + ":" + name
 }
 
 // refuse returns a FATAL error whose message may be shown to the client.

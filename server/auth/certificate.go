@@ -22,6 +22,9 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, name); !ok {
 		return c.failed(why)
 	}
+	if c.rule.Method == hba.Cert {
+		c.identified(subject(t.PeerCertificates[0].RawSubject, true))
+	}
 	return nil
 }
 

@@ -48,5 +48,6 @@ func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error
 	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, known.Username); !ok {
 		return c.failed(why)
 	}
+	c.identified(known.Username)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/ddl"
+	"seqd/engine/sql/function"
 	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
@@ -33,6 +34,7 @@ type state struct {
 	settingsCache *settingsCache // May be stale or nil; use the cachedSettings method instead.
 
 	user           *engine.Role // The login role.
+	systemUser     string       // See Config.SystemUser.
 	roles          roles
 	acting         *engine.Role // While CREATE SCHEMA runs its nested statements, the role that they run as; otherwise nil.
 	dbName         string
@@ -46,6 +48,7 @@ type state struct {
 	sequences map[engine.OID]*sequenceEntry
 	lastUsed  *sequenceEntry // The sequence that lastval refers to.
 	counters  counters
+	random    function.Random
 
 	advisory advisoryLocks
 	locks    lockInfo

@@ -18,7 +18,7 @@ func resolveProc(s Session, text string) (uint32, error) {
 	if err := checkSchema(s, names); err != nil {
 		return 0, err
 	}
-	switch list := functionsNamed(names); len(list) {
+	switch list := builtin.WithoutLaterOverloads(functionsNamed(names)); len(list) {
 	case 0:
 		return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, `function "%s" does not exist`, text)
 	case 1:

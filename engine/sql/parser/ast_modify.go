@@ -10,10 +10,23 @@ type InsertStmt struct {
 	Overriding string      // "", "user", "system"
 	Source     *SelectStmt // nil for DEFAULT VALUES.
 	OnConflict *OnConflictClause
-	Returning  []ResTarget
+	Returning  *ReturningClause
 	Where      Expr // WHERE clause of COPY FROM, when COPY uses this statement to insert its rows.
 	Defaults   bool // Whether COPY FROM has the DEFAULT option.
 	Pos        Pos
+}
+
+// ReturningClause is RETURNING.
+type ReturningClause struct {
+	Aliases []ReturningAlias // Contents of WITH (…).
+	Targets []ResTarget
+}
+
+// ReturningAlias is OLD AS name or NEW AS name.
+type ReturningAlias struct {
+	New  bool
+	Name string
+	Pos  Pos
 }
 
 // AssignTarget is the target of an assignment: a column, or a part of a column.
@@ -50,7 +63,7 @@ type UpdateStmt struct {
 	From      []TableRef
 	Where     Expr
 	Cursor    string // WHERE CURRENT OF
-	Returning []ResTarget
+	Returning *ReturningClause
 	Pos       Pos
 }
 
@@ -61,7 +74,7 @@ type DeleteStmt struct {
 	Using     []TableRef
 	Where     Expr
 	Cursor    string
-	Returning []ResTarget
+	Returning *ReturningClause
 	Pos       Pos
 }
 

@@ -206,7 +206,11 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 			p.advance()
 			left = &CollateClause{Arg: left, Collation: p.anyName(), Pos: pos}
 		case precAt:
-			p.wants(kwAt, kwTime, kwZone)
+			if p.advance(); p.got(kwLocal) {
+				left = systemCall("timezone", pos, left)
+				break
+			}
+			p.wants(kwTime, kwZone)
 			zone := p.operand(precAt, mode)
 			left = systemCall("timezone", pos, zone, left)
 		default:

@@ -1,7 +1,5 @@
 package parser
 
-import "seqd/protocol/sqlstate"
-
 // tableRef is table_ref: a primary and the joins that follow it.
 func (p *parser) tableRef() TableRef {
 	outer := p.down()
@@ -214,18 +212,9 @@ func (p *parser) alias() *Alias {
 	return a
 }
 
-// subselect gives a subquery in FROM its alias, without which it is an error.
+// subselect reads the optional alias of a subquery in FROM.
 func (p *parser) subselect(q *SelectStmt, lateral bool, pos Pos) TableRef {
-	alias := p.alias()
-	if alias == nil {
-		what, example := "subquery", "SELECT"
-		if q.Values != nil {
-			what, example = "VALUES", "VALUES"
-		}
-		p.throw(sqlstate.Errorf(sqlstate.SyntaxError, "%s in FROM must have an alias", what).
-			WithHint("For example, FROM (%s ...) [AS] foo.", example).At(int(pos)))
-	}
-	return &RangeSubselect{Lateral: lateral, Query: q, Alias: alias, Pos: pos}
+	return &RangeSubselect{Lateral: lateral, Query: q, Alias: p.alias(), Pos: pos}
 }
 
 // parenTable reads (query) or (joined table), as parenthesized does for expressions.

@@ -1,7 +1,6 @@
 package parser
 
 import (
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -264,61 +263,11 @@ func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 	return false, nil
 }
 
-// number cuts a numeric literal. "1..2" is 1, .., 2.
-func (l *lexer) number(t *token) *sqlstate.Error {
-	end, integer := t.start, true
-	for isDigit(l.at(end)) {
-		end++
-	}
-	if l.at(end) == '.' && (end == t.start || l.at(end+1) != '.') {
-		integer = false
-		end++
-		for isDigit(l.at(end)) {
-			end++
-		}
-	} else if l.at(end) == '.' {
-		return l.finishNumber(t, end, true)
-	}
-	if c := l.at(end); c == 'e' || c == 'E' {
-		exp := end + 1
-		signed := l.at(exp) == '+' || l.at(exp) == '-'
-		if signed {
-			exp++
-		}
-		if isDigit(l.at(exp)) {
-			integer = false
-			for end = exp; isDigit(l.at(end)); {
-				end++
-			}
-		} else if signed {
-			return l.errorAt("trailing junk after numeric literal", t.start, exp)
-		}
-	}
-	if isIdentStart(l.at(end)) {
-		return l.errorAt("trailing junk after numeric literal", t.start, l.identEnd(end))
-	}
-	return l.finishNumber(t, end, integer)
-}
-
 func (l *lexer) identEnd(off int) int {
 	for isIdentCont(l.at(off)) {
 		off++
 	}
 	return off
-}
-
-// finishNumber tells the integers that fit int4 from all other numbers.
-func (l *lexer) finishNumber(t *token, end int, integer bool) *sqlstate.Error {
-	t.end, t.text, t.kind = end, l.src[t.start:end], tokFloat
-	if integer {
-		if n, err := strconv.ParseInt(t.text, 10, 32); err == nil {
-			t.kind = tokInt
-			if t.text[0] == '0' && len(t.text) > 1 {
-				t.text = strconv.FormatInt(n, 10)
-			}
-		}
-	}
-	return nil
 }
 
 // dollar cuts $1, $$…$$, $tag$…$tag$, or a lone $.

@@ -2,19 +2,30 @@ package parser
 
 // MergeStmt is MERGE.
 type MergeStmt struct {
-	With     *WithClause
-	Relation RangeVar
-	Source   TableRef
-	On       Expr
-	When     []MergeWhenClause
-	Pos      Pos
+	With      *WithClause
+	Relation  RangeVar
+	Source    TableRef
+	On        Expr
+	When      []MergeWhenClause
+	Returning *ReturningClause
+	Pos       Pos
 }
 
 func (*MergeStmt) statement() {}
 
+// MergeMatch identifies the rows that a WHEN clause of MERGE applies to.
+type MergeMatch byte
+
+// The kinds of WHEN clauses.
+const (
+	Matched            MergeMatch = iota + 1
+	NotMatchedByTarget            // The source row has no target row.
+	NotMatchedBySource            // The target row has no source row.
+)
+
 // MergeWhenClause is WHEN [NOT] MATCHED. If none of Set, Delete and Insert is set, the action is DO NOTHING.
 type MergeWhenClause struct {
-	Matched   bool
+	Match     MergeMatch
 	Condition Expr
 	Set       []SetClause
 	Delete    bool
@@ -33,14 +44,14 @@ func (p *parser) mergeStmt(with *WithClause) Statement {
 	for len(s.When) == 0 || p.tok.kind == kwWhen {
 		s.When = append(s.When, p.mergeWhen())
 	}
+	s.Returning = p.returning()
 	return s
 }
 
 // mergeWhen is merge_when_clause.
 func (p *parser) mergeWhen() (c MergeWhenClause) {
 	p.want(kwWhen)
-	c.Matched = !p.got(kwNot)
-	p.want(kwMatched)
+	c.Match = p.mergeMatch()
 	if p.got(kwAnd) {
 		c.Condition = p.expr()
 	}
@@ -48,7 +59,7 @@ func (p *parser) mergeWhen() (c MergeWhenClause) {
 	switch {
 	case p.got(kwDo):
 		p.want(kwNothing)
-	case !c.Matched:
+	case c.Match == NotMatchedByTarget:
 		c.Insert = p.mergeInsert()
 	case p.got(kwDelete):
 		c.Delete = true
@@ -57,6 +68,22 @@ func (p *parser) mergeWhen() (c MergeWhenClause) {
 		c.Set = p.setClauses()
 	}
 	return c
+}
+
+// mergeMatch reads MATCHED or NOT MATCHED [BY SOURCE | BY TARGET]. SOURCE and TARGET are not keywords in
+// PostgreSQL 15.
+func (p *parser) mergeMatch() MergeMatch {
+	if p.got(kwMatched) {
+		return Matched
+	}
+	p.wants(kwNot, kwMatched)
+	if !p.got(kwBy) {
+		return NotMatchedByTarget
+	}
+	if p.take(p.tok.kind == tokIdent && (p.tok.text == "source" || p.tok.text == "target")) == "source" {
+		return NotMatchedBySource
+	}
+	return NotMatchedByTarget
 }
 
 // mergeInsert is merge_insert.

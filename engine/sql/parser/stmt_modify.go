@@ -172,10 +172,25 @@ func (p *parser) whereOrCurrent() (where Expr, cursor string) {
 	return p.expr(), ""
 }
 
-// returning is returning_clause.
-func (p *parser) returning() []ResTarget {
+// returning reads an optional RETURNING clause.
+func (p *parser) returning() *ReturningClause {
 	if !p.got(kwReturning) {
 		return nil
 	}
-	return p.targetList()
+	c := &ReturningClause{}
+	if p.got(kwWith) {
+		p.want('(')
+		p.list(func() {
+			a := ReturningAlias{Pos: p.tok.pos}
+			if a.New = p.got(kwNew); !a.New {
+				p.want(kwOld)
+			}
+			p.want(kwAs)
+			a.Name = p.colID()
+			c.Aliases = append(c.Aliases, a)
+		})
+		p.want(')')
+	}
+	c.Targets = p.targetList()
+	return c
 }

@@ -58,16 +58,16 @@ func TestStatements(t *testing.T) {
 		{"explain (analyze, costs off) (select 1)",
 			"ExplainStmt{Options:[ExplainOption{Name:analyze}, ExplainOption{Name:costs Value:off}] Query:SelectStmt{Targets:[ResTarget{Expr:1}]}}"},
 		{"explain (select 1)", "ExplainStmt{Query:SelectStmt{Targets:[ResTarget{Expr:1}]}}"},
-		{"merge into t using s on a when matched then do nothing", "MergeStmt{Relation:RangeVar{Name:t} Source:RangeVar{Name:s} On:a When:[MergeWhenClause{Matched}]}"},
+		{"merge into t using s on a when matched then do nothing", "MergeStmt{Relation:RangeVar{Name:t} Source:RangeVar{Name:s} On:a When:[MergeWhenClause{Match:1}]}"},
 		{"insert into t values (1)", "InsertStmt{Relation:RangeVar{Name:t} Source:SelectStmt{Values:[[1]]}}"},
 		{"insert into t as x (a, b) overriding user value select 1 on conflict (a) where b do update set a = 1, (b, c) = (2, 3) where d returning e as f",
 			"InsertStmt{Relation:RangeVar{Name:t Alias:Alias{Name:x}} Columns:[AssignTarget{Name:a}, AssignTarget{Name:b}] Overriding:user " +
 				"Source:SelectStmt{Targets:[ResTarget{Expr:1}]} OnConflict:OnConflictClause{Elements:[IndexElem{Column:a Text:a}] Where:b Update " +
 				"Set:[SetClause{Targets:[AssignTarget{Name:a}] Expr:1}, SetClause{Targets:[AssignTarget{Name:b}, AssignTarget{Name:c}] Row Expr:(2, 3)}] Condition:d} " +
-				"Returning:[ResTarget{Name:f Expr:e}]}"},
+				"Returning:ReturningClause{Targets:[ResTarget{Name:f Expr:e}]}}"},
 		{"insert into t (values (1))", "InsertStmt{Relation:RangeVar{Name:t} Source:SelectStmt{Values:[[1]]}}"},
 		{"update only t x set a = default from b where c returning *",
-			"UpdateStmt{Relation:RangeVar{Name:t Only Alias:Alias{Name:x}} Set:[SetClause{Targets:[AssignTarget{Name:a}] Expr:DEFAULT}] From:[RangeVar{Name:b}] Where:c Returning:[ResTarget{Expr:*}]}"},
+			"UpdateStmt{Relation:RangeVar{Name:t Only Alias:Alias{Name:x}} Set:[SetClause{Targets:[AssignTarget{Name:a}] Expr:DEFAULT}] From:[RangeVar{Name:b}] Where:c Returning:ReturningClause{Targets:[ResTarget{Expr:*}]}}"},
 		{"delete from t using b where current of c", "DeleteStmt{Relation:RangeVar{Name:t} Using:[RangeVar{Name:b}] Cursor:c}"},
 		{"create unlogged materialized view v as select 1", "UnsupportedStmt{Tag:CREATE MATERIALIZED VIEW RunsQuery}"},
 		{"create extension if not exists \"uuid-ossp\" with schema s version '1' cascade",

@@ -121,6 +121,14 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 	case "-infinity", "-inf":
 		return NumericInf(true), true, false
 	}
+	if strings.ContainsAny(t, "xXoObB") {
+		digits, base, rest := scanInteger(t)
+		if rest != "" {
+			return nil, false, false
+		}
+		return parseNonDecimal(digits, base)
+	}
+	t = withoutSeparators(t)
 	i, negative := 0, false
 	if i < len(t) && (t[i] == '+' || t[i] == '-') {
 		negative = t[i] == '-'
@@ -151,7 +159,7 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 			return nil, false, false
 		}
 		n, err := strconv.ParseInt(t[i+1:], 10, 64)
-		if err != nil && !isRange(err) || strings.HasPrefix(t[i+1:], "_") {
+		if err != nil && !isRange(err) {
 			return nil, false, false
 		}
 		if n >= math.MaxInt32/2 || n <= -math.MaxInt32/2 {

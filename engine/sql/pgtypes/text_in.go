@@ -115,32 +115,6 @@ func outOfRange(typ, s string) error {
 
 func isRange(err error) bool { return errors.Is(err, strconv.ErrRange) }
 
-// parseInt is pg_strtointXX: spaces around, a sign, decimal digits.
-func parseInt(s string, bits int, name string) (Value, error) {
-	t := strings.Trim(s, spaces)
-	body := t
-	if body != "" && (body[0] == '-' || body[0] == '+') {
-		body = body[1:]
-	}
-	if body == "" {
-		return Null(), invalidSyntax(name, s)
-	}
-	for i := 0; i < len(body); i++ {
-		if body[i] < '0' || body[i] > '9' {
-			// The scan stops at an overflow before it sees what follows.
-			if _, err := strconv.ParseInt(t[:len(t)-len(body)+i], 10, bits); i > 0 && isRange(err) {
-				return Null(), outOfRange(name, s)
-			}
-			return Null(), invalidSyntax(name, s)
-		}
-	}
-	n, err := strconv.ParseInt(t, 10, bits)
-	if err != nil {
-		return Null(), outOfRange(name, s)
-	}
-	return NewInt(n), nil
-}
-
 // parseOID reads an oid as C's strtoul does: a negative number wraps (oidin).
 func parseOID(typ OID, s string) (Value, error) {
 	t := strings.Trim(s, spaces)

@@ -15,6 +15,11 @@ func (a *analyzer) bind(c *callExpr) error {
 	if err := a.checkOpaqueCall(c.Fn, c.args); err != nil {
 		return err
 	}
+	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
+		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
+			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
+		return nil
+	}
 	if c.impl = function.Find(c.Fn); c.impl != nil {
 		if a.s != nil && a.s.Database().UnicodeCase() {
 			a.bindUnicode(c)

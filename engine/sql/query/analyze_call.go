@@ -110,6 +110,9 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	if c.SQLSyntax && c.Name[0] == "grouping" {
 		return s.groupingCall(c)
 	}
+	if len(c.Name) == 1 && c.Name[0] == "merge_action" && len(c.Args) == 0 && !c.Star && c.Over == nil && c.Filter == nil {
+		return s.mergeActionCall(c)
+	}
 	args, filter, err := s.callArguments(c)
 	if err != nil {
 		return nil, err

@@ -96,9 +96,6 @@ func (s *scope) withItem(c *withItem) (err error) {
 
 // changingItem analyses a WITH item that changes rows. It runs once, whoever reads it.
 func (s *scope) changingItem(c *parser.CommonTableExpr) error {
-	if _, ok := c.Query.(*parser.MergeStmt); ok {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "MERGE not supported in WITH query").At(int(c.Pos))
-	}
 	if s.parent != nil {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(int(c.Pos))
 	}

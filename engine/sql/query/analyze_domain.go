@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"seqd/engine"
+	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -218,4 +219,18 @@ func domainDefault(db *engine.Database, t *engine.Type) string {
 		t = below
 	}
 	return t.Domain.Default
+}
+
+// CheckInput implements function.Session.
+func (r *execution) CheckInput(text string, typ namespace.Declared) error {
+	a := &analyzer{s: r.Session}
+	e, err := a.coerceTo(&constExpr{info: typed(pgtypes.Unknown, 0), v: pgtypes.NewText(text)}, typ.Type, typ.Typmod, coerceAssignment, 0)
+	if e == nil || err != nil {
+		return cmp.Or(err, unsupported("input of type "+pgtypes.Format(typ.Type), 0))
+	}
+	if e, err = a.toDomain(e, typ.Domain, false); err != nil {
+		return err
+	}
+	_, err = e.eval(&frame{execution: &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice}})
+	return err
 }

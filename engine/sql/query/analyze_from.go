@@ -211,19 +211,12 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	return f, nil
 }
 
-// rangeSubselect analyses a subquery in FROM.
+// unnamedSubquery is the name that messages and view definitions use for a subquery without an alias. A query cannot
+// refer to the subquery by this name.
+const unnamedSubquery = "unnamed_subquery"
+
+// rangeSubselect analyzes a subquery in FROM.
 func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceItem, error) {
-	if n.Alias == nil {
-		what := "subquery"
-		if n.Query.Values != nil {
-			what = "VALUES"
-		}
-		e := sqlstate.Errorf(sqlstate.SyntaxError, "%s in FROM must have an alias", what).At(int(n.Pos))
-		if what == "VALUES" {
-			return nil, nil, e.WithHint("For example, FROM (VALUES ...) [AS] foo.")
-		}
-		return nil, nil, e.WithHint("For example, FROM (SELECT ...) [AS] foo.")
-	}
 	if !n.Lateral {
 		// Without LATERAL the query does not see the items to its left.
 		hidden := s.names
@@ -234,11 +227,12 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 	if err != nil {
 		return nil, nil, err
 	}
-	src := &subquerySource{q: q, slot: s.newSlots(len(q.cols)), alias: n.Alias.Name}
-	r := &namespaceItem{columns: columnsOf(q, src.slot), there: &src.there}
+	src := &subquerySource{q: q, slot: s.newSlots(len(q.cols))}
+	r := &namespaceItem{name: unnamedSubquery, columns: columnsOf(q, src.slot), there: &src.there}
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+	src.alias, r.relVisible = r.name, n.Alias != nil
 	return src, []*namespaceItem{r}, nil
 }
 

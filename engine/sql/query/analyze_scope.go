@@ -202,6 +202,8 @@ type level struct {
 	near bool
 	// through is the view that the statement of this level changes, or nil.
 	through *viewTarget
+	// inReturning is set once the analysis of this level's statement has reached RETURNING.
+	inReturning *returningScope
 }
 
 // namespaceItem is a FROM item as the name space sees it (ParseNamespaceItem).
@@ -374,6 +376,12 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 			}
 			found = r
 		}
+		if found == nil && schema == "" && l.inReturning != nil {
+			var err error
+			if found, err = l.inReturning.relation(name); err != nil {
+				return nil, 0, err
+			}
+		}
 		if found != nil {
 			return found, lvl, nil
 		}
@@ -403,6 +411,9 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 		}
 		if i := slices.Index(s.a.argNames, fields[0]); i >= 0 {
 			return s.param(&parser.ParamRef{Number: i + 1, Pos: c.Pos})
+		}
+		if fields[0] == "system_user" { // The word is not reserved, so that a column can still have this name.
+			return &valueFuncExpr{info: typed(pgtypes.Text, c.Pos), name: fields[0]}, nil
 		}
 		return nil, s.noColumn("", fields[0], c.Pos)
 	case 2:

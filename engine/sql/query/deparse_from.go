@@ -71,7 +71,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 		}
 	case *parser.RangeSubselect:
 		sub := src.(*subquerySource)
-		item.alias = n.Alias
+		item.alias, item.then, item.name = n.Alias, unnamedSubquery, unnamedSubquery
 		for i, c := range sub.q.cols {
 			item.add(sub.slot+i, c.Name)
 		}

@@ -27,6 +27,13 @@ type modification struct {
 	viewChecks []viewCheck
 	databases  bool  // The statement is UPDATE pg_database.
 	defaults   []int // For the DEFAULT option of COPY: the target with each column's default, or -1.
+	// oldRow and newRow are OLD and NEW in RETURNING. Each is nil unless the statement refers to it.
+	oldRow, newRow *returnedRow
+	// sourceMarker is a column of MERGE's query that is NULL if the target row has no source row. It is nil
+	// unless the statement has a NOT MATCHED BY SOURCE clause.
+	sourceMarker *relColumn
+	// actionColumn holds the result of merge_action(). It is nil unless the statement is MERGE with RETURNING.
+	actionColumn *relColumn
 }
 
 type verb byte
@@ -236,31 +243,4 @@ func defaultValue(r *execution, rel *heapRelation, column int) (value, error) {
 	}
 	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice}
 	return e.eval(&frame{execution: own})
-}
-
-// returning analyses RETURNING. Its columns are the last targets, so the conditions of views come first.
-func (s *scope) returning(m *modification, list []parser.ResTarget) error {
-	if err := s.viewConditions(m); err != nil {
-		return err
-	}
-	m.from = len(m.q.targets)
-	if list == nil {
-		return nil
-	}
-	m.returns = true
-	targets, err := (&scope{level: s.level, a: s.a, kind: kindReturning}).targetList(list)
-	if err != nil {
-		return err
-	}
-	if err := s.a.resolveTargets(targets); err != nil {
-		return err
-	}
-	if len(s.aggs) > 0 {
-		return sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in RETURNING")
-	}
-	targets.finish(m.q)
-	if m.q.cols == nil {
-		m.q.cols = []Column{}
-	}
-	return nil
 }

@@ -101,5 +101,6 @@ func (c *changer) updateDatabase() error {
 		return err
 	}
 	defer copy(old, slices.Clone(old)) // A join can still need the old values after RETURNING has seen the new ones.
-	return c.done(0)
+	c.setReturned(c.oldRow, old, 0)
+	return c.done(verbUpdate, 0)
 }

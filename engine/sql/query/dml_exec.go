@@ -137,6 +137,8 @@ type changer struct {
 	out     *returned
 	touched map[uint32]bool // rows that the statement has written, or changed
 	met     bool            // the row is one that ON CONFLICT has found, and locked before it changed
+	// unmatched is set if a concurrent update has separated MERGE's current target row from its source row.
+	unmatched bool
 }
 
 // changer starts one of the statement's modifications. outer is the frame of the level around it, nil
@@ -242,7 +244,7 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 		if err := c.modification.table.show(c.f.row, row); err != nil {
 			return fate, err
 		}
-		if still, err := c.q.recheck(c.f); !still || err != nil || c.f.row[c.number].IsNull() {
+		if still, err := c.stillSelected(); !still || err != nil {
 			return rowGone, err
 		}
 		if a, old, _, err = c.prepare(row, decide); a == nil || err != nil {
@@ -256,7 +258,17 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	if err := c.remove(c.t, row.Number); err != nil {
 		return fate, err
 	}
-	return fate, c.done(row.Number)
+	return fate, c.done(verbDelete, row.Number)
+}
+
+// stillSelected reports whether the statement still applies to a row that another transaction has updated. The
+// query's row must contain the new version.
+func (c *changer) stillSelected() (bool, error) {
+	if c.sourceMarker != nil {
+		return true, c.rematch()
+	}
+	still, err := c.q.recheck(c.f)
+	return still && !c.f.row[c.number].IsNull(), err
 }
 
 // prepare puts a row into the table's frame, with its new values if it is to be updated. They tell which
@@ -280,7 +292,8 @@ func (c *changer) updateOne(number uint32, old []value) error {
 		return err
 	}
 	c.touched[next] = true
-	return c.done(next)
+	c.setReturned(c.oldRow, old, number)
+	return c.done(verbUpdate, next)
 }
 
 func (c *changer) insertOne(set []assignment) error {
@@ -323,20 +336,17 @@ func (c *changer) insertRow() error {
 	if c.onConflict != nil {
 		c.touched[number] = true
 	}
-	return c.done(number)
+	return c.done(verbInsert, number)
 }
 
 // see puts the row of the table's frame into the one of q, as the statement's expressions see it.
 func (c *changer) see(number uint32) {
 	copy(c.f.row[c.modification.table.slot:], c.t.f.row)
-	system := c.f.row[c.modification.table.system:]
-	system[0] = pgtypes.NewInt(int64(c.t.rel.t.OID))
-	copy(system[1:], systemValues[1:])
-	placed(system, number)
+	c.setSystemColumns(c.modification.table.system, number)
 }
 
-// done counts a row, and computes what RETURNING gives for it.
-func (c *changer) done(number uint32) error {
+// done counts a row that was inserted, updated or deleted, and evaluates RETURNING for it.
+func (c *changer) done(v verb, number uint32) error {
 	if err := c.checkViews(number); err != nil {
 		return err
 	}
@@ -344,22 +354,5 @@ func (c *changer) done(number uint32) error {
 	if !c.returns {
 		return nil
 	}
-	c.see(number)
-	if c.met { // RETURNING xmax = 0 is how people tell new rows from changed ones
-		system := c.f.row[c.modification.table.system:]
-		system[2] = system[4]
-	}
-	row := make([]value, len(c.q.targets)-c.from)
-	for i, e := range c.q.targets[c.from:] {
-		v, err := e.eval(c.f)
-		if err != nil {
-			return err
-		}
-		row[i] = v
-	}
-	if err := c.memory.Take(budget.RowBytes(row)); err != nil {
-		return err
-	}
-	c.out.rows = append(c.out.rows, row)
-	return nil
+	return c.addReturned(v, number)
 }

@@ -5,18 +5,19 @@ import (
 
 	"seqd/engine/acl"
 	"seqd/engine/sql/parser"
+	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 // mergeWhen is a WHEN clause of MERGE.
 type mergeWhen struct {
-	matched   bool
+	match     parser.MergeMatch
 	condition int     // the target that is its condition; -1: none
 	action    *action // nil: DO NOTHING
 }
 
-// merge analyses MERGE (transformMergeStmt). Its query joins the source with the table, which has no row
-// where nothing matches.
+// merge analyzes MERGE (transformMergeStmt). Its query joins the source with the table. The join is an outer join if
+// the statement has NOT MATCHED clauses.
 func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 	if err := s.checkMerge(stmt); err != nil {
 		return err
@@ -43,16 +44,41 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 	if join.on, err = s.condition(stmt.On, kindJoinOn, "JOIN/ON"); err != nil {
 		return err
 	}
+	visible := map[parser.MergeMatch][]*namespaceItem{parser.Matched: both, parser.NotMatchedByTarget: source, parser.NotMatchedBySource: {table}}
 	for i := range stmt.When {
-		if s.names = both; !stmt.When[i].Matched {
-			s.names, join.kind = source, parser.JoinLeft
-		}
+		s.names = visible[stmt.When[i].Match]
 		if err := s.mergeWhen(m, rel, &stmt.When[i]); err != nil {
 			return err
 		}
 	}
-	m.q.from = join
-	return s.returning(m, nil)
+	if s.keepUnmatched(m, join); m.sourceMarker != nil {
+		mayMiss(source)
+	}
+	m.q.from, s.names = join, both
+	if stmt.Returning != nil {
+		m.actionColumn = &relColumn{name: "merge_action", typ: pgtypes.Text, typmod: -1, slot: s.newSlots(1)}
+	}
+	return s.returning(m, stmt.Returning)
+}
+
+// keepUnmatched makes the join of MERGE return the unmatched rows that its WHEN clauses need.
+func (s *scope) keepUnmatched(m *modification, join *joinSource) {
+	has := func(match parser.MergeMatch) bool {
+		return slices.ContainsFunc(m.when, func(w mergeWhen) bool { return w.match == match })
+	}
+	if has(parser.NotMatchedByTarget) {
+		join.kind = parser.JoinLeft
+	}
+	if !has(parser.NotMatchedBySource) {
+		return
+	}
+	if join.kind = parser.JoinRight; has(parser.NotMatchedByTarget) {
+		join.kind = parser.JoinFull
+	}
+	// All columns of a source row can be NULL, so an extra column shows whether there is a source row.
+	m.sourceMarker = &relColumn{typ: pgtypes.Bool, typmod: -1, slot: s.newSlots(1)}
+	marker := &valuesSource{rows: [][]expr{{&constExpr{info: typed(pgtypes.Bool, 0), v: pgtypes.NewBool(true)}}}, slot: m.sourceMarker.slot}
+	join.left = &joinSource{left: marker, right: join.left, kind: parser.JoinCross}
 }
 
 // checkMerge refuses clauses that can't be meant, and relations that are no tables.
@@ -60,12 +86,12 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 	if stmt.With != nil && stmt.With.Recursive {
 		return sqlstate.New(sqlstate.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
-	ended := map[bool]bool{}
+	ended := map[parser.MergeMatch]bool{}
 	for _, w := range stmt.When {
-		if ended[w.Matched] {
+		if ended[w.Match] {
 			return sqlstate.New(sqlstate.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
 		}
-		ended[w.Matched] = w.Condition == nil
+		ended[w.Match] = w.Condition == nil
 	}
 	found, view, err := s.lookupRelation(&stmt.Relation)
 	heap, _ := found.(*heapRelation)
@@ -80,7 +106,7 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 }
 
 func (s *scope) mergeWhen(m *modification, rel *heapRelation, c *parser.MergeWhenClause) (err error) {
-	w := mergeWhen{matched: c.Matched, condition: -1}
+	w := mergeWhen{match: c.Match, condition: -1}
 	if c.Condition != nil {
 		e, err := s.condition(c.Condition, kindMergeWhen, "WHEN")
 		if err != nil {
@@ -123,29 +149,58 @@ func systemColumnIn(e expr) (found *columnExpr) {
 	return found
 }
 
-// mergeOne does what MERGE says of one row of its query (ExecMerge).
+// mergeOne executes MERGE for one row of its query (ExecMerge).
 func (c *changer) mergeOne() error {
+	if c.returns { // RETURNING overwrites the table's columns, which the join may still need.
+		joined := c.f.row
+		c.f.row = slices.Clone(joined)
+		defer func() { c.f.row = joined }()
+	}
 	if !c.f.row[c.number].IsNull() {
-		fate, err := c.existing(func() (*action, error) { return c.mergeAction(true) })
+		c.unmatched = false
+		fate, err := c.existing(func() (*action, error) { return c.mergeAction(c.targetMatch()) })
 		if fate == rowSelfModified && err == nil {
 			return sqlstate.New(sqlstate.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
 		}
-		if fate != rowGone || err != nil {
+		if err != nil || fate != rowGone && !c.unmatched || c.targetMatch() == parser.NotMatchedBySource {
 			return err
 		}
 	}
-	a, err := c.mergeAction(false)
+	a, err := c.mergeAction(parser.NotMatchedByTarget)
 	if a == nil || err != nil {
 		return err
 	}
 	return c.insertOne(a.set)
 }
 
-// mergeAction returns the action of the first clause that applies, nil if there is nothing to do.
-func (c *changer) mergeAction(matched bool) (*action, error) {
+// targetMatch returns the kind of WHEN clause that applies to the current target row.
+func (c *changer) targetMatch() parser.MergeMatch {
+	if c.sourceMarker != nil && c.f.row[c.sourceMarker.slot].IsNull() {
+		return parser.NotMatchedBySource
+	}
+	return parser.Matched
+}
+
+// rematch evaluates the join condition again for a target row that another transaction has updated. If the rows no
+// longer match, both kinds of NOT MATCHED clauses apply. As in PostgreSQL, an unmatched target row stays unmatched.
+func (c *changer) rematch() error {
+	if c.targetMatch() == parser.NotMatchedBySource {
+		return nil
+	}
+	updated := slices.Clone(c.f.row)
+	still, err := c.q.recheck(c.f)
+	if c.unmatched = !still || c.f.row[c.number].IsNull() || c.targetMatch() != parser.Matched; c.unmatched {
+		c.f.row = updated
+		c.f.row[c.sourceMarker.slot] = value{}
+	}
+	return err
+}
+
+// mergeAction returns the action of the first clause that applies, or nil if there is nothing to do.
+func (c *changer) mergeAction(match parser.MergeMatch) (*action, error) {
 	for _, w := range c.when {
-		if w.matched != matched {
+		if w.match != match {
 			continue
 		}
 		if w.condition < 0 {

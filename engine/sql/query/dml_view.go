@@ -33,6 +33,8 @@ type computedColumn struct {
 	from   *namespaceItem
 	target parser.ResTarget
 	field  int // which of the columns that the target stands for
+	// exists is set for a column of OLD or NEW. It is NULL if that row does not exist.
+	exists *relColumn
 }
 
 // viewCheck is the condition of a view WITH CHECK OPTION, which is a target of the statement's query.
@@ -109,7 +111,7 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 				c.slot = below.slot
 			} else {
 				c.slot = s.newSlots(1)
-				s.through.computed[c.slot] = computedColumn{l, in.names[0], target, field}
+				s.through.computed[c.slot] = computedColumn{layer: l, from: in.names[0], target: target, field: field}
 			}
 			columns = append(columns, c)
 		}
@@ -320,6 +322,11 @@ func (c *computedColumn) analyse(a *analyzer, depth int) (e expr, err error) {
 		}
 		return err
 	})
+	if err == nil && c.exists != nil {
+		exists := &nullTestExpr{info: typed(pgtypes.Bool, 0), arg: columnNode(c.exists, nil, depth, 0), not: true}
+		result := info{t: e.typ(), mod: e.typmod(), at: e.pos()}
+		e = &caseExpr{info: result, whens: []caseWhen{{exists, e}}, els: &constExpr{info: result}}
+	}
 	return e, err
 }
 
