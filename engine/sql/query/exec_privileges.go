@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"seqd/engine"
 	"seqd/engine/acl"
@@ -68,6 +69,22 @@ func (p *Plan) Allowed(s Session) error {
 // table that it creates.
 func (p *Plan) WaiveInsert() {
 	p.changes = slices.DeleteFunc(p.changes, func(c rowAccess) bool { return c.privilege == acl.Insert })
+}
+
+// mayUseViews rejects access to user-defined views if the setting restrict_nonsystem_relation_kind forbids it.
+func mayUseViews(s function.Session, reads []readRelation) error {
+	for _, r := range reads {
+		if r.source != nil {
+			continue
+		}
+		if t, ok := s.Database().TableByOID(r.relation); ok && t.View != nil {
+			if kinds, _ := s.Setting("restrict_nonsystem_relation_kind"); !strings.Contains(strings.ToLower(kinds), "view") {
+				return nil
+			}
+			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", t.Name)
+		}
+	}
+	return nil
 }
 
 // mayRead refuses relations that the current user may not read, pg_authid

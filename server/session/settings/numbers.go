@@ -187,3 +187,9 @@ func (p *parameter) raw(value string) string {
 	}
 	return p.bare(f)
 }
+
+// Seed converts a valid value of the parameter "seed" to a number.
+func Seed(value string) float64 {
+	n, _, _ := parameters["seed"].number(value)
+	return n
+}
