@@ -104,7 +104,11 @@ func formatOfWrite(w engine.Write) uint64 {
 //   - From format 3 on, Fit clears the fields of a sequence write that its Move does not need.
 //   - Before format 4, tables have no rows. Fit drops the ChangeRows items that only record a dependency on rows.
 //   - Before format 5, rows have no Origin field, so Fit clears it.
+//   - Before format 6, NOT NULL constraints have no names. Fit discards the names, as earlier releases did.
 func Fit(c *engine.Commit, format uint64) *engine.Commit {
+	if format < OptionsFormat {
+		c = withoutNotNullNames(c)
+	}
 	var writes []engine.Write // copy of c.Writes, made at the first change
 	for i, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)

@@ -51,6 +51,35 @@ func writesOptions(e Entry) bool {
 	})
 }
 
+// withoutNotNullNames returns a commit whose tables have no names for their NOT NULL constraints. It does not modify
+// c.
+func withoutNotNullNames(c *engine.Commit) *engine.Commit {
+	next := c
+	for i, w := range c.Writes {
+		put, ok := w.(*engine.Put)
+		if !ok {
+			continue
+		}
+		t, ok := put.Object.(*engine.Table)
+		if !ok || !slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return c.NotNullName != "" }) {
+			continue
+		}
+		if next == c {
+			clone := *c
+			clone.Writes = slices.Clone(c.Writes)
+			next = &clone
+		}
+		t = t.Clone()
+		for k := range t.Columns {
+			t.Columns[k].NotNullName = ""
+		}
+		unnamed := *put
+		unnamed.Object = t
+		next.Writes[i] = &unnamed
+	}
+	return next
+}
+
 // checkOptions fails the snapshot if its version cannot represent the object. WriteBackup relies on this failure to
 // choose a version.
 func (w *recordWriter) checkOptions(o engine.Object) {

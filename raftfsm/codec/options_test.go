@@ -70,6 +70,18 @@ func TestOptionsNeedTheirFormat(t *testing.T) {
 	}
 }
 
+// TestFitDiscardsNotNullNames checks that a named NOT NULL constraint is accepted during a rolling upgrade.
+func TestFitDiscardsNotNullNames(t *testing.T) {
+	table := &engine.Table{Columns: []engine.Column{{Name: "a", NotNull: true, NotNullName: "n"}}}
+	c := &engine.Commit{Writes: []engine.Write{&engine.Put{Object: table}}}
+	if got := FormatOf(Entry{Command: Fit(c, OptionsFormat-1)}); got >= OptionsFormat {
+		t.Errorf("the adapted commit needs format %d", got)
+	}
+	if got := FormatOf(Entry{Command: Fit(c, OptionsFormat)}); got != OptionsFormat {
+		t.Error("the name was discarded although the format allows it")
+	}
+}
+
 // storeWith returns a store that holds o and the objects that o refers to.
 func storeWith(t *testing.T, o engine.Object) *engine.Store {
 	r := engine.NewRestore(20000)

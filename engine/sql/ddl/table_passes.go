@@ -166,6 +166,8 @@ func (a *alteration) run(pass alterPass) error {
 func (a *alteration) queueConstraint(c *parser.AlterTableCmd) {
 	pass := passOtherConstraint
 	switch {
+	case c.Constraint.Kind == parser.ConstraintNotNull:
+		pass = passSetNotNull
 	case c.Constraint.Index != "":
 		pass = passKeyUsingIndex
 	case isKey(c.Constraint):

@@ -22,6 +22,7 @@ const (
 	ConstraintNotDeferrable
 	ConstraintInitiallyDeferred
 	ConstraintInitiallyImmediate
+	ConstraintEnforcement // ENFORCED or NOT ENFORCED. In a table, it is merged into the preceding constraint.
 )
 
 // Constraint is a constraint of a column or of a table.
@@ -46,6 +47,10 @@ type Constraint struct {
 	Deferred         bool // INITIALLY DEFERRED
 	NotValid         bool
 	NoInherit        bool
+	NotEnforced      bool
+	HasEnforcement   bool // The constraint specifies ENFORCED or NOT ENFORCED.
+	HasTiming        bool // The table constraint has a DEFERRABLE or INITIALLY clause.
+	Virtual          bool // The generated column is not declared STORED.
 	Pos              Pos
 }
 
@@ -144,6 +149,7 @@ const (
 	AlterOwner
 	AlterLogged
 	AlterUnlogged
+	AlterSetExpression
 	AlterEnableTriggers  // ENABLE TRIGGER ALL
 	AlterDisableTriggers // DISABLE TRIGGER ALL
 	AlterIgnored         // Storage, statistics and similar subcommands, which have no effect in seqd.
@@ -158,7 +164,7 @@ type AlterTableCmd struct {
 	IfExists   bool   // IF EXISTS or IF NOT EXISTS
 	Column     *TableColumn
 	Constraint *Constraint
-	Expr       Expr // Expression of SET DEFAULT or USING.
+	Expr       Expr // Expression of SET DEFAULT, SET EXPRESSION or USING.
 	Text       string
 	Options    []SeqOption
 	RelOptions []RelOption // Options of SET (…) or RESET (…).

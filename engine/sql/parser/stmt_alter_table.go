@@ -93,6 +93,8 @@ func (p *parser) tableElementStart() bool {
 	switch p.tok.kind {
 	case kwConstraint, kwCheck, kwUnique, kwPrimary, kwForeign:
 		return true
+	case kwNot:
+		return p.peek() == kwNull
 	case kwExclude:
 		return p.peek() == kwUsing || p.peek() == '('
 	}
@@ -120,14 +122,14 @@ func (p *parser) alterColumn() AlterTableCmd {
 	if p.got(kwConstraint) {
 		c := AlterTableCmd{Kind: AlterConstraint, Constraint: &Constraint{Kind: ConstraintForeignKey}}
 		c.Name = p.colID()
-		p.attributes(c.Constraint, "FOREIGN KEY", attributesOf{deferrable: true})
+		p.attributes(c.Constraint, "FOREIGN KEY", attributesOf{deferrable: true, enforced: true})
 		return c
 	}
 	p.got(kwColumn)
 	if p.tok.kind == tokInt {
 		p.advance()
 		p.wants(kwSet, kwStatistics)
-		p.signedInteger()
+		p.statisticsTarget()
 		return AlterTableCmd{Kind: AlterIgnored, Action: "ALTER COLUMN ... SET STATISTICS"}
 	}
 	c := AlterTableCmd{Name: p.colID()}
@@ -169,20 +171,25 @@ func (p *parser) alterColumnSet(c *AlterTableCmd) {
 	case kwNot:
 		p.wants(kwSet, kwNot, kwNull)
 		c.Kind = AlterSetNotNull
+	case kwExpression:
+		p.wants(kwSet, kwExpression, kwAs, '(')
+		c.Kind, c.Action = AlterSetExpression, "ALTER COLUMN ... SET EXPRESSION"
+		c.Expr, c.Text = p.textOf(p.expr)
+		p.want(')')
 	case kwData:
 		p.wants(kwSet, kwData)
 		p.alterType(c)
 	case kwStatistics:
 		p.wants(kwSet, kwStatistics)
-		p.signedInteger()
+		p.statisticsTarget()
 		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET STATISTICS"
 	case kwStorage:
 		p.wants(kwSet, kwStorage)
-		p.colID()
+		p.nameOrDefault()
 		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET STORAGE"
 	case kwCompression:
 		p.wants(kwSet, kwCompression)
-		p.compressionMethod()
+		p.nameOrDefault()
 		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET COMPRESSION"
 	case '(':
 		p.advance()
@@ -190,6 +197,13 @@ func (p *parser) alterColumnSet(c *AlterTableCmd) {
 		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET"
 	default:
 		p.alterIdentity(c)
+	}
+}
+
+// statisticsTarget parses the value of SET STATISTICS.
+func (p *parser) statisticsTarget() {
+	if !p.got(kwDefault) {
+		p.signedInteger()
 	}
 }
 
@@ -289,7 +303,7 @@ func (p *parser) alterSet() AlterTableCmd {
 		c.Action = "SET TABLESPACE"
 	case kwAccess:
 		p.wants(kwAccess, kwMethod)
-		p.colID()
+		p.nameOrDefault()
 		c.Action = "SET ACCESS METHOD"
 	default:
 		c.RelOptions = p.relOptions()

@@ -14,11 +14,15 @@ func (p *parser) columnConstraint() (c Constraint, ok bool) {
 	switch p.tok.kind {
 	case kwNot:
 		p.advance()
-		if c.Kind = ConstraintNotNull; !p.got(kwNull) {
+		switch {
+		case p.got(kwNull):
+			c.Kind, c.NoInherit = ConstraintNotNull, p.gotWords(kwNo, kwInherit)
+		case named:
+			p.unexpected()
+		case p.gotLaterKeyword("enforced"):
+			c.Kind, c.NotEnforced = ConstraintEnforcement, true
+		default:
 			c.Kind = ConstraintNotDeferrable
-			if named {
-				p.unexpected()
-			}
 			p.want(kwDeferrable)
 		}
 	case kwNull:
@@ -53,6 +57,8 @@ func (p *parser) constraintAttribute(c *Constraint) bool {
 	switch {
 	case p.got(kwDeferrable):
 		c.Kind = ConstraintDeferrable
+	case p.gotLaterKeyword("enforced"):
+		c.Kind = ConstraintEnforcement
 	case p.tok.kind == kwInitially:
 		p.advance()
 		if c.Kind = ConstraintInitiallyDeferred; !p.got(kwDeferred) {
@@ -63,6 +69,37 @@ func (p *parser) constraintAttribute(c *Constraint) bool {
 		return false
 	}
 	return true
+}
+
+// gotLaterKeyword consumes a word that is a keyword only after PostgreSQL 15, and reports whether it was present.
+func (p *parser) gotLaterKeyword(word string) bool {
+	if p.tok.kind != tokIdent || p.tok.text != word || p.tok.end-p.tok.start != len(word) { // A quoted word is longer.
+		return false
+	}
+	p.advance()
+	return true
+}
+
+// setEnforcement applies ENFORCED or NOT ENFORCED to the last of a column's constraints.
+func (p *parser) setEnforcement(list []Constraint, clause *Constraint) {
+	i := len(list) - 1
+	for i >= 0 && list[i].Kind >= ConstraintDeferrable { // Skip other attributes.
+		i--
+	}
+	switch {
+	case i < 0 || list[i].Kind != ConstraintCheck && list[i].Kind != ConstraintForeignKey:
+		p.fail(syntaxError, clause.Pos, "misplaced %s clause", enforcementWords(clause))
+	case list[i].HasEnforcement:
+		p.fail(syntaxError, clause.Pos, "multiple ENFORCED/NOT ENFORCED clauses not allowed")
+	}
+	list[i].HasEnforcement, list[i].NotEnforced = true, clause.NotEnforced
+}
+
+func enforcementWords(c *Constraint) string {
+	if c.NotEnforced {
+		return "NOT ENFORCED"
+	}
+	return "ENFORCED"
 }
 
 // textOf reads an expression and returns its source, too.
@@ -110,7 +147,7 @@ func (p *parser) checkConstraint(c *Constraint) {
 	p.want(')')
 }
 
-// generatedConstraint is GENERATED … AS IDENTITY or AS (expression) STORED.
+// generatedConstraint is GENERATED … AS IDENTITY or AS (expression) [STORED | VIRTUAL].
 func (p *parser) generatedConstraint(c *Constraint) {
 	p.want(kwGenerated)
 	when := p.tok.pos
@@ -125,7 +162,9 @@ func (p *parser) generatedConstraint(c *Constraint) {
 	p.want('(')
 	c.Expr, c.Text = p.textOf(p.expr)
 	p.want(')')
-	p.want(kwStored)
+	if c.Virtual = !p.got(kwStored); c.Virtual {
+		p.gotLaterKeyword("virtual")
+	}
 	if !c.Always {
 		p.fail(syntaxError, when, "for a generated column, GENERATED ALWAYS must be specified")
 	}
@@ -223,15 +262,27 @@ func (p *parser) referentialAction() (action ReferentialAction, columns []string
 }
 
 // tableConstraint is TableConstraint.
-func (p *parser) tableConstraint() *Constraint {
+func (p *parser) tableConstraint() *Constraint { return p.tableConstraintBody(p.constraintName()) }
+
+// constraintName parses an optional CONSTRAINT name, and returns a new constraint with that name.
+func (p *parser) constraintName() *Constraint {
 	c := &Constraint{Pos: p.tok.pos}
 	if p.got(kwConstraint) {
 		c.Name = p.colID()
 	}
+	return c
+}
+
+// tableConstraintBody parses the part of a table constraint that follows its name. It fills in c and returns it.
+func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 	switch p.tok.kind {
 	case kwCheck:
 		p.checkConstraint(c)
-		p.attributes(c, "CHECK", attributesOf{notValid: true, noInherit: true})
+		p.attributes(c, "CHECK", attributesOf{notValid: true, noInherit: true, enforced: true})
+	case kwNot:
+		p.wants(kwNot, kwNull)
+		c.Kind, c.Columns = ConstraintNotNull, []string{p.colID()}
+		p.attributes(c, "NOT NULL", attributesOf{notValid: true, noInherit: true})
 	case kwUnique, kwPrimary:
 		what := "UNIQUE"
 		if p.tok.kind == kwPrimary {
@@ -254,7 +305,7 @@ func (p *parser) tableConstraint() *Constraint {
 		c.Kind = ConstraintForeignKey
 		c.Columns = p.parenNameList()
 		p.references(c)
-		p.attributes(c, "FOREIGN KEY", attributesOf{deferrable: true, notValid: true})
+		p.attributes(c, "FOREIGN KEY", attributesOf{deferrable: true, notValid: true, enforced: true})
 	case kwExclude:
 		p.advance()
 		c.Kind = ConstraintExclude
@@ -280,11 +331,11 @@ func (p *parser) skipElement() {
 }
 
 // attributesOf says which attributes a constraint may have.
-type attributesOf struct{ deferrable, notValid, noInherit bool }
+type attributesOf struct{ deferrable, notValid, noInherit, enforced bool }
 
 // attributes is ConstraintAttributeSpec, checked as PostgreSQL's grammar does.
 func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
-	var not, deferrable, immediate, deferred bool
+	var not, deferrable, immediate, deferred, enforced bool
 	for {
 		pos := p.tok.pos
 		switch {
@@ -292,6 +343,8 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 			p.advance()
 			if p.got(kwValid) {
 				c.NotValid = true
+			} else if p.gotLaterKeyword("enforced") {
+				c.NotEnforced = true
 			} else {
 				p.want(kwDeferrable)
 				not = true
@@ -308,7 +361,10 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 			}
 		case p.gotWords(kwNo, kwInherit):
 			c.NoInherit = true
+		case p.gotLaterKeyword("enforced"):
+			enforced = true
 		default:
+			c.HasEnforcement, c.HasTiming = enforced || c.NotEnforced, not || deferrable || immediate || deferred
 			c.Deferrable, c.Deferred = deferrable || deferred, deferred
 			p.checkAttributes(c, what, may)
 			return
@@ -316,7 +372,7 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 		switch {
 		case not && deferred:
 			p.fail(syntaxError, pos, "constraint declared INITIALLY DEFERRED must be DEFERRABLE")
-		case not && deferrable, immediate && deferred:
+		case not && deferrable, immediate && deferred, enforced && c.NotEnforced:
 			p.fail(syntaxError, pos, "conflicting constraint properties")
 		}
 	}
@@ -332,6 +388,7 @@ func (p *parser) checkAttributes(c *Constraint, what string, may attributesOf) {
 		{c.Deferrable, may.deferrable, "DEFERRABLE"},
 		{c.NotValid, may.notValid, "NOT VALID"},
 		{c.NoInherit, may.noInherit, "NO INHERIT"},
+		{c.HasEnforcement, may.enforced, enforcementWords(c)},
 	} {
 		if a.is && !a.may {
 			p.fail(sqlstate.FeatureNotSupported, 0, "%s constraints cannot be marked %s", what, a.word)

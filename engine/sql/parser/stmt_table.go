@@ -1,5 +1,7 @@
 package parser
 
+import "seqd/protocol/sqlstate"
+
 // createTable is CREATE TABLE from TABLE on.
 func (p *parser) createTable(persistence Persistence) Statement {
 	p.want(kwTable)
@@ -161,6 +163,10 @@ func (p *parser) tableElement() TableElement {
 		return TableElement{Like: p.tableLike()}
 	case kwConstraint, kwCheck, kwUnique, kwPrimary, kwForeign:
 		return TableElement{Constraint: p.tableConstraint()}
+	case kwNot:
+		if p.peek() == kwNull {
+			return TableElement{Constraint: p.tableConstraint()}
+		}
 	case kwExclude:
 		if k := p.peek(); k == kwUsing || k == '(' {
 			return TableElement{Constraint: p.tableConstraint()}
@@ -202,8 +208,11 @@ func (p *parser) columnDef() *TableColumn {
 	c := &TableColumn{Pos: p.tok.pos}
 	c.Name = p.colID()
 	c.Type = p.typeName()
+	if p.got(kwStorage) {
+		p.storageMode()
+	}
 	if p.got(kwCompression) {
-		c.Compression = p.compressionMethod()
+		c.Compression = p.nameOrDefault()
 	}
 	for {
 		if pos := p.tok.pos; p.got(kwCollate) {
@@ -217,11 +226,24 @@ func (p *parser) columnDef() *TableColumn {
 		if !ok {
 			return c
 		}
-		c.Constraints = append(c.Constraints, q)
+		if q.Kind == ConstraintEnforcement {
+			p.setEnforcement(c.Constraints, &q)
+		} else {
+			c.Constraints = append(c.Constraints, q)
+		}
 	}
 }
 
-func (p *parser) compressionMethod() string {
+// storageMode parses the word after STORAGE in a column definition. The mode has no effect in seqd.
+func (p *parser) storageMode() {
+	switch mode := p.nameOrDefault(); upper(mode) {
+	case "PLAIN", "EXTERNAL", "EXTENDED", "MAIN", "DEFAULT":
+	default:
+		p.fail(sqlstate.InvalidParameterValue, 0, "invalid storage type \"%s\"", mode)
+	}
+}
+
+func (p *parser) nameOrDefault() string {
 	if p.got(kwDefault) {
 		return "default"
 	}

@@ -93,6 +93,19 @@ func (p *parser) alterTypeName(object ObjectType, name RangeVar) Statement {
 	return nil
 }
 
+// addDomainConstraint parses the constraint of ALTER DOMAIN … ADD. ADD NOT NULL is the same as SET NOT NULL.
+func (p *parser) addDomainConstraint(s *AlterDomainStmt) {
+	c := p.constraintName()
+	if p.gotWords(kwNot, kwNull) {
+		s.Kind = DomainSetNotNull
+		return
+	}
+	s.Kind, s.Constraint = DomainAddConstraint, p.tableConstraintBody(c)
+	if c.Kind == ConstraintCheck && c.HasEnforcement {
+		p.checkAttributes(c, "CHECK", attributesOf{notValid: true, noInherit: true})
+	}
+}
+
 // alterDomain is ALTER DOMAIN from DOMAIN on.
 func (p *parser) alterDomain() Statement {
 	p.want(kwDomain)
@@ -129,7 +142,7 @@ func (p *parser) alterDomain() Statement {
 		}
 	case kwAdd:
 		p.advance()
-		s.Kind, s.Constraint = DomainAddConstraint, p.tableConstraint()
+		p.addDomainConstraint(s)
 	default:
 		p.wants(kwValidate, kwConstraint)
 		s.Kind, s.Old = DomainValidateConstraint, p.colID()

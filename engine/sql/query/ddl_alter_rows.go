@@ -22,6 +22,9 @@ type TableChange struct {
 // Converts reports whether the values of an existing column must be computed again.
 func (c *TableChange) Converts(column int16) bool {
 	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
+	if old != nil && now != nil && old.Generated && now.Generated && old.Default.OID != now.Default.OID {
+		return true // The column has a new generation expression.
+	}
 	return old != nil && now != nil &&
 		(c.Using[column] != nil || old.Type != now.Type || old.Typmod != now.Typmod && now.Typmod >= 0 || old.Domain != now.Domain)
 }

@@ -46,7 +46,9 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 			if err != nil {
 				return err
 			}
-			g.checks = append(g.checks, rowCheck{c.Name, e})
+			if !c.NotEnforced {
+				g.checks = append(g.checks, rowCheck{c.Name, e})
+			}
 		}
 		var err error
 		s.Database().IndexesOf(rel.t.OID, func(i *engine.Index) bool {

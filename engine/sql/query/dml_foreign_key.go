@@ -21,7 +21,7 @@ type foreignKey struct {
 func foreignKeys(d *engine.Database, t *engine.Table) (out, in []*foreignKey) {
 	each := func(child *engine.Table, to func(c *engine.Constraint, parent *engine.Table)) {
 		for i := range child.Constraints {
-			if c := &child.Constraints[i]; c.Kind == engine.ConstraintForeign {
+			if c := &child.Constraints[i]; c.Kind == engine.ConstraintForeign && !c.NotEnforced {
 				if parent, ok := d.TableByOID(c.References); ok {
 					to(c, parent)
 				}
