@@ -17,12 +17,20 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 				if o.Value == "C" || o.Value == "POSIX" {
 					return ""
 				}
+				if o.Value == "PG_UNICODE_FAST" { // A dump would write this name as LC_CTYPE, where it is invalid.
+					return "C.UTF-8"
+				}
 				return o.Value
 			}
 		}
 		return inherited
 	}
-	info.Collate, info.Ctype = option(template.Collate, "lc_collate", "locale"), option(template.Ctype, "lc_ctype", "locale")
+	info.Collate = option(template.Collate, "builtin_locale", "lc_collate", "locale")
+	info.Ctype = option(template.Ctype, "builtin_locale", "lc_ctype", "locale")
+	if option("", "icu_rules") != "" {
+		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support ICU_RULES").
+			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
+	}
 	if order := option(info.Collate, "icu_locale"); !sortsByCodePoint(order) {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the sort order of locale \"%s\"", order).
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
