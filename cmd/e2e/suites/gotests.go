@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -11,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // goTests is the framework for the tests and examples of a Go module that testdata/modules pins. A test is named
@@ -77,10 +79,11 @@ func (g goTests) list(ctx context.Context, w *workspace) ([]string, error) {
 func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel bool) (results, error) {
 	limit := "-test.parallel=1"
 	if parallel {
-		limit = "-test.parallel=8"
+		limit = "-test.parallel=4"
 	}
-	found := results{}
-	for _, pkg := range g.packages {
+	logs, errs := make([]goLog, len(g.packages)), make([]error, len(g.packages))
+	var wg sync.WaitGroup
+	for i, pkg := range g.packages {
 		var names []string
 		for _, test := range tests {
 			if name, ok := strings.CutPrefix(test, goPrefix(pkg)); ok && !strings.Contains(name, ".") {
@@ -90,16 +93,20 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 		if len(names) == 0 {
 			continue
 		}
-		args := []string{g.binary(w.cache, pkg), "-test.v=test2json", limit, "-test.run", "^(" + strings.Join(names, "|") + ")$"}
-		log := goLog{}
-		if err := w.runProcess(ctx, filepath.Join(w.source, pkg), args, log.add); err != nil {
-			return nil, err
+		args := []string{g.binary(w.cache, pkg), "-test.v=test2json", limit, "-test.run=^(" + strings.Join(names, "|") + ")$"}
+		wg.Go(func() { errs[i] = w.runProcess(ctx, filepath.Join(w.source, pkg), args, logs[i].add) })
+		if !parallel {
+			wg.Wait()
 		}
-		for name, r := range log.results() {
+	}
+	wg.Wait()
+	found := results{}
+	for i, pkg := range g.packages {
+		for name, r := range logs[i].results() {
 			found[goPrefix(pkg)+name] = r
 		}
 	}
-	return found, nil
+	return found, errors.Join(errs...)
 }
 
 // goLog collects the output of a test binary that runs with -test.v=test2json.

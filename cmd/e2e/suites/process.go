@@ -12,8 +12,9 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// hangTimeout is how long a test process may print nothing before it is killed.
-const hangTimeout = time.Minute
+// hangTimeout is how long a test process may print nothing before it is killed. It is longer than the timeouts of
+// the tests themselves, whose messages say more.
+const hangTimeout = 150 * time.Second
 
 // runProcess runs a test process and passes each line of its output to onLine. The exit status is ignored, because
 // the output shows which tests failed.
@@ -29,11 +30,14 @@ func (w *workspace) runProcess(ctx context.Context, dir string, args []string, o
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	// The log gets the output in one piece, because several processes may be running.
+	var all bytes.Buffer
+	defer func() { _, _ = all.WriteTo(w.log) }()
 	watchdog := time.AfterFunc(hangTimeout, func() { _ = cmd.Process.Kill() })
 	for reader := bufio.NewReader(out); ; {
 		line, err := reader.ReadString('\n')
 		if line != "" {
-			fmt.Fprint(w.log, line)
+			all.WriteString(line)
 			onLine(line)
 		}
 		if err != nil {
