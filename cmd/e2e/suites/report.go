@@ -46,11 +46,11 @@ func compare(l *list, onPostgres, onSeqd results) *report {
 	maps.Copy(both, onSeqd)
 	for _, name := range slices.Sorted(maps.Keys(both)) {
 		pg, seqd := onPostgres[name], onSeqd[name]
-		if pg == nil || seqd == nil {
-			r.problems = append(r.problems, problem{name, "exists for only one of the servers", nil})
+		if seqd != nil && seqd.Status == notRun {
 			continue
 		}
-		if seqd.Status == notRun {
+		if pg == nil || seqd == nil {
+			r.problems = append(r.problems, problem{name, "exists for only one of the servers", nil})
 			continue
 		}
 		if text, failures := judge(l, name, pg, seqd); text != "" {
