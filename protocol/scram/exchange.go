@@ -2,8 +2,6 @@ package scram
 
 import (
 	"bytes"
-	"crypto/tls"
-	"crypto/x509"
 
 	"github.com/xdg-go/scram"
 
@@ -25,21 +23,6 @@ func Mechanisms(binding []byte) []string {
 	return []string{SHA256Plus, SHA256}
 }
 
-// EndPoint returns the channel binding data for tls-server-end-point (RFC 5929), which is a hash of the server's
-// certificate. It returns nil, which disables channel binding, if the certificate's signature algorithm does not
-// specify a hash function (for example, Ed25519).
-func EndPoint(certificate *x509.Certificate) []byte {
-	if certificate == nil {
-		return nil
-	}
-	// This library function is designed for clients, so it expects the server's certificate in PeerCertificates.
-	binding, err := scram.NewTLSServerEndpointBinding(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}})
-	if err != nil {
-		return nil
-	}
-	return binding.Data
-}
-
 // Exchange is the server side of one SCRAM authentication. If a method returns an error, the caller must send it to
 // the client and close the connection.
 type Exchange struct {
@@ -51,7 +34,7 @@ type Exchange struct {
 }
 
 // NewExchange starts a SCRAM exchange with the mechanism that the client selected. The channel binding data must be
-// the same as was passed to Mechanisms.
+// the same as was passed to Mechanisms, or nil to disable the check for a downgrade from SHA256Plus.
 func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error) {
 	e := &Exchange{binding: binding, plus: mechanism == SHA256Plus}
 	if mechanism != SHA256 && (!e.plus || binding == nil) {

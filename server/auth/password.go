@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"crypto/x509"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -126,6 +127,12 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 		return nil, nil, err
 	}
 	initial := answer.(*pgproto3.SASLInitialResponse)
+	// If package x509 does not know the certificate's signature algorithm, pgx cannot compute the binding data. It
+	// then claims that the server does not support channel binding. Do not reject that as a downgrade attack.
+	if binding != nil && initial.AuthMechanism == scram.SHA256 &&
+		c.client.Conn.TLS().Certificate.SignatureAlgorithm == x509.UnknownSignatureAlgorithm {
+		binding = nil
+	}
 	exchange, err := scram.NewExchange(verifier, initial.AuthMechanism, binding)
 	if err != nil {
 		return nil, nil, err
