@@ -143,7 +143,7 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 	c.rule = r.hba.Match(hba.Conn{
 		Local: !c.addr.IsValid(), Addr: c.addr, TLS: encrypted != nil,
 		User: startup.User, Database: startup.Database,
-		Member:     func(role string) bool { return c.cfg.Roles != nil && c.cfg.Roles.Member(startup.User, role) },
+		Member:     c.member,
 		Interfaces: interfaces,
 	})
 	if c.rule == nil {
@@ -228,11 +228,19 @@ func (c *conversation) record(err error) {
 	}
 	if c.rule != nil {
 		details = append(details, slog.Int("hba_line", c.rule.Line))
+		if c.rule.File != c.cfg.HBAFile {
+			details = append(details, slog.String("hba_file", c.rule.File))
+		}
 	}
 	c.cfg.Audit.Record(audit.Event{
 		Kind: audit.LoginRefused, Details: details,
 		Actor: audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
 	})
+}
+
+// member reports whether the user who is logging in is a member of the given role.
+func (c *conversation) member(role string) bool {
+	return c.cfg.Roles != nil && c.cfg.Roles.Member(c.client.Startup.User, role)
 }
 
 // host returns the client's address for use in messages, or "[local]" for a Unix socket.

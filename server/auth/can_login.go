@@ -19,9 +19,10 @@ func (a *Authenticator) CanLogIn(name string) bool {
 	if !ok || !role.CanLogin {
 		return false
 	}
+	member := func(of string) bool { return a.cfg.Roles.Member(name, of) }
 	for i := range r.hba.Rules {
 		rule := &r.hba.Rules[i]
-		if !rule.ForUser(name, func(of string) bool { return a.cfg.Roles.Member(name, of) }) {
+		if !rule.ForUser(name, member) {
 			continue
 		}
 		switch rule.Method {
@@ -32,7 +33,7 @@ func (a *Authenticator) CanLogIn(name string) bool {
 				return true
 			}
 		case hba.Peer:
-			if peerAllows(rule.Map, name, r.ident) {
+			if peerAllows(rule.Map, name, r.ident, member) {
 				return true
 			}
 		}
@@ -42,9 +43,9 @@ func (a *Authenticator) CanLogIn(name string) bool {
 
 // peerAllows reports whether the OS user that runs the server could log in as the given role with peer
 // authentication. It assumes that root can become any OS user.
-func peerAllows(mapName, role string, maps *hba.Mappings) bool {
+func peerAllows(mapName, role string, maps *hba.Mappings, member func(role string) bool) bool {
 	self := loopback.Self()
-	if ok, _ := maps.Allows(mapName, role, self.String()); ok || self != loopback.Root {
+	if ok, _ := maps.Allows(mapName, role, self.String(), member); ok || self != loopback.Root {
 		return ok
 	}
 	_, err := user.Lookup(role)

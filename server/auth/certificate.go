@@ -19,7 +19,7 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	if name == "" {
 		return c.failed("client certificate contains no user name")
 	}
-	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, name); !ok {
+	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, name, c.member); !ok {
 		return c.failed(why)
 	}
 	if c.rule.Method == hba.Cert {

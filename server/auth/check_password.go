@@ -33,7 +33,7 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 	if r := c.rules.Load(); r.hba != nil {
 		rule = r.hba.Match(hba.Conn{
 			Addr: c.addr, TLS: true, User: user, Database: database,
-			Member:     func(role string) bool { return c.cfg.Roles.Member(user, role) },
+			Member:     c.member,
 			Interfaces: interfaces,
 		})
 	}
@@ -42,7 +42,7 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
 			`the authentication rules do not allow password login for host "%s", user "%s", database "%s"`, c.host(), user, database)
 	}
-	c.rule = &hba.Rule{Line: rule.Line, Method: hba.Password}
+	c.rule = &hba.Rule{File: rule.File, Line: rule.Line, Method: hba.Password}
 	verifier := c.verifier()
 	if role, _ := c.role(user); !role.CanLogin && c.reason == "" {
 		c.reason = `Role "` + user + `" is not permitted to log in.`

@@ -45,7 +45,7 @@ func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error
 	if err != nil {
 		return c.failed(err.Error())
 	}
-	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, known.Username); !ok {
+	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, known.Username, c.member); !ok {
 		return c.failed(why)
 	}
 	c.identified(known.Username)

@@ -1,8 +1,8 @@
 package hba
 
 import (
+	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"seqd/server/textfile"
@@ -11,9 +11,9 @@ import (
 // Mapping is one line of pg_ident.conf. In the map called Name, it allows the operating system user System to log
 // in as the role User.
 type Mapping struct {
-	Line               int
-	Name, System, User string
-	pattern            *regexp.Regexp // compiled regular expression if System starts with a slash; otherwise nil
+	Line         int
+	Name         string
+	System, User Token
 }
 
 // FileMapping is a row of pg_ident_file_mappings. Empty strings represent NULL.
@@ -41,12 +41,12 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
 		m, message := parseMapping(l)
 		if message != "" {
-			f.Errors = append(f.Errors, LineError{File: name, Line: l.number, Message: message})
+			f.Errors = append(f.Errors, LineError{File: l.file, Line: l.number, Message: message})
 			f.Rows = append(f.Rows, FileMapping{Line: l.number, Error: message})
 			continue
 		}
 		f.Mappings = append(f.Mappings, m)
-		f.Rows = append(f.Rows, FileMapping{Line: m.Line, Name: m.Name, System: m.System, User: m.User})
+		f.Rows = append(f.Rows, FileMapping{Line: m.Line, Name: m.Name, System: m.System.Text, User: m.User.Text})
 	}
 	return f
 }
@@ -56,7 +56,7 @@ func parseMapping(l line) (Mapping, string) {
 	if l.err != "" {
 		return Mapping{}, l.err
 	}
-	var words [3]string
+	var words [3]Token
 	for i := range words {
 		switch {
 		case i >= len(l.fields):
@@ -64,29 +64,17 @@ func parseMapping(l line) (Mapping, string) {
 		case len(l.fields[i]) > 1:
 			return Mapping{}, "multiple values in ident field"
 		}
-		words[i] = l.fields[i][0].Text
+		words[i] = l.fields[i][0]
 	}
-	m := Mapping{Line: l.number, Name: words[0], System: words[1], User: words[2]}
-	if text, ok := strings.CutPrefix(m.System, "/"); ok {
-		// Match PostgreSQL's behavior: "." also matches a newline, and "^" and "$" match only at the ends of the
-		// string.
-		pattern, err := regexp.Compile("(?s)" + text)
-		if err != nil {
-			return Mapping{}, fmt.Sprintf(`invalid regular expression "%s": %s`, text, describeRegexp(err))
-		}
-		m.pattern = pattern
-	}
-	return m, ""
-}
-
-func describeRegexp(err error) string {
-	return strings.TrimPrefix(err.Error(), "error parsing regexp: ")
+	m := Mapping{Line: l.number, Name: words[0].Text, System: words[1], User: words[2]}
+	message := cmp.Or(m.System.compile(), m.User.compileName())
+	return m, message
 }
 
 // Allows reports whether the named map permits a system user to log in as a database user, like PostgreSQL's
 // check_usermap. If mapName is empty, the two user names must be equal. On failure, Allows also returns a reason
-// for the log.
-func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
+// for the log. member reports whether the database user is a member of a role.
+func (f *Mappings) Allows(mapName, user, system string, member func(role string) bool) (bool, string) {
 	if mapName == "" {
 		if user == system {
 			return true, ""
@@ -98,7 +86,7 @@ func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
 		if m.Name != mapName {
 			continue
 		}
-		ok, problem := m.allows(user, system)
+		ok, problem := m.allows(user, system, member)
 		if ok || problem != "" {
 			return ok, problem
 		}
@@ -108,20 +96,18 @@ func (f *Mappings) Allows(mapName, user, system string) (bool, string) {
 
 // allows checks one mapping, like PostgreSQL's check_ident_usermap. In m.User, \1 is replaced by the pattern's
 // first capture group.
-func (m *Mapping) allows(user, system string) (bool, string) {
-	if m.pattern == nil {
-		return m.System == system && m.User == user, ""
-	}
-	groups := m.pattern.FindStringSubmatchIndex(system)
-	if groups == nil {
+func (m *Mapping) allows(user, system string, member func(role string) bool) (bool, string) {
+	if !m.System.matchesName(system) {
 		return false, ""
 	}
-	before, after, substitute := strings.Cut(m.User, `\1`)
-	if !substitute {
-		return m.User == user, ""
+	before, after, substitute := strings.Cut(m.User.Text, `\1`)
+	if !substitute || m.System.pattern == nil || m.User.group() || m.User.pattern != nil {
+		return m.User.matchesRole(user, member), ""
 	}
+	groups := m.System.pattern.FindStringSubmatchIndex(system)
 	if len(groups) < 4 || groups[2] < 0 {
-		return false, fmt.Sprintf(`regular expression "%s" has no subexpressions as requested by backreference in "%s"`, m.System[1:], m.User)
+		return false, fmt.Sprintf(`regular expression "%s" has no subexpressions as requested by backreference in "%s"`, m.System.Text[1:], m.User.Text)
 	}
+	// Compare the result literally. Otherwise a system user named "all" could log in as any role.
 	return before+system[groups[2]:groups[3]]+after == user, ""
 }

@@ -99,7 +99,7 @@ func (r *Rule) matchesDatabase(c Conn) bool {
 				return true
 			}
 		case t.keyword("replication"): // never matches, because package wire refuses replication connections
-		case t.Text == c.Database:
+		case t.matchesName(c.Database):
 			return true
 		}
 	}
@@ -108,12 +108,7 @@ func (r *Rule) matchesDatabase(c Conn) bool {
 
 func (r *Rule) matchesUser(c Conn) bool {
 	for _, t := range r.Users {
-		switch {
-		case !t.Quoted && t.Text[0] == '+':
-			if c.Member(t.Text[1:]) {
-				return true
-			}
-		case t.Text == c.User, t.keyword("all"):
+		if t.matchesRole(c.User, c.Member) {
 			return true
 		}
 	}

@@ -12,6 +12,7 @@ var optionsOf = map[string]string{
 	"krb_realm": "gssapi and sspi", "include_realm": "gssapi and sspi",
 	"compat_realm": "sspi", "upn_username": "sspi",
 	"radiusservers": "radius", "radiusports": "radius", "radiussecrets": "radius", "radiusidentifiers": "radius",
+	"issuer": "oauth", "scope": "oauth", "validator": "oauth", "delegate_ident_mapping": "oauth",
 }
 
 // option parses a name=value option, like PostgreSQL's parse_hba_auth_opt.

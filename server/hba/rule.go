@@ -41,7 +41,7 @@ const ident Method = "ident"
 
 // unsupported is the set of PostgreSQL authentication methods that seqd does not implement.
 var unsupported = map[string]bool{
-	"ident": true, "gss": true, "sspi": true, "pam": true, "bsd": true, "ldap": true, "radius": true,
+	"ident": true, "gss": true, "sspi": true, "pam": true, "bsd": true, "ldap": true, "radius": true, "oauth": true,
 }
 
 // CertCheck specifies how a client certificate is verified.
@@ -56,6 +56,7 @@ const (
 
 // Rule is one line of pg_hba.conf.
 type Rule struct {
+	File       string // path of the file that contains the line
 	Line       int
 	Text       string // source text of the line
 	Type       Type
@@ -126,7 +127,7 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	}
 	z := tokenizer{read: read}
 	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
-		f.add(name, l, tls)
+		f.add(l, tls)
 	}
 	if len(f.Rules) == 0 && len(f.Errors) == 0 {
 		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("configuration file %q contains no entries", name)}}
@@ -134,15 +135,15 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 	return f
 }
 
-func (f *Rules) add(name string, l line, tls bool) {
-	p := ruleParser{fields: l.fields, rule: Rule{Line: l.number, Text: l.text}}
+func (f *Rules) add(l line, tls bool) {
+	p := ruleParser{fields: l.fields, rule: Rule{File: l.file, Line: l.number, Text: l.text}}
 	if l.err != "" {
 		p.fail("%s", l.err)
 	} else {
 		p.parse()
 	}
 	if p.err != nil {
-		p.err.File, p.err.Line = name, l.number
+		p.err.File, p.err.Line = l.file, l.number
 		f.Errors = append(f.Errors, *p.err)
 		f.Rows = append(f.Rows, FileRule{Line: l.number, Error: p.err.Message})
 		return
@@ -150,7 +151,7 @@ func (f *Rules) add(name string, l line, tls bool) {
 	f.Rules = append(f.Rules, p.rule)
 	row := p.rule.row()
 	if warning := p.rule.neverMatches(tls); warning != nil {
-		warning.File, warning.Line = name, l.number
+		warning.File, warning.Line = l.file, l.number
 		f.Warnings = append(f.Warnings, *warning)
 		row.Error = warning.Message
 	}
@@ -221,6 +222,18 @@ func (p *ruleParser) take(missing string) field {
 	return f
 }
 
+// takeNames is like take, for a list of databases or roles. It compiles the regular expressions in the list.
+func (p *ruleParser) takeNames(missing string) field {
+	f := p.take(missing)
+	for i := range f {
+		if message := f[i].compileName(); message != "" {
+			p.fail("%s", message)
+			return nil
+		}
+	}
+	return f
+}
+
 // takeOne consumes and returns the next field, which must be a single token.
 func (p *ruleParser) takeOne(missing, multiple, hint string) Token {
 	f := p.take(missing)
@@ -245,8 +258,8 @@ func (p *ruleParser) parse() {
 		p.fail(`invalid connection type "%s"`, typ.Text)
 		return
 	}
-	r.Databases = p.take("end-of-line before database specification")
-	r.Users = p.take("end-of-line before role specification")
+	r.Databases = p.takeNames("end-of-line before database specification")
+	r.Users = p.takeNames("end-of-line before role specification")
 	if r.Type != Local {
 		p.address()
 	}

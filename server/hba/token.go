@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -14,7 +14,7 @@ import (
 // Limits on the contents of a configuration file.
 const (
 	maxToken      = 10239 // maximum token length in bytes: MAX_TOKEN in PostgreSQL's hba.c, minus the NUL
-	maxInclusions = 10    // maximum nesting depth of @file inclusions: PostgreSQL's CONF_FILE_MAX_DEPTH
+	maxInclusions = 10    // maximum nesting depth of included files: PostgreSQL's CONF_FILE_MAX_DEPTH
 )
 
 // ReadFile is a function that returns the contents of a file, such as os.ReadFile.
@@ -24,6 +24,8 @@ type ReadFile func(name string) ([]byte, error)
 type Token struct {
 	Text   string
 	Quoted bool
+
+	pattern *regexp.Regexp // compiled regular expression, or nil; see compile
 }
 
 func (t Token) keyword(word string) bool { return !t.Quoted && t.Text == word }
@@ -33,16 +35,20 @@ type field []Token
 
 // line is a tokenized line that has at least one field or an error.
 type line struct {
+	file   string
 	number int
 	text   string
 	fields []field
 	err    string
 }
 
-// tokenizer reads a file and the @files that it includes.
+// tokenizer reads a file and the files that it includes.
 type tokenizer struct {
 	read  ReadFile
 	depth int
+	// tooDeep is set once the nesting limit has been reported. Further include directives are then skipped, because
+	// files that include each other would otherwise take exponential time.
+	tooDeep bool
 }
 
 // tokenize splits a file into lines, fields and tokens, like PostgreSQL's tokenize_auth_file. A trailing backslash
@@ -59,10 +65,10 @@ func (z *tokenizer) tokenize(file, content string) []line {
 			part, more = strings.CutSuffix(part, `\`)
 			text += part
 		}
-		l := line{number: number, text: text}
+		l := line{file: file, number: number, text: text}
 		z.split(file, &l)
 		if len(l.fields) > 0 || l.err != "" {
-			lines = append(lines, l)
+			lines = append(lines, z.expand(l)...)
 		}
 		number += count
 	}
@@ -100,10 +106,7 @@ func (z *tokenizer) split(file string, l *line) {
 // include returns all tokens of an @file as one list, ignoring line boundaries. It corresponds to PostgreSQL's
 // tokenize_inc_file.
 func (z *tokenizer) include(from, name string) ([]Token, string) {
-	path := name
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(filepath.Dir(from), path)
-	}
+	path := resolve(from, name)
 	if z.depth >= maxInclusions {
 		return nil, fmt.Sprintf("could not open file %q: maximum nesting depth exceeded", path)
 	}
