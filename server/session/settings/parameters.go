@@ -139,7 +139,7 @@ var unlisted = []parameter{
 	{Name: "session_authorization", context: user, noResetAll: true, Description: "Sets the session user name."},
 	{Name: "ssl_renegotiation_limit", Default: "0", kind: integer, minText: "0", maxText: "0", context: user, Description: "SSL renegotiation is no longer supported; this can only be 0."},
 	// This parameter is from PostgreSQL 17, whose dumps start by setting it to 0.
-	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "0", context: user, Description: "Sets the maximum allowed duration of any transaction; seqd sets no limit."},
+	{Name: "transaction_timeout", Default: "0", kind: integer, unit: "ms", minText: "0", maxText: "2147483647", context: user, Description: "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction)."},
 }
 
 // seqdParameters lists the parameters that only seqd has. Their names start with "seqd.", like the parameters of an
