@@ -42,6 +42,7 @@ const (
 	NoActiveSQLTransaction         Code = "25P01"
 	InFailedSQLTransaction         Code = "25P02"
 	IdleInTransactionTimeout       Code = "25P03"
+	TransactionTimeout             Code = "25P04"
 	InvalidSQLStatementName        Code = "26000"
 	InvalidAuthorization           Code = "28000"
 	InvalidPassword                Code = "28P01"

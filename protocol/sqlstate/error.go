@@ -39,6 +39,8 @@ type Error struct {
 	// Schema, Table, Column, DataType and Constraint identify the affected object, for errors where PostgreSQL
 	// reports it. They are not transmitted between nodes, so only the node that runs the session may set them.
 	Schema, Table, Column, DataType, Constraint string
+	// Routine is set only for errors that clients recognize by it. It is not transmitted between nodes either.
+	Routine Routine
 	// Cause is the underlying error. It is for the server log and is never sent to a client.
 	Cause error
 }

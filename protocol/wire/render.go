@@ -26,6 +26,7 @@ func Render(e *sqlstate.Error) pgproto3.BackendMessage {
 		ColumnName:          text(e.Column),
 		DataTypeName:        text(e.DataType),
 		ConstraintName:      text(e.Constraint),
+		Routine:             string(e.Routine),
 		Position:            int32(min(max(e.Position, 0), math.MaxInt32)),
 	}
 	if isError(e) {

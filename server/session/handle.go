@@ -29,8 +29,14 @@ func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 	case *pgproto3.Execute:
 		return s.step(func() error { return s.executePortal(msg) })
 	case *pgproto3.Close:
+		if s.deadline.IsZero() {
+			defer func() { s.deadline = time.Time{} }() // Close does not start statement_timeout.
+		}
 		return s.step(func() error { return s.closeObject(msg) })
 	case *pgproto3.Flush:
+		if err := s.checkDeadline(); err != nil {
+			return s.step(func() error { return err })
+		}
 		return s.flush()
 	case *pgproto3.Sync:
 		s.skipToSync = false
@@ -61,7 +67,7 @@ func (s *Session) cycle(f func() error) error {
 	if err := s.runGuarded(f); err != nil {
 		return err
 	}
-	s.skipToSync = false
+	s.skipToSync, s.deadline = false, time.Time{}
 	s.readyForQuery()
 	return s.flushCycle()
 }
@@ -100,32 +106,19 @@ func (s *Session) recoverPanic(f func() error) (err error) {
 	return f()
 }
 
-// timeStatement restarts the statement_timeout timer. In a Query message with several statements, each gets the
-// full timeout, and an earlier statement may have changed the setting.
-func (s *Session) timeStatement() {
-	s.endTimeout()
-	if d := s.cachedSettings().statementTimeout; d > 0 {
-		s.stopTimeout = s.interrupt.cancelAfter(d,
-			sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to statement timeout"))
-	}
-}
-
-func (s *Session) endTimeout() {
-	if s.stopTimeout != nil {
-		s.stopTimeout()
-		s.stopTimeout = nil
-	}
-}
-
 // runGuarded runs f, subject to cancel requests and statement_timeout. If f fails, runGuarded sends the error to the
 // client and returns nil, unless the error must close the session.
 func (s *Session) runGuarded(f func() error) error {
 	s.interrupt.begin()
 	s.statement, s.caughtUp = time.Now(), false
+	s.noticeErr, s.signaledSelf = nil, false
+	err := s.checkDeadline()
 	s.timeStatement()
 	defer s.endTimeout()
-	s.noticeErr = nil
-	err := s.checkDatabaseExists()
+	defer s.timeTransaction()
+	if err == nil {
+		err = s.checkDatabaseExists()
+	}
 	if err == nil {
 		err = s.recoverPanic(f)
 	}
@@ -136,6 +129,7 @@ func (s *Session) runGuarded(f func() error) error {
 	if err == nil {
 		return nil
 	}
+	s.deadline = time.Time{}
 	e := s.clientError(err)
 	if e.Severity == sqlstate.SeverityFatal || s.interrupt.terminated() != nil {
 		return e

@@ -11,18 +11,19 @@ import (
 // settingsCache holds parsed values of the settings that every statement needs. It is rebuilt whenever a setting
 // changes.
 type settingsCache struct {
-	version           uint64 // Version of the settings that the cache was built from; 0 if not built yet.
-	statementTimeout  time.Duration
-	lockTimeout       time.Duration
-	idleTimeout       time.Duration
-	idleInTransaction time.Duration
-	maxStaleness      time.Duration // Negative means no limit.
-	valuesPerSecond   int64         // Zero means no limit.
-	readOnly          bool
-	isolation         isolation
-	bounded           bool // A lock timeout or a rate limit applies to allocations.
-	restoringDump     bool // The session is restoring a dump. See dump_restore.go.
-	logged            statementLog
+	version            uint64 // Version of the settings that the cache was built from; 0 if not built yet.
+	statementTimeout   time.Duration
+	transactionTimeout time.Duration
+	lockTimeout        time.Duration
+	idleTimeout        time.Duration
+	idleInTransaction  time.Duration
+	maxStaleness       time.Duration // Negative means no limit.
+	valuesPerSecond    int64         // Zero means no limit.
+	readOnly           bool
+	isolation          isolation
+	bounded            bool // A lock timeout or a rate limit applies to allocations.
+	restoringDump      bool // The session is restoring a dump. See dump_restore.go.
+	logged             statementLog
 	// fastPathOK is true if no setting requires work for each statement. See fastPathAllowed.
 	fastPathOK bool
 	searchPath string
@@ -66,24 +67,26 @@ func (s *state) readSettings() {
 		s.session.setKeepAlive(keepAlive)
 	}
 	*s.settingsCache = settingsCache{
-		version:           s.settings.Version(),
-		statementTimeout:  timeout("statement_timeout"),
-		lockTimeout:       timeout("lock_timeout"),
-		idleTimeout:       timeout("idle_session_timeout"),
-		idleInTransaction: timeout("idle_in_transaction_session_timeout"),
-		maxStaleness:      timeout("seqd.max_staleness"),
-		valuesPerSecond:   int64(s.settings.Number("seqd.max_values_per_second")),
-		readOnly:          s.transactionSetting("transaction_read_only") == "on",
-		isolation:         isolations[s.transactionSetting("transaction_isolation")],
-		restoringDump:     checkBodies == "off",
-		searchPath:        path,
-		resolution:        path + "\x00" + role,
-		style:             s.readStyle(),
-		encoding:          encoding,
-		strings:           literals,
-		keepAlive:         keepAlive,
-		logged:            s.readStatementLog(),
+		version:            s.settings.Version(),
+		statementTimeout:   timeout("statement_timeout"),
+		transactionTimeout: timeout("transaction_timeout"),
+		lockTimeout:        timeout("lock_timeout"),
+		idleTimeout:        timeout("idle_session_timeout"),
+		idleInTransaction:  timeout("idle_in_transaction_session_timeout"),
+		maxStaleness:       timeout("seqd.max_staleness"),
+		valuesPerSecond:    int64(s.settings.Number("seqd.max_values_per_second")),
+		readOnly:           s.transactionSetting("transaction_read_only") == "on",
+		isolation:          isolations[s.transactionSetting("transaction_isolation")],
+		restoringDump:      checkBodies == "off",
+		searchPath:         path,
+		resolution:         path + "\x00" + role,
+		style:              s.readStyle(),
+		encoding:           encoding,
+		strings:            literals,
+		keepAlive:          keepAlive,
+		logged:             s.readStatementLog(),
 	}
 	s.settingsCache.bounded = s.settingsCache.lockTimeout != 0 || s.settingsCache.valuesPerSecond != 0
-	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.enabled()
+	s.settingsCache.fastPathOK = s.settingsCache.statementTimeout == 0 && s.settingsCache.transactionTimeout == 0 &&
+		s.settingsCache.valuesPerSecond == 0 && !s.settingsCache.logged.enabled()
 }

@@ -146,7 +146,7 @@ var clients = []client{
 	{name: "psycopg2", version: python3("psycopg2"), command: script(python, "psycopg2_client.py"), fast: true},
 	{name: "psycopg 3", version: python3("psycopg"), command: script(python, "psycopg3_client.py"), fast: true},
 	{name: "asyncpg", version: python3("asyncpg"), command: script(python, "asyncpg_client.py"), fast: true, notes: otherTypes},
-	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "seqd does not send the file, line and routine of an error, so these fields are not compared."},
+	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), fast: true, notes: "The file, line and routine of an error are not compared."},
 	{name: "SQLAlchemy", version: python3("SQLAlchemy"), command: script(python, "sqlalchemy_client.py")},
 	{name: "Alembic", version: python3("alembic"), command: script(python, "alembic_client.py")},
 	{name: "Django", version: python3("Django"), command: script(python, "django_client.py")},

@@ -153,7 +153,7 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 	if r == nil {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but expression is of type %s",
 			s.through.nameOf(c), pgtypes.Format(c.Type), pgtypes.Format(e.typ())).
-			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos()))
+			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos())).WithRoutine(sqlstate.TransformAssignedExpr)
 	}
 	return s.a.toDomain(r, pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain), false)
 }

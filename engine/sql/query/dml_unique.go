@@ -140,7 +140,7 @@ func (c *changes) violated(t *changedTable, k *indexKey, key []byte) error {
 	if k.readable(t.f.execution) {
 		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
 	}
-	err.Constraint = k.index.Name
+	err.Constraint, err.Routine = k.index.Name, sqlstate.CheckUnique
 	return t.of(t.f.Session, err)
 }
 

@@ -213,8 +213,20 @@ public class Jdbc {
         }
     }
 
+    /** The driver prepares a statement again after its result type changes, and after DEALLOCATE ALL. */
+    static void staleStatements() throws Exception {
+        try (Connection c = DriverManager.getConnection(url("&prepareThreshold=1")); Statement st = c.createStatement()) {
+            st.execute("CREATE TEMP TABLE widened AS SELECT 1 AS id");
+            for (String change : new String[] {"SELECT", "ALTER TABLE widened ALTER id TYPE bigint", "DEALLOCATE ALL"}) {
+                st.execute(change);
+                try (PreparedStatement p = c.prepareStatement("SELECT id FROM widened")) { rows(change, p.executeQuery()); }
+            }
+        }
+    }
+
     public static void main(String[] args) throws Exception {
         for (String options : new String[] {"", "&autosave=always", "&prepareThreshold=1&binaryTransfer=true", "&preferQueryMode=simple", "&prepareThreshold=0&autosave=conservative", "&preferQueryMode=extendedCacheEverything&reWriteBatchedInserts=true"}) session(options);
+        staleStatements();
         types();
         metadata();
         hibernate();

@@ -23,6 +23,12 @@ section 'errors'
 failure('unknown') { conn.execute("SELECT nextval('nosuch')") }
 failure('exists') { conn.execute('CREATE SEQUENCE s') }
 failure('syntax') { conn.execute('SELEKT 1') }
+conn.execute('CREATE TABLE widened (id int); INSERT INTO widened VALUES (1)')
+['SELECT', 'ALTER TABLE widened ALTER id TYPE bigint'].each do |change|
+  conn.execute(change)
+  p conn.exec_query('SELECT id FROM widened WHERE id = $1', 'SQL', [ActiveRecord::Relation::QueryAttribute.new('id', 1, ActiveRecord::Type::Integer.new)], prepare: true).to_a
+end
+conn.execute('DROP TABLE widened')
 section 'transactions'
 ActiveRecord::Base.transaction(isolation: :serializable) do
   conn.execute('CREATE SEQUENCE gone')

@@ -37,6 +37,11 @@ async def main():
     await failure("syntax", conn.fetchval("SELEKT nextval('s')"))
     await failure("exists", conn.execute("CREATE SEQUENCE s"))
     await failure("bounds", conn.fetchval("SELECT setval('s', $1)", 0))
+    await conn.execute("CREATE TABLE widened (id int); INSERT INTO widened VALUES (1)")
+    for change in ["SELECT", "ALTER TABLE widened ALTER id TYPE bigint"]:
+        await conn.execute(change)
+        print(await conn.fetchval("SELECT id FROM widened WHERE id = $1", 1), await conn.fetchval("SELECT count(*) FROM widened WHERE id = $1", 1))
+    await conn.execute("DROP TABLE widened")
     section("transactions")
     try:
         async with conn.transaction(isolation="repeatable_read"):

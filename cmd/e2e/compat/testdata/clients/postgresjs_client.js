@@ -56,6 +56,12 @@ async function main() {
   await sql`CREATE TABLE t (id serial PRIMARY KEY, name text)`
   show(result(await sql`SELECT pg_get_serial_sequence('t', 'id')`))
   show(result(await sql`SELECT * FROM t WHERE id = ${1}`))
+  await sql`CREATE TABLE widened (id int)`
+  for (const change of ['SELECT', 'ALTER TABLE widened ALTER id TYPE bigint', 'DEALLOCATE ALL', 'ALTER TABLE widened ALTER id TYPE jsonb USING to_jsonb(id)']) {
+    await sql.unsafe(change)
+    show(result(await sql`INSERT INTO widened VALUES (${1})`), result(await sql`SELECT id FROM widened`))
+  }
+  await sql`DROP TABLE widened`
   section('reserve')
   const one = await sql.reserve()
   show(result(await one`SELECT nextval('s'), currval('s')`))
