@@ -32,6 +32,20 @@ func (p *progress) advance(index uint64) {
 // Applied returns the Raft log index up to which all entries have been applied.
 func (f *FSM) Applied() uint64 { return f.applied.index.Load() }
 
+// Visible returns the Raft log index up to which all entries are visible to readers. It is ahead of Applied while
+// the Observer is being notified of an entry. Another node that has applied the log up to this index sees everything
+// that a reader on this node saw before the call.
+func (f *FSM) Visible() uint64 {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	for _, t := range f.tasks.list {
+		if !t.done {
+			return t.index - 1
+		}
+	}
+	return max(f.index, f.Applied())
+}
+
 // WaitApplied waits until all entries up to index have been applied, or until ctx is done.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	p := &f.applied

@@ -50,6 +50,9 @@ type Node interface {
 	Format() uint64 // The log format version that every member can read.
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
+	// Visible returns the index of the last log entry that readers on this node can see. A reply carries this index
+	// rather than Applied, because the reply may depend on an entry that is still being applied.
+	Visible() uint64
 
 	// Replicated returns a sequence's position as stored in the Raft log. The sequence resumes there after a crash.
 	// For a sequence that the current leader has not used yet, this is also the exact current position.

@@ -158,7 +158,7 @@ const (
 // reply is the decoded header of a reply, and a reader for its body.
 type reply struct {
 	status  status
-	applied uint64 // The leader's applied log index after it handled the request.
+	applied uint64 // The last log entry that was visible on the leader after it handled the request.
 	leader  string // The leader's address, for statusNotServing.
 	err     *sqlstate.Error
 	body    reader // The remaining bytes, for statusDone.

@@ -78,7 +78,7 @@ func (s *Server) HandleFast(kind byte, body, b []byte) (_ []byte, ok bool) {
 	if !seq.TryNextBatch(s.gateways.owner(q.gateway, uint32(q.owners[0])), m.fetches) {
 		return nil, false
 	}
-	p := reply{applied: s.node.Applied()}
+	p := reply{applied: s.node.Applied()} // This is cheaper than Visible, and each value carries its own epoch.
 	return appendFetches(p.appendTo(b), m.fetches), true
 }
 
@@ -108,7 +108,7 @@ func (s *Server) Handle(ctx context.Context, kind byte, body []byte) ([]byte, er
 	if err != nil {
 		return s.errorReply(err), nil
 	}
-	p := reply{applied: s.node.Applied()}
+	p := reply{applied: s.node.Visible()}
 	return append(p.encode(), answer...), nil
 }
 
@@ -152,7 +152,7 @@ func (s *Server) awaitApplied(ctx context.Context, index uint64) error {
 
 // errorReply returns the encoded reply for a failed request.
 func (s *Server) errorReply(err error) []byte {
-	p := reply{applied: s.node.Applied()}
+	p := reply{applied: s.node.Visible()}
 	switch kindOf(err) {
 	case failedSafe:
 		p.status = statusNotServing

@@ -264,6 +264,9 @@ func (n *Node) Confirm(ctx context.Context) error { return n.allocator.Confirm(c
 // Applied returns the index of the last log entry applied on this node.
 func (n *Node) Applied() uint64 { return n.fsm.Applied() }
 
+// Visible returns the index of the last log entry that readers on this node can see. It can be ahead of Applied.
+func (n *Node) Visible() uint64 { return n.fsm.Visible() }
+
 // WaitApplied waits until this node has applied the log entry at index.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	return n.fsm.WaitApplied(ctx, index)

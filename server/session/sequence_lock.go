@@ -19,13 +19,6 @@ func (s *state) lockSequence(name parser.RangeVar, seq *engine.Sequence, mode en
 	s.yieldCPU()
 	pos, err := s.backend.Lock(s.interrupt, uint64(s.pid), engine.SequenceID{Database: s.database, Sequence: seq.OID})
 	noted(err == nil)
-	if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
-		// The leader can report a DROP before this node has applied it. The caller looks the name up again, and must
-		// not find the dropped sequence.
-		if err := s.backend.CatchUp(s.interrupt); err != nil {
-			return nil, pos, s.clientError(err)
-		}
-	}
 	if err != nil {
 		return nil, pos, s.clientError(err)
 	}
