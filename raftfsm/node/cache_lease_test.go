@@ -155,13 +155,11 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 	time.Sleep(1500 * time.Millisecond)
 	x.cuts.Clear()
 	time.Sleep(500 * time.Millisecond)
+	eventually(t, "10 setvals and 1000 values", func() bool { return c.sets.Load() >= 10 && c.values.Load() >= 1000 })
 	c.end()
 	c.report("the leader is cut off")
 	if s := c.stale.Load(); s != nil {
 		t.Error(*s)
-	}
-	if c.sets.Load() < 10 || c.values.Load() < 1000 {
-		t.Error("that was too little to prove anything")
 	}
 }
 

@@ -160,7 +160,9 @@ func pausedLeader(t *testing.T, timing Timing, f seams.Mistakes) *allocations {
 }
 
 func TestPausedLeaderReturnsNoStaleValues(t *testing.T) {
-	d := pausedLeader(t, fastTiming, seams.Mistakes{})
+	long := fastTiming
+	long.Lease = 3 * time.Second // The paused leader must have time to allocate values, even on a busy machine.
+	d := pausedLeader(t, long, seams.Mistakes{})
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}

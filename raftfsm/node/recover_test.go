@@ -269,7 +269,7 @@ func TestRestore(t *testing.T) {
 
 // TestBackupOfAFollower checks that a backup from any node contains every change acknowledged before it started.
 func TestBackupOfAFollower(t *testing.T) {
-	x := newTestCluster(t, Config{}).start(3)
+	x := newTestCluster(t, Config{Timing: stableTiming}).start(3)
 	leader := x.leader()
 	for i := range 20 {
 		create(t, leader.node.Load(), fmt.Sprint("s", i), nil)

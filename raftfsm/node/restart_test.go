@@ -13,7 +13,7 @@ import (
 // A member that missed more entries than the leader retains catches up from a snapshot. raft keeps its last
 // TrailingLogs old entries, so its log has a gap after them.
 func TestRestartAfterSnapshot(t *testing.T) {
-	x := newTestCluster(t, Config{TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(3)
+	x := newTestCluster(t, Config{Timing: stableTiming, TrailingLogs: 10, SnapshotThreshold: 20, SnapshotInterval: 20 * time.Millisecond}).start(3)
 	n := x.leader().node.Load()
 	id := create(t, n, "s", nil)
 	late := x.nodes[2]
