@@ -134,18 +134,12 @@ func (a *auditor) checkSetVals() {
 }
 
 // TestWorkload runs random allocations, setvals, commits, locks and cancellations on three nodes, while leaders
-// change, nodes hang and replies are lost.
+// change, nodes hang and replies are lost. Every run is different; use -count for a longer test.
 func TestWorkload(t *testing.T) {
-	rounds := 6
-	if testing.Short() {
-		rounds = 2
-	}
-	for round := range rounds {
-		for _, order := range []engine.Order{engine.OrderStrict, engine.OrderNode} {
-			t.Run(fmt.Sprint(round, order), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { workload(t, order) })
-			})
-		}
+	for _, order := range []engine.Order{engine.OrderStrict, engine.OrderNode} {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { workload(t, order) })
+		})
 	}
 }
 
@@ -196,7 +190,11 @@ func workload(t *testing.T, order engine.Order) {
 		}
 		c.lead(1)
 	})
-	time.Sleep(60 * time.Second)
+	duration := 90 * time.Second // This is simulated time.
+	if testing.Short() {
+		duration = 30 * time.Second
+	}
+	time.Sleep(duration)
 	stop.Store(true)
 	troublemaker.Wait()
 	sessions.Wait()

@@ -98,6 +98,9 @@ var trials = []trial{
 // and checks must find a violation within a few seeds. The measured detection rates were 75, 92, 39, 68, 23 and
 // nearly 100 of 100 seeds. At the lowest rate, one test run in 30,000 would fail by chance.
 func TestMistakesAreFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
+	}
 	const seeds = 40
 	for _, x := range trials {
 		t.Run(x.name, func(t *testing.T) {
@@ -115,9 +118,12 @@ func TestMistakesAreFound(t *testing.T) {
 // TestNoMistake checks that the same trials find no violation without the injected bug, even though some entries
 // are logged in a different term than they were proposed in.
 func TestNoMistake(t *testing.T) {
-	late := 0
+	late, seeds := 0, uint64(2)
+	if testing.Short() {
+		seeds = 1
+	}
 	for i, x := range trials {
-		for seed := uint64(1); seed <= 2; seed++ {
+		for seed := uint64(1); seed <= seeds; seed++ {
 			s := simulate(t, seed+uint64(2*i), options{faults: x.faults, adjust: x.adjust})
 			late += s.late
 			if len(s.failures) > 0 {

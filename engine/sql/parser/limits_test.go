@@ -124,14 +124,10 @@ func TestDepthAddsUp(t *testing.T) {
 	}
 }
 
-// Ten megabytes of anything are parsed or refused soon, and in memory that a
-// server can spare. The bounds are far above what it takes, so that a busy machine
-// does not fail them; anything quadratic would take hours.
-func TestTenMegabytes(t *testing.T) {
-	size := 10 << 20
-	if testing.Short() { // under the race detector everything takes ten times as long
-		size = 1 << 20
-	}
+// TestLongInput checks that megabytes of any construct are parsed or rejected with bounded memory. At this size, an
+// algorithm that takes quadratic time would exceed the timeout of go test.
+func TestLongInput(t *testing.T) {
+	const size = 3 << 20
 	repeat := func(before, part, after string) string {
 		return before + strings.Repeat(part, size/len(part)) + after
 	}
@@ -173,10 +169,7 @@ func TestTenMegabytes(t *testing.T) {
 			_, err := Parse(sql)
 			took := time.Since(start)
 			runtime.ReadMemStats(&after)
-			if took > 20*time.Second {
-				t.Errorf("took %v", took)
-			}
-			if used := after.TotalAlloc - before.TotalAlloc; used > 600<<20 {
+			if used := after.TotalAlloc - before.TotalAlloc; used > 64*size {
 				t.Errorf("allocated %d MB", used>>20)
 			}
 			var e *sqlstate.Error
