@@ -153,23 +153,31 @@ func (j job) snapshot() job {
 	return copies
 }
 
-// assignInBackground runs a job on connections of its own. It does not report a failure. The next poll will find
-// that the sequences still need values, and will report that.
+// assignInBackground runs a job and logs its result. It does not log a lock timeout, because the next poll reports
+// the transaction that holds the lock.
 func (f *Feeder) assignInBackground(ctx context.Context, j job, wait time.Duration) {
+	done, err := f.assignOnNewConnections(ctx, j, wait)
+	f.announce(done)
+	if err != nil && ctx.Err() == nil && !pginspect.IsLockTimeout(err) {
+		f.Log.Warn("could not assign block of values to locked sequence", "database", j[0].db.name, "sequence", j[0].s.SQL(),
+			"error", pginspect.Reason(err))
+	}
+}
+
+func (f *Feeder) assignOnNewConnections(ctx context.Context, j job, wait time.Duration) ([]assignment, error) {
 	src := source{dsn: f.From}
-	if src.connect(ctx) != nil {
-		return
+	if err := src.connect(ctx); err != nil {
+		return nil, err
 	}
 	defer src.close()
 	conns := make([]*pginspect.Conn, len(j))
 	for i, m := range j {
 		conn, err := pginspect.Connect(ctx, m.db.target.dsn)
 		if err != nil {
-			return
+			return nil, &databaseError{m.db.name, err}
 		}
 		defer conn.Close()
 		conns[i] = conn
 	}
-	done, _ := assign(ctx, &src, j, conns, wait)
-	f.announce(done)
+	return assign(ctx, &src, j, conns, wait)
 }
