@@ -153,7 +153,7 @@ func TestLongInput(t *testing.T) {
 		"quoted identifier": repeat(`SELECT "`, `""`, `"`),
 		"number":            repeat("SELECT ", "1", ""),
 		"semicolons":        repeat("", ";", ""),
-		"selects":           repeat("", "SELECT;", ""),
+		"selects":           strings.Repeat("SELECT;", 10<<20/7), // This is long enough to reach the parser's limit.
 		"spaces":            repeat("SELECT 1", " ", "2"),
 		"parentheses":       repeat("SELECT ", "(", ""),
 		"values":            repeat("VALUES (1)", ",(1)", ""),
@@ -169,7 +169,7 @@ func TestLongInput(t *testing.T) {
 			_, err := Parse(sql)
 			took := time.Since(start)
 			runtime.ReadMemStats(&after)
-			if used := after.TotalAlloc - before.TotalAlloc; used > 64*size {
+			if used := after.TotalAlloc - before.TotalAlloc; used > 64*uint64(len(sql)) {
 				t.Errorf("allocated %d MB", used>>20)
 			}
 			var e *sqlstate.Error
