@@ -184,7 +184,7 @@ func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {
 		announced = 2
-		if (e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f {
+		if (e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f || e.Name == "EUC_CN" && (text[0] == 0x8e || text[0] == 0x8f) {
 			announced = 3
 		}
 		if e.Name == "GB18030" && len(text) > 1 && text[1] >= '0' && text[1] <= '9' {

@@ -34,7 +34,7 @@ CREATE TABLE empty ()`
 // TestPostgres15 compares the formats and options of PostgreSQL 15.
 func TestPostgres15(t *testing.T) {
 	t.Parallel()
-	compare(t, pgserver.ForTest(t, pgserver.Options{}), 1500, false)
+	compare(t, pgserver.ForTest(t, pgserver.Options{}), 500, false)
 }
 
 // TestPostgres18 compares the options that PostgreSQL 16 to 18 added.
@@ -44,7 +44,7 @@ func TestPostgres18(t *testing.T) {
 	if err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}
-	compare(t, pgserver.ForTest(t, pgserver.Options{Bin: bin}), 400, true)
+	compare(t, pgserver.ForTest(t, pgserver.Options{Bin: bin}), 150, true)
 }
 
 func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {

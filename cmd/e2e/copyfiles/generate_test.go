@@ -112,7 +112,10 @@ func (g *generator) chooseOptions(client string, from bool) {
 		g.option("ENCODING", "", "LATIN1", "UTF8")
 		return
 	}
-	g.encoding = g.option("ENCODING", client, encodings...)
+	if g.encoding = g.option("ENCODING", client, encodings...); g.encoding == "GBK" && !from {
+		g.chooseOptions(client, from) // PostgreSQL writes arbitrary bytes after a GBK field that ends with a euro sign.
+		return
+	}
 	if g.head = g.option("HEADER", "off", "on", "off", "match"); g.head == "match" && !from {
 		g.options = g.options[:len(g.options)-1]
 	}

@@ -41,7 +41,7 @@ func defined(oid OID) *Type {
 	return t
 }
 
-// typeMark stands on both sides of a type's OID in a text. No text of a user has it.
+// typeMark encloses a type's OID in a text. If the byte does not enclose a number, it is ordinary text.
 const typeMark = "\x03"
 
 // Mark returns a placeholder for the name of a user-defined type, for use in messages and stored expressions. Code
@@ -54,13 +54,21 @@ func ReplaceMarks(text string, name func(OID) string) string {
 	if !strings.Contains(text, typeMark) {
 		return text
 	}
-	parts := strings.Split(text, typeMark)
-	for i := 1; i < len(parts)-1; i += 2 {
-		if oid, err := strconv.ParseUint(parts[i], 10, 32); err == nil {
-			parts[i] = name(OID(oid))
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(text, typeMark)
+		if b.WriteString(before); !found {
+			return b.String()
+		}
+		number, rest, closed := strings.Cut(after, typeMark)
+		if oid, err := strconv.ParseUint(number, 10, 32); closed && err == nil {
+			b.WriteString(name(OID(oid)))
+			text = rest
+		} else {
+			b.WriteString(typeMark)
+			text = after
 		}
 	}
-	return strings.Join(parts, "")
 }
 
 // NewEnum returns an enum value. label is the OID of its label, and sort is the label's sort order
