@@ -167,3 +167,11 @@ func TestMemoryDependsOnlyOnLineLength(t *testing.T) {
 		t.Errorf("got %v with a buffer of %d bytes and %d fields", err, cap(r.in.buf), cap(r.fields))
 	}
 }
+
+func TestUnread(t *testing.T) {
+	rest := strings.Repeat("é\tb\n", chunkSize)
+	r := NewReader(twoColumns(t, nil), &parts{data: []byte("a\tb\n" + rest), size: MaxLength})
+	if more, err := r.Next(); !more || string(r.Unread()) != rest {
+		t.Errorf("got %v and %d unread bytes, want %d", err, len(r.Unread()), len(rest))
+	}
+}

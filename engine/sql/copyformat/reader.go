@@ -2,6 +2,7 @@ package copyformat
 
 import (
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"seqd/protocol/sqlstate"
@@ -128,6 +129,10 @@ func (r *Reader) checkHeader() error {
 	}
 	return nil
 }
+
+// Unread returns the data that the Reader has received but not yet returned as rows. The result may be only partly
+// converted to UTF-8.
+func (r *Reader) Unread() []byte { return slices.Concat(r.in.buf[r.in.start:], r.in.raw, r.in.part) }
 
 // Line returns the number of the current line, or of the current row in binary format.
 func (r *Reader) Line() int64 { return r.number }
