@@ -349,7 +349,7 @@ func describe(h Header, s *engine.Store) string {
 		text, err := json.Marshal(o)
 		// Omit the fields that were added after the oldest golden files were written.
 		for _, added := range []string{`,"Domain":0,"Generated":false,"From":null`, `,"View":null`, `,"DisabledTriggers":null`, `,"DeleteColumns":null`,
-			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`} {
+			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`, `,"Collate":"","Ctype":""`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
 		fmt.Fprintf(&b, "%T %s\n", o, text)

@@ -21,6 +21,7 @@ import (
 // that they set every field.
 func TestEveryFieldIsEncoded(t *testing.T) {
 	set := fields{}
+	set.walk(reflect.ValueOf(localeDatabase())) // see TestLocalesAndExtensionTypesNeedTheirFormat
 	for _, e := range goldenEntries() {
 		set.walk(reflect.ValueOf(e))
 	}

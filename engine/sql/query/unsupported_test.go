@@ -14,7 +14,7 @@ import (
 // unsupportedFunctions is the number of user-callable functions in pg_proc that fail with 0A000.
 // It must not increase. Lower it when you add a function. docs/differences.md summarizes the missing
 // functions.
-const unsupportedFunctions = 912
+const unsupportedFunctions = 803
 
 // slack is the number of functions that can be added before unsupportedFunctions must be lowered.
 const slack = 25
