@@ -10,7 +10,7 @@ import (
 
 // warnOfIncompleteDump warns pg_dump and pg_dumpall about privileges that they omit, because they treat seqd as
 // PostgreSQL 15. It is called when a system catalog is scanned. pg_dumpall scans pg_auth_members once, and pg_dump
-// scans pg_default_acl once. Both programs print the warnings that they receive.
+// scans pg_default_acl once. pg_dumpall always prints the warnings, but pg_dump prints them only in verbose mode.
 func warnOfIncompleteDump(s Session, catalog string) {
 	if catalog != "pg_auth_members" && catalog != "pg_default_acl" {
 		return
