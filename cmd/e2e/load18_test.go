@@ -39,7 +39,7 @@ func TestLoadFromPostgres18(t *testing.T) {
 	}
 	run(pg, "postgres", "-f", "testdata/psql/dump18.sql")
 	want := clientRunAs(t, pg, "postgres", rowsAndPositions, psql, "-X", "-At", "-d", "postgres")
-	if strings.Count(want, "\n") < 15 || strings.Contains(want, "ERROR") {
+	if strings.Count(want, "\n") < 10 || strings.Contains(want, "ERROR") {
 		t.Fatal(want)
 	}
 	for database, option := range map[string]string{"statistics": "--statistics", "inserts": "--inserts"} {

@@ -106,6 +106,7 @@ func TestSyntaxOfNewerVersions(t *testing.T) {
 		INSERT INTO t VALUES (1) => 0A000
 		CREATE INDEX i ON t (((b IS JSON))) => SKIPPED
 		ALTER TABLE ONLY t ADD CONSTRAINT k PRIMARY KEY (id, b WITHOUT OVERLAPS) => SKIPPED
+		CREATE TABLE forever (i interval DEFAULT 'infinity'::interval) => CREATE TABLE
 		CREATE TABLE typo (id int DEFAULT 1 +) => 42601
 		SET enable_presorted_aggregate = off => SET
 		ALTER ROLE postgres SET scram_iterations = 5000 => ALTER ROLE`)
