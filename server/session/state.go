@@ -6,7 +6,6 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/ddl"
-	"seqd/engine/sql/function"
 	"seqd/engine/sql/query"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
@@ -48,7 +47,7 @@ type state struct {
 	sequences map[engine.OID]*sequenceEntry
 	lastUsed  *sequenceEntry // The sequence that lastval refers to.
 	counters  counters
-	random    function.Random
+	random    query.Random
 
 	advisory advisoryLocks
 	locks    lockInfo

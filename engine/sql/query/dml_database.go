@@ -7,7 +7,6 @@ import (
 	"seqd/engine/sql/function"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -48,10 +47,13 @@ func requireSuperuser(s function.ServerSession, catalog string) error {
 	return namespace.Denied("permission denied for table %s", catalog)
 }
 
-// finishDatabaseUpdate rejects an UPDATE of pg_database that assigns to an unsupported column. It also adds the oid
-// column to the query's targets, because the planner omits columns that no expression reads.
+// finishDatabaseUpdate rejects an UPDATE of pg_database that assigns to an unsupported column. It also adds all
+// columns to the query's targets, because the planner omits columns that no expression reads. The update needs the
+// oid column, and OLD and NEW can need any column.
 func (m *modification) finishDatabaseUpdate(list []parser.SetClause) error {
-	m.q.targets = append(m.q.targets, &columnExpr{info: typed(pgtypes.Oid, 0), slot: m.table.slot, name: "oid"})
+	for i, c := range m.guard.rel.columns {
+		m.q.targets = append(m.q.targets, &columnExpr{info: typed(c.Type, 0), slot: m.table.slot + i, name: c.Name})
+	}
 	for _, c := range list {
 		for _, t := range c.Targets {
 			if databaseColumns[t.Name] == nil {
