@@ -209,7 +209,8 @@ var (
 )
 
 // foreignFlags are flags of other programs.
-var foreignFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true}
+var foreignFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true,
+	"clean": true, "create": true, "disable-triggers": true, "statistics": true}
 
 // TestDocumentedFlagsAndTargetsExist checks the flags and make targets that the pages mention.
 func TestDocumentedFlagsAndTargetsExist(t *testing.T) {
