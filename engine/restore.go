@@ -154,10 +154,10 @@ func restoreError(err *sqlstate.Error) error {
 func (r *Restore) Position(id SequenceID, p Position) error {
 	seq, ok := r.store.sequence(id)
 	if !ok {
-		return fmt.Errorf("a position is stored for sequence %d, which does not exist", id.Sequence)
+		return fmt.Errorf("a current value is stored for sequence %d, which does not exist", id.Sequence)
 	}
 	if _, set := r.store.Position(id); set {
-		return fmt.Errorf("more than one position is stored for sequence %d", id.Sequence)
+		return fmt.Errorf("more than one current value is stored for sequence %d", id.Sequence)
 	}
 	if !seq.Params.InBounds(p.State.LastValue) {
 		return fmt.Errorf("position %d of sequence %q is out of bounds", p.State.LastValue, seq.Name)
@@ -182,7 +182,7 @@ func (r *Restore) Store() (*Store, error) {
 		}
 		t, _ := r.store.positions.get(d.OID)
 		if t.len() != d.SequenceCount() {
-			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence positions", d.Name, d.SequenceCount(), t.len())
+			return nil, fmt.Errorf("database %q has %d sequences but stores a current value for %d", d.Name, d.SequenceCount(), t.len())
 		}
 		for o := range d.Objects {
 			if err := v.checkObject(o); err != nil {

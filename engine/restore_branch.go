@@ -194,7 +194,7 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	return dangles
 }
 
-var errPositions = errors.New("the sequence positions in the snapshot do not match the database's list of sequences")
+var errPositions = errors.New("the current values of sequences in the snapshot do not match the database's list of sequences")
 
 // matches checks that the sequence definitions under the radix tree node s agree with the sequence positions under
 // the node p. Every sequence must have a position within its bounds, and every position must have a sequence. The

@@ -76,7 +76,7 @@ func (s *Sequence) reserved(index, term uint64, e *engine.Effect, last bool) {
 	if e.Kind == engine.EffectRejected && e.Epoch == s.epoch.Load() {
 		// This indicates a bug, because Sequence.plan requests only reservations that the state machine should
 		// accept.
-		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "the Raft state machine rejected a reservation of values for sequence \"%s\"", s.def.Name))
+		s.failNext(sqlstate.Errorf(sqlstate.InternalError, "the Raft state machine rejected a request to reserve a range of values for sequence \"%s\"", s.def.Name))
 	}
 	s.serveQueue()
 }

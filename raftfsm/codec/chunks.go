@@ -66,7 +66,7 @@ func (l *loader) chunk(b []byte) error {
 		return err
 	}
 	if list := l.cluster.Chunks; len(list) > 0 && list[0].ID != p.ID {
-		return errors.New("the snapshot contains chunks of more than one uncommitted transaction")
+		return errors.New("the snapshot contains parts of more than one uncommitted transaction, but at most one is allowed")
 	}
 	l.cluster.Chunks = append(l.cluster.Chunks, p)
 	return nil

@@ -115,7 +115,7 @@ func (l *loader) member(b []byte) error {
 	}
 	list := l.cluster.Members
 	if n := len(list); n > 0 && list[n-1].ID >= m.ID {
-		return fmt.Errorf("cluster member %q is out of order in the snapshot", m.ID)
+		return fmt.Errorf("the snapshot's list of cluster members is not sorted (at member %q)", m.ID)
 	}
 	l.cluster.Members = append(list, m)
 	return nil
@@ -145,7 +145,7 @@ func (l *loader) gateway(b []byte) error {
 	}
 	list := l.cluster.Gateways
 	if n := len(list); n > 0 && list[n-1].ID >= g.ID {
-		return fmt.Errorf("forwarding node %d is out of order in the snapshot", g.ID)
+		return fmt.Errorf("the snapshot's list of nodes that forward requests to the leader is not sorted (at node %d)", g.ID)
 	}
 	l.cluster.Gateways = append(list, g)
 	return nil
@@ -195,11 +195,11 @@ func (l *loader) outcome(b []byte) error {
 		l.filling++
 	}
 	if l.filling == len(list) || list[l.filling].ID != gateway {
-		return fmt.Errorf("a stored request result refers to unknown forwarding node %d", gateway)
+		return fmt.Errorf("the snapshot stores the result of a request that was forwarded by unknown node %d", gateway)
 	}
 	g := &list[l.filling]
 	if n := len(g.Results); o.Counter < g.Below || (n > 0 && g.Results[n-1].Counter >= o.Counter) {
-		return fmt.Errorf("the stored result of request %d from forwarding node %d is out of order", o.Counter, gateway)
+		return fmt.Errorf("the snapshot's results of forwarded requests are not sorted (at request %d from node %d)", o.Counter, gateway)
 	}
 	g.Results = append(g.Results, o)
 	return nil

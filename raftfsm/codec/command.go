@@ -394,7 +394,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 		return err // checked again here, because decodeSequence has not run if the message lacks its sequence field
 	}
 	if put.Position != nil && !put.Sequence.Params.InBounds(put.Position.LastValue) {
-		return fmt.Errorf("sequence position %d is outside the sequence's bounds", put.Position.LastValue)
+		return fmt.Errorf("last value %d is outside the sequence's bounds", put.Position.LastValue)
 	}
 	return nil
 }
@@ -404,7 +404,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():
-		return fmt.Errorf("the command changes a sequence's position in an unknown way (code %d)", put.Move)
+		return fmt.Errorf("the command has an unknown operation (code %d) for changing a sequence's current value", put.Move)
 	case put.Move != engine.MoveSeen && (put.Position == nil) != (put.Move == engine.MoveNone):
 		return errMalformed
 	}

@@ -58,7 +58,7 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	if hadOthers || n.restored() {
 		advice = " (this node's data comes from another cluster, so start the other nodes with empty data directories)"
 	}
-	search := n.beginWait("this node was standalone when it last ran, and is looking for the nodes to join at " + strings.Join(n.config.Join, ", ") + advice)
+	search := n.beginWait("this node was standalone when it last ran, and is looking for the nodes in its --join list: " + strings.Join(n.config.Join, ", ") + advice)
 	defer search.end()
 	for pause := joinRetryMin; ; {
 		seen := n.probeJoinAddrs(ctx, anonymous)
@@ -172,7 +172,7 @@ var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was 
 // ErrForgot is returned by Open when the node has deleted its empty one-node cluster in order to join another
 // cluster. The caller must call Open again. That call needs a new transport in Config.Peer, because the old
 // transport's connections still carry the old cluster ID.
-var ErrForgot = errors.New("the node must be opened again: it has reset its unused data directory in order to join an existing cluster")
+var ErrForgot = errors.New("the node must be opened again: to join an existing cluster, it has reset its data directory, which held no user data")
 
 // Open starts a node. When Open returns depends on the kind of node:
 //   - For a standalone node, Open returns once the node is serving.
@@ -195,7 +195,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err = errors.Join(err, n.Close(end)); err != nil {
 		return nil, err
 	}
-	n.config.Logger.Info("resetting the unused data directory to join an existing cluster", "address", to)
+	n.config.Logger.Info("resetting the data directory, which holds no user data, to join an existing cluster", "address", to)
 	if err := Forget(c.DataDir); err != nil {
 		return nil, err
 	}

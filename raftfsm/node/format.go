@@ -56,7 +56,7 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		cancel()
 		switch {
 		case failed != nil:
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the format version of node %q: %w", x.ID, failed)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %q: %w", x.ID, failed)
 		case status.Node != string(x.ID):
 			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", x.Address, status.Node, x.ID)
 		}

@@ -71,7 +71,7 @@ func (c *contents) base() (index, term uint64) {
 func verify(d *dataDir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("data directory %s has no %s, and starting without it could return duplicate values. %s", d.path, logFile, replaceAdvice)
+		return nil, fmt.Errorf("data directory %s has no %s, and without that file the node could return duplicate values. %s", d.path, logFile, replaceAdvice)
 	}
 	c := &contents{}
 	if err := checkBolt(path, c.record); err != nil {

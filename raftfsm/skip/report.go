@@ -38,7 +38,7 @@ type list struct {
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK: these sequences are close to their limits, so fewer values were skipped than they are estimated to have used; they may return duplicates"},
+	capped:        {"capped", "CHECK: these sequences are close to their limits, so they could not be advanced past all the values that they have probably used; they may return duplicates"},
 	belowEstimate: {"below_estimate", "CHECK: --skip may be too small for these sequences; their recorded allocation rates suggest that they used more values"},
 	cycles:        {"cycle", "CHECK: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
 	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
@@ -84,7 +84,7 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK: table rows were not adjusted; if one of these tables holds a counter, that counter will repeat numbers until you UPDATE its row", tables, lines)
+	printList(b, "CHECK: table rows were not adjusted; if an application generates numbers by incrementing a row in one of these tables, it may get duplicates until you UPDATE that row", tables, lines)
 	if r.hasWorkerIDs() {
 		b.WriteString("\nCHECK: worker IDs may have been leased more recently than this node's data shows. This node could lease the same IDs again.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")

@@ -46,7 +46,7 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitGenerated: {"%s: such generated columns are created as ordinary columns instead",
 		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
 	ddl.OmitTrigger: {"%s: triggers and rules are skipped in this restore",
-		"They will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
+		"Skipped triggers and rules will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},
 }
 
 // omittable lists the errors that restore mode tolerates. They indicate that seqd lacks a feature or an object, not

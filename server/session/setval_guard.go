@@ -93,7 +93,7 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 	}
 	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
-			WithDetail("The table's rows are probably stored in another database. The sequence is at %d, and setval was called with %d.", now.LastValue, value).
+			WithDetail("The table's rows are probably stored in another database. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
 			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
 	}
 	return e.evaluator.SetVal(oid, value, isCalled)

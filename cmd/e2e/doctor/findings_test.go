@@ -133,7 +133,7 @@ CREATE SEQUENCE free; CREATE TABLE staging (id int DEFAULT nextval('free'));
 CREATE TABLE ddl_log (tag text);
 CREATE FUNCTION log_ddl() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO ddl_log VALUES (tg_tag); END';
 CREATE EVENT TRIGGER log_ddl ON ddl_command_end EXECUTE FUNCTION log_ddl()`)
-	p.contains(p.doctor(1, "--fix", "--yes"), "--include: behind, wider, unowned")
+	p.contains(p.doctor(1, "--fix", "--yes"), "risky fixes are: behind, wider, unowned")
 	for table, want := range map[string]string{"site": "1", "mixed": "29902", "heap": "29902", "down": "-29902", "pool": "1101", "cached": "71"} {
 		p.expect("nextval('"+table+"_id_seq')", want)
 	}

@@ -222,10 +222,10 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		from, to, shard, want string
 	}{
-		{startSource(t).DSN(), a.dsn(), "1/2", "seqd does not know"},
+		{startSource(t).DSN(), a.dsn(), "1/2", "seqd has no record"},
 		{from, a.dsn(), "1/2", ""},
-		{from, b.dsn(), "1/2", "would overlap"},
-		{from, b.dsn(), "2/3", "would overlap"},
+		{from, b.dsn(), "1/2", "would generate some of the same IDs"},
+		{from, b.dsn(), "2/3", "would generate some of the same IDs"},
 		{from, b.dsn(), "2/2", ""},
 	} {
 		_, err := seqdserver.Run("return", "--from", c.from, "--to", c.to, "--shard", c.shard)

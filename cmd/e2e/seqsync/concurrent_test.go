@@ -63,7 +63,7 @@ CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
 	runSync(from, to, 0)
 	to.wantNext(map[string]int64{"t_id_seq": 502})
 	to.exec("UPDATE arrivals SET remaining = 100")
-	wantLine(t, runSync(from, to, 1, "--margin", "500"), "failed", "new rows keep overtaking")
+	wantLine(t, runSync(from, to, 1, "--margin", "500"), "failed", "new rows keep arriving")
 }
 
 // TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.

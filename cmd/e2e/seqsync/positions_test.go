@@ -217,7 +217,7 @@ INSERT INTO orders VALUES (5000000), (5000700)`)
 	restored.wantNext(map[string]int64{"wide_id_seq": 3000000008})
 
 	// In the other direction, the fed sequence must stay in its block.
-	wantLine(t, runSync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "block from seqd feed")
+	wantLine(t, runSync(restored, shop, 1, "--only", "fed_id_seq"), "failed", "seqd feed limits the target")
 	if next := shop.number("SELECT nextval('fed_id_seq')"); next > 2 {
 		t.Errorf("the fed sequence was moved to %d", next)
 	}

@@ -66,7 +66,7 @@ func (c *Cert) validate() error {
 		return fmt.Errorf("--days %d: must be between 1 and 36500", c.Days)
 	}
 	if len(c.ClusterNode) > 0 && len(c.Hosts)+len(c.Client) > 0 {
-		return errors.New("--cluster-node: cannot be combined with host arguments or --client, because node certificates have a separate CA; create them with a separate seqd cert command")
+		return errors.New("--cluster-node: cannot be combined with host arguments or --client, because node certificates have a separate CA; create node certificates with a separate seqd cert command")
 	}
 	for i, node := range c.ClusterNode {
 		hosts := strings.Split(node, ",")

@@ -20,7 +20,7 @@ type Sync struct {
 	Except []string `placeholder:"PATTERN" help:"Omit the sequences that match one of these patterns."`
 	Map    []string `placeholder:"SOURCE=TARGET" help:"Pair two sequences that have different names. Repeat the flag for each pair."`
 
-	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between IDs in a table that a sequence is moved across (default: ${default}). At a larger gap, the sequence stops and is reported as failed, because the rows after the gap may belong to another site."`
+	MaxGap uint64        `default:"10000" placeholder:"N" help:"Largest gap between consecutive IDs in a table that sync advances a sequence past (default: ${default}). IDs after a larger gap may come from another database, so sync does not advance the sequence past them and reports it as failed."`
 	Scan   Bytes         `default:"64MiB" placeholder:"SIZE" help:"Largest table to scan in full when no index provides a column's maximum value (default: ${default})."`
 	Wait   time.Duration `default:"10s" placeholder:"TIME" help:"How long to retry a sequence of the target that an open transaction has locked (default: ${default})."`
 

@@ -21,7 +21,7 @@ var ignored = map[string]struct {
 	"password_encryption":               {[]string{"scram-sha-256"}, "Passwords are always stored as SCRAM-SHA-256 verifiers."},
 	"quote_all_identifiers":             {[]string{"off"}, "Identifiers are quoted only where necessary."},
 	"session_preload_libraries":         {[]string{"", `""`}, "seqd does not load libraries."},
-	"timezone_abbreviations":            {[]string{"Default"}, "seqd always uses the Default set. Use a full time zone name or a UTC offset instead."},
+	"timezone_abbreviations":            {[]string{"Default"}, "seqd always uses the Default set of time zone abbreviations. Use a full time zone name or a UTC offset instead."},
 	"track_activities":                  {[]string{"on"}, "pg_stat_activity always shows the current statement."},
 	"xmloption":                         {[]string{"content"}, "seqd does not check that an xml value is a document."},
 }

@@ -78,7 +78,7 @@ var (
 	leftDesc    = sequenceDesc("values_left", "Number of values left in the sequence.")
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
-	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if it will be exhausted within the --warn-ending time; otherwise 0.")
+	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
 )
 

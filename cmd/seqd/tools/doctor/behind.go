@@ -79,7 +79,7 @@ func (f *Finding) moveTo(value int64) {
 	limit, _ := s.Capacity()
 	after, fits := *s, false
 	if after.Last, fits = alignedAt(s, value); !fits {
-		f.Text += ". The sequence cannot be moved past these values, because it reaches its limit first"
+		f.Text += ". The sequence cannot be advanced past these values, because it reaches its limit first"
 		return
 	}
 	furthest := "greatest"
@@ -110,7 +110,7 @@ func checkCollision(b collision) []Finding {
 	}
 	f.Text = collisionText(b, unique, part)
 	if s.Note != nil {
-		f.Text += ". The sequence is managed by seqd feed: to move it past these values, run seqd return and then seqd feed"
+		f.Text += ". The sequence is managed by seqd feed: to advance it past these values, run seqd return and then seqd feed"
 		return []Finding{f}
 	}
 	f.moveTo(b.end)
@@ -121,13 +121,13 @@ func checkCollision(b collision) []Finding {
 	case b.subscribed:
 		f.Risk = "the table receives rows through logical replication. If the publisher still inserts rows, the fix would make both databases generate the same IDs."
 	case part && f.Risk == "":
-		f.Risk = "the fix would move the sequence past the existing values, but the column is only part of a composite key. No fix is needed if the numbering restarts on purpose, for example every year."
+		f.Risk = "the fix would advance the sequence past the existing values, but the column is only part of a composite key. No fix is needed if the numbering restarts on purpose, for example every year."
 	}
 	if !s.Later(b.Last, b.end) {
 		return []Finding{f}
 	}
 	rest := newFinding(Behind, Warning, s, c)
-	rest.Text = fmt.Sprintf("%s can generate duplicates in two separate ranges of values that %s already contains. The first range ends at %d, and the second ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
+	rest.Text = fmt.Sprintf("%s can generate duplicates, because %s already contains two separate ranges of values that the sequence has yet to return. The first range ends at %d, and the second ends at %d", s.SQL(), c.SQL(), b.end, b.Last)
 	if rest.moveTo(b.Last); rest.SQL != nil {
 		rest.Risk = otherRangeRisk
 	}

@@ -199,7 +199,7 @@ func checkBlock(s *pginspect.Sequence) []Finding {
 	f := newFinding(Block, Warning, s, nil)
 	f.used, f.Text = used, fmt.Sprintf("%s has %s left in the ID range that seqd feed has assigned", s.SQL(), count(left, "value"))
 	if left == 0 {
-		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the block of values that seqd feed has assigned: inserts fail", s.SQL())
+		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the ID range that seqd feed has assigned: inserts fail", s.SQL())
 	}
 	f.Text += ". Check that seqd feed is running and read its log, or run seqd return to detach the database"
 	return []Finding{f}
@@ -217,7 +217,7 @@ func checkReferences(fed *pginspect.Sequence) (found []Finding) {
 			continue
 		}
 		f := newFinding(Reference, Warning, fed, c)
-		f.Text = fmt.Sprintf("%s is narrower than %s, which it references: it cannot store IDs after %d", c.SQL(), key.SQL(), limit)
+		f.Text = fmt.Sprintf("%s is narrower than %s, which it references: the foreign key column cannot store IDs after %d", c.SQL(), key.SQL(), limit)
 		if s.Read {
 			_, f.used = usage(s, limit)
 			f.Text += fmt.Sprintf(" (%.0f%% used)", 100*f.used)

@@ -116,7 +116,7 @@ func (p *printer) finding(f Finding) {
 			p.line("%s--   %s", indent, line)
 		}
 	} else if len(f.Obstacles) > 0 {
-		p.line("%s-- seqd doctor cannot write the steps of an online change to bigint: %s", indent, strings.Join(f.Obstacles, " "))
+		p.line("%s-- seqd doctor cannot generate a script that changes the columns to bigint while the tables stay in use: %s", indent, strings.Join(f.Obstacles, " "))
 	}
 }
 

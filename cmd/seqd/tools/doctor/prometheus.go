@@ -16,7 +16,7 @@ var gauges = [][2]string{
 	{"unchecked_objects", "Number of objects that could not be checked."},
 	{"sequence_used_ratio", "Fraction of the sequence's range that is used. The range ends at the sequence's limit, or earlier if a column cannot store values up to that limit."},
 	{"sequence_remaining_values", "Number of nextval calls until the sequence or one of its columns is exhausted."},
-	{"block_used_ratio", "Used fraction of the block of values that seqd feed has assigned to the sequence."},
+	{"block_used_ratio", "Used fraction of the range of values (block) that seqd feed has assigned to the sequence."},
 }
 
 // samples holds the lines of each metric.

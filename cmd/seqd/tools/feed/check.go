@@ -147,7 +147,7 @@ func candidatesByDatabase(members []*member) map[*database][]*member {
 	return candidates
 }
 
-var errNotOwner = errors.New("the role cannot alter the sequence, because it is not a member of the owning role; see --print-grants")
+var errNotOwner = errors.New("the connected role cannot alter the sequence, because it is not a member of the role that owns the sequence; see --print-grants")
 
 // checkColumns updates m.limit and m.size from the sequence's columns, and checks that the sequence may be changed.
 // It runs for every new block of values, because the columns may have been widened.
@@ -168,7 +168,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case unread != nil:
 		m.problem = unread
 	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
-		m.problem = errors.New("cannot assign the first block of values while another database is unavailable, because that database may already have used values in the block")
+		m.problem = errors.New("cannot assign the sequence's first block of values while another database is unavailable, because that database may already have used some of those values")
 	}
 }
 
@@ -233,7 +233,7 @@ func (f *Feeder) checkRoom(j job) {
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
-			j.fail(fmt.Errorf("assigning values to this sequence would leave no room for the next block of %s, whose limit is %d; change that other sequence and its columns to bigint first",
+			j.fail(fmt.Errorf("assigning values to this sequence would leave no room for the next block of values of sequence %s, whose limit is %d; change that other sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))
 		}
 	}

@@ -114,7 +114,7 @@ func (o *ReturnOptions) check(ctx context.Context, t *target, seqd *source) ([]*
 			return nil, fmt.Errorf("%s: %w", m, errNotOwner)
 		}
 		if c := src.counters[src.resolve(m.key)]; o.Shard.Of > 1 && (c == nil || position(c) < m.direction().span(m.s.Note.Block).last) {
-			return nil, fmt.Errorf("%s: seqd does not know this sequence's block of values; check --from, or run seqd feed --once for all databases first", m)
+			return nil, fmt.Errorf("%s: seqd has no record of the block of values that this sequence uses; check --from, or run seqd feed --once for all databases first", m)
 		}
 	}
 	if o.Shard.Of > 1 && !src.complete {
@@ -134,7 +134,7 @@ func (o *ReturnOptions) selected(all []*member) (members []*member) {
 		case m.s.Note != nil:
 			members = append(members, m)
 		case o.From == "" && !m.s.Cycle && m.s.Min != lowest && m.s.Max != highest:
-			o.Log.Warn("sequence has explicit bounds, but its comment lacks the state that seqd feed stores there", "database", m.db.name, "sequence", m.s.SQL(),
+			o.Log.Warn("sequence has an explicit MINVALUE and MAXVALUE, but its comment lacks the state that seqd feed stores there", "database", m.db.name, "sequence", m.s.SQL(),
 				"hint", "If seqd feed managed the sequence and its comment has been replaced, run this command again with --from.")
 		}
 	}

@@ -207,7 +207,7 @@ func checkNames(members []*member) {
 		case other == nil:
 			first[m.s.SQL()] = m
 		case other.group != m.group && m.problem == nil:
-			m.problem = fmt.Errorf("a rename has given this sequence the same name as a sequence in %s, and the two can return the same values; "+
+			m.problem = fmt.Errorf("after a rename, this sequence has the same name as a sequence in %s, and the two can return the same values; "+
 				"seqd feed cannot coordinate them, because their ranges or directions differ", other.db.name)
 		}
 	}

@@ -136,7 +136,7 @@ func (p *pair) afterSource() (goal point, cause string) {
 	switch {
 	// seqd feed has assigned a block to the source, which can use all of it at any time. Skip the whole block.
 	case s.Note != nil && t.Note == nil:
-		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("the source has a block of IDs from seqd feed that ends at %d", s.Limit(nil))
+		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("seqd feed has assigned the source a range of IDs that ends at %d", s.Limit(nil))
 	case s.Called:
 		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source is at %d", s.Last)
 	case s.Last == s.Start: // The source has returned nothing.
@@ -243,14 +243,14 @@ func (p *pair) checkLimit() {
 	}
 	switch {
 	case goal == end && p.margin > 0:
-		p.failure = cause + ", which would move the target to the end of the bigint range; lower --margin, or use --except"
+		p.failure = cause + ", which would advance the target sequence to the end of the bigint range; lower --margin, or use --except"
 	case goal == end:
-		p.failure = cause + ", which would move the target to the end of the bigint range; use --except to omit the sequence"
+		p.failure = cause + ", which would advance the target sequence to the end of the bigint range; use --except to omit the sequence"
 	case goal <= pointOf(t, limit):
 	case by != nil:
 		p.failure = fmt.Sprintf("%s, but column %s on the target cannot store values beyond %d; change the column's type", cause, by.SQL(), limit)
 	case t.Note != nil:
-		p.failure = fmt.Sprintf("%s, but the target can use only its block from seqd feed, a range of IDs that ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
+		p.failure = fmt.Sprintf("%s, but seqd feed limits the target sequence to a range of IDs that ends at %d; detach the target with \"seqd return\" first, or use --except", cause, limit)
 	case t.Ascending():
 		p.failure = fmt.Sprintf("%s, but the target has MAXVALUE %d; raise it with ALTER SEQUENCE%s", cause, limit, widen)
 	default:

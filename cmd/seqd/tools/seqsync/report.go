@@ -86,9 +86,9 @@ func (r *Report) dropUnread(source, target *database, pairs []*pair) []*pair {
 	return filter(pairs, func(p *pair) bool {
 		switch {
 		case p.source != nil && !p.source.Read:
-			r.add(Unchecked, p.target.SQL(), "not moved, because its position on the source cannot be read: "+sourceReasons[p.source.SQL()])
+			r.add(Unchecked, p.target.SQL(), "not moved, because its current value on the source cannot be read: "+sourceReasons[p.source.SQL()])
 		case !p.target.Read:
-			r.add(Unchecked, p.target.SQL(), "not moved, because its position on the target cannot be read: "+targetReasons[p.target.SQL()])
+			r.add(Unchecked, p.target.SQL(), "not moved, because its current value on the target cannot be read: "+targetReasons[p.target.SQL()])
 		default:
 			return true
 		}
@@ -165,8 +165,8 @@ func (r rows) describeGap(t *pginspect.Sequence, side string) string {
 	if !t.Ascending() {
 		bound = "a MINVALUE above"
 	}
-	return fmt.Sprintf("%s after a gap of %d values, so the sequence is not moved past that value. "+
-		"If the value is one of this sequence's IDs, raise --max-gap to at least %[2]d. If another database generated the value, give the %[3]s's sequence %[4]s %[5]d",
+	return fmt.Sprintf("%s after a gap of %d values. Another database may have generated that ID, so the sequence is not advanced past it. "+
+		"If this sequence generated the ID, raise --max-gap to at least %[2]d. If another database did, give the %[3]s's sequence %[4]s %[5]d",
 		r.far.describe(t, side), r.gap, side, bound, r.far.at.value(t))
 }
 
@@ -185,17 +185,17 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 	}
 	if p.cycles() && s != nil {
 		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the source is at %d, the target at %d); "+
-			"this command never moves the target backward. The target may return values that were already used", s.Last, t.Last))
+			"this command never sets the target sequence back. The target may return values that were already used", s.Last, t.Last))
 	}
 	switch {
 	case s == nil || s.Note == nil:
 	case t.Note == nil && !targetIsSeqd:
-		r.add(Note, t.SQL(), "seqd feed manages the source but not the target, so the target may generate IDs that seqd feed has assigned to other databases")
+		r.add(Note, t.SQL(), "seqd feed manages this sequence on the source but not on the target, so the target may generate IDs that seqd feed has assigned to other databases")
 	case t.Note != nil && p.comparable():
-		r.add(Note, t.SQL(), "the target uses a block of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; if you will write to both, first run seqd feed for the target")
+		r.add(Note, t.SQL(), "the target uses a range of IDs that seqd feed assigned to the source, so both databases can generate the same IDs; if you will write to both, first run seqd feed for the target")
 	}
 	if p.mayHaveCachedValues() && !t.Alterable && !r.preview {
-		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. Only the sequence's owner can discard cached values, so reconnect the applications instead")
+		r.add(Note, t.SQL(), "sessions on the target may have cached values that the source has used, which would cause duplicate IDs. This role cannot discard the cached values, because it does not own the sequence. Reconnect the applications instead")
 	}
 	if limit, by := t.Capacity(); by != nil && p.moved && next(t) > pointOf(t, limit) {
 		r.add(Note, t.SQL(), fmt.Sprintf("column %s on the target refers to this sequence's values, but the column cannot store values beyond %d; change the column's type", by.SQL(), limit))

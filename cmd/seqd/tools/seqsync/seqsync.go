@@ -160,7 +160,7 @@ func checkWritable(target *database, pairs []*pair) error {
 		return nil
 	}
 	first := denied[0].target
-	return fmt.Errorf("the role does not own %d of the sequences that must move, and only an owner can lock a sequence; for example, %s belongs to %s. "+
+	return fmt.Errorf("the role does not own %d of the sequences that must be advanced, and only an owner can lock a sequence. For example, %s belongs to %s. "+
 		"Use --print-grants to print the SQL that grants the privileges, or --except to omit the sequences", len(denied), first.SQL(), first.Owner)
 }
 
@@ -178,7 +178,7 @@ func apply(ctx context.Context, target *database, pairs []*pair, o Options) erro
 	}
 	for _, p := range pairs {
 		_, cause := p.goal()
-		p.failure = "new rows keep overtaking the sequence (" + cause + "); stop the writers on the source, or use --margin"
+		p.failure = "new rows keep arriving with IDs that are ahead of the sequence (" + cause + "); stop the writers on the source, or use --margin"
 	}
 	return nil
 }

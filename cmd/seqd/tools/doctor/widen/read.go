@@ -218,7 +218,7 @@ WHERE a.attrelid = %d AND a.attnum = %d`, attachedQuery(c), c.Table.OID, c.Numbe
 	s := p.sequence
 	add(&p.Unsupported, !plain, "%s is a generated column, or its type is a domain.", c.SQL())
 	add(&p.Unsupported, started, "%s already has a column %s. If you have already started the change to bigint, continue with the script that you saved.", c.Table.SQL(), c.new())
-	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column whose identity sequence is not the sequence being changed.", c.SQL())
+	add(&p.Unsupported, c.identity != "" && !c.Identity, "%s is an identity column that has its own sequence, which is not the one that this script changes.", c.SQL())
 	add(&p.Unsupported, c.Identity && s.Note != nil, "%s is an identity column, and its sequence is managed by seqd feed. Run seqd return first.", c.SQL())
 	add(&p.Unsupported, c.Identity && len(s.Columns) > 1, "%s is an identity column, and other columns also use its sequence.", c.SQL())
 	add(&p.Obstacles, hasPrivileges, "%s has column privileges, which the new column does not inherit. Grant them again at the end of step 4.", c.SQL())
