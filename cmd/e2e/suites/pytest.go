@@ -13,10 +13,16 @@ import (
 // python is Debian's interpreter, which finds Debian's Python packages.
 const python = "/usr/bin/python3"
 
-// pytest is the framework for tests that an installed Python module contains. The directory testdata/MODULE has
-// the files with which pytest finds and configures them.
+// pytest is the framework for the tests of a Python module that is installed as the Debian package python3-MODULE.
 type pytest struct {
 	module string
+	// needs lists the other modules that the tests import, apart from pytest.
+	needs []string
+	// sourcePackage is the Debian source package whose directory "tests" contains the tests. If it is empty, the
+	// installed module contains them, and testdata/MODULE has the files with which pytest finds and configures them.
+	sourcePackage string
+	// args contains additional arguments of pytest.
+	args []string
 }
 
 // pytestEvent is a line that testdata/suites_plugin.py prints, without the prefix pytestPrefix.
@@ -29,12 +35,32 @@ type pytestEvent struct {
 const pytestPrefix = "suites-event: "
 
 func (p pytest) prepare(ctx context.Context, dir string) (*program, error) {
-	version, err := output(ctx, dir, python, "-c", fmt.Sprintf("import pytest, psycopg2, %s as m; print(m.__version__)", p.module))
+	modules := append([]string{"pytest", p.module}, p.needs...)
+	script := fmt.Sprintf("import %s; print(%s.__version__)", strings.Join(modules, ", "), p.module)
+	version, err := output(ctx, dir, python, "-c", script)
 	if err != nil {
-		return nil, fmt.Errorf("install the Debian packages python3-pytest, python3-psycopg2 and python3-%s: %w", p.module, err)
+		packages := strings.ReplaceAll(strings.Join(modules, ", python3-"), "_", "-")
+		return nil, fmt.Errorf("install the Debian packages python3-%s: %w", packages, err)
 	}
-	source, err := filepath.Abs(filepath.Join(testdata, p.module))
+	source, err := p.source(ctx, dir)
 	return &program{Version: strings.TrimSpace(string(version)), Source: source}, err
+}
+
+// source returns the directory in which pytest runs. It has only the tests of a source package, so that Python
+// imports the installed module.
+func (p pytest) source(ctx context.Context, dir string) (string, error) {
+	if p.sourcePackage == "" {
+		return filepath.Abs(filepath.Join(testdata, p.module))
+	}
+	unpacked, err := debianSource(ctx, dir, p.sourcePackage, "python3-"+p.module)
+	if err != nil {
+		return "", err
+	}
+	source := filepath.Join(dir, "source")
+	if err := os.RemoveAll(source); err != nil {
+		return "", err
+	}
+	return source, os.CopyFS(filepath.Join(source, "tests"), os.DirFS(filepath.Join(unpacked, "tests")))
 }
 
 func (p pytest) list(ctx context.Context, w *workspace) ([]string, error) {
@@ -73,7 +99,7 @@ func (p pytest) start(ctx context.Context, w *workspace, onEvent func(pytestEven
 	}
 	args := []string{"env", "PYTHONPATH=" + plugins, "PYTHONHASHSEED=0", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1",
 		python, "-B", "-m", "pytest", "-p", "suites_plugin", "-qq", "--tb=native", "--assert=plain", flag}
-	return w.runProcess(ctx, w.source, args, func(line string) {
+	return w.runProcess(ctx, w.source, append(args, p.args...), func(line string) {
 		var e pytestEvent
 		if text, ok := strings.CutPrefix(line, pytestPrefix); ok && json.Unmarshal([]byte(text), &e) == nil {
 			onEvent(e)

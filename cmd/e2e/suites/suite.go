@@ -106,7 +106,7 @@ var suites = []*suite{
 	{
 		name:      "sqlalchemy",
 		client:    "SQLAlchemy (dialect compliance suite)",
-		framework: pytest{module: "sqlalchemy"},
+		framework: pytest{module: "sqlalchemy", needs: []string{"psycopg2"}},
 		port:      5432,
 		setup: `CREATE DATABASE test;
 			\connect test
