@@ -132,19 +132,14 @@ func (s *Session) markCopies(p *prepared) error {
 	return nil
 }
 
-// markPartial stores the markers that notePartial and setvalGuard.NextVal have collected. It is called after both commit
-// and rollback, because rejected rows are missing and sequence values are used in either case.
+// markPartial stores the markers that notePartial has collected. It is called after both commit and rollback,
+// because rejected rows are missing in either case.
 func (s *Session) markPartial() {
 	var markers []*engine.Comment
 	for _, table := range slices.Sorted(maps.Keys(s.partial)) {
 		markers = append(markers, engine.RowsMissing(table, s.partial[table]))
 	}
-	for _, table := range s.firstInserts {
-		if !(evaluator{s}).Rows(table).Used() {
-			markers = append(markers, engine.HadRowsMarker(table))
-		}
-	}
-	s.partial, s.firstInserts = nil, nil
+	s.partial = nil
 	if markers == nil {
 		return
 	}

@@ -17,49 +17,37 @@ import (
 //	SELECT setval('s', COALESCE((SELECT max(id) FROM t), 1))
 //
 // Two rules prevent such duplicates:
-//   - A statement that reads a table that has never had rows cannot move a sequence backward.
+//   - A statement that reads a table that has never had rows cannot move a sequence backward, unless all values of
+//     the sequence went to INSERTs that were rolled back (see restore.Reclaimable).
 //   - A statement that reads an incomplete table (see partial_table.go) cannot call setval at all. The largest key
 //     may be in a missing row.
 
 // setvalGuard is the query.Session of a statement that uses tables. It restricts setval to prevent duplicates.
 type setvalGuard struct {
 	evaluator
-	sources []query.Source // Tables that the statement reads.
-	// unused lists the tables that receive their first rows from this statement. See NextVal.
-	unused   []engine.OID
-	complete bool // An earlier setval call of this statement found that all sources are complete.
+	sources   []query.Source // Tables that the statement reads.
+	firstRows bool           // The statement inserts into a table that has never had rows.
+	complete  bool           // An earlier setval call of this statement found that all sources are complete.
 }
 
 // evaluatorFor returns the query.Session with which to run a plan.
 func (s *Session) evaluatorFor(plan *query.Plan) query.Session {
 	e := evaluator{s}
-	var unused []engine.OID
-	for _, table := range plan.InsertTargets() {
-		if !e.Rows(table).Used() && !s.db().HasMarker(engine.HadRowsMarker(table)) {
-			unused = append(unused, table)
-		}
-	}
-	if unused == nil && len(plan.Sources()) == 0 {
+	firstRows := slices.ContainsFunc(plan.InsertTargets(), func(table engine.OID) bool { return !e.Rows(table).Used() })
+	if !firstRows && len(plan.Sources()) == 0 {
 		return e
 	}
-	return &setvalGuard{evaluator: e, sources: plan.Sources(), unused: unused}
+	return &setvalGuard{evaluator: e, sources: plan.Sources(), firstRows: firstRows}
 }
 
-// NextVal implements query.Session. If the first rows of a table take their keys from the beginning of a sequence,
-// the table's rows are evidently stored in seqd. The table then counts as having had rows even if the transaction
-// rolls back. The second value of a sequence also counts as its beginning, because setval(…, 1) skips the first.
+// NextVal implements query.Session. It records the values that go to the first rows of a table.
 func (e *setvalGuard) NextVal(oid engine.OID) (int64, error) {
 	value, err := e.evaluator.NextVal(oid)
-	if err != nil || e.unused == nil {
+	if err != nil || !e.firstRows || engine.IsTemporary(oid) {
 		return value, err
 	}
-	if seq, ok := e.s.db().SequenceByOID(oid); ok && (value == seq.Params.Start || value-seq.Params.Increment == seq.Params.Start) {
-		for _, table := range e.unused {
-			if !slices.Contains(e.s.firstInserts, table) {
-				e.s.firstInserts = append(e.s.firstInserts, table)
-			}
-		}
-		e.unused = nil
+	if seq, ok := e.s.db().SequenceByOID(oid); ok {
+		e.s.directory.reclaimable.Note(engine.SequenceID{Database: e.s.database, Sequence: oid}, seq.Params, value)
 	}
 	return value, nil
 }
@@ -91,7 +79,17 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 			WithDetail("Table \"%s\" is incomplete: %s. A value such as max(id) may therefore be too low. The sequence's last value is %d, and setval was called with %d.", incomplete, why, now.LastValue, value).
 			WithHint("Compute the value in the database that has all the rows, and pass it to setval as a constant. If the table does have all its rows, run ALTER TABLE ... RESET (seqd.incomplete).")
 	}
-	if movesBackward(sequence.State{LastValue: value, IsCalled: isCalled}, now, seq.Params.Increment) {
+	id, to := engine.SequenceID{Database: e.s.database, Sequence: oid}, sequence.State{LastValue: value, IsCalled: isCalled}
+	// Values before START may be in use, because START is often chosen to lie beyond the keys of another database.
+	beforeStart := movesBackward(to, sequence.State{LastValue: seq.Params.Start}, seq.Params.Increment)
+	if reclaimable := &e.s.directory.reclaimable; !beforeStart && reclaimable.All(id, seq.Params, now) {
+		result, err := e.evaluator.SetVal(oid, value, isCalled)
+		if err == nil {
+			reclaimable.Set(id, seq.Params, to)
+		}
+		return result, err
+	}
+	if movesBackward(to, now, seq.Params.Increment) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot move sequence \"%s\" backward based on a table that has never had rows", seq.Name).
 			WithDetail("The table's rows are probably stored in another database. The sequence's last value is %d, and setval was called with %d.", now.LastValue, value).
 			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
@@ -117,27 +115,13 @@ func (e *setvalGuard) incompleteSource() (name, why string) {
 	return "", ""
 }
 
-// readsUnusedTable reports whether the new value of a sequence may come from a table that has never had rows. One
-// statement often sets several sequences, each from its own table. If the statement reads a table that uses this
-// sequence, tables that use only other sequences are therefore ignored.
+// readsUnusedTable reports whether the new value of a sequence may come from a table that has never had rows.
 func (e *setvalGuard) readsUnusedTable(seq engine.OID) bool {
 	if engine.IsTemporary(seq) {
 		return false // No other database has rows with keys from a temporary sequence.
 	}
 	tables := e.s.tables()
-	readsOwn, unusedOther := false, false
-	for _, source := range e.sources {
-		sequences := tables.Sequences(source.Table)
-		own := slices.Contains(sequences, seq)
-		readsOwn = readsOwn || own
-		if !tables.HadRows(source.Table) && !slices.Contains(e.s.firstInserts, source.Table) {
-			if own || sequences == nil {
-				return true
-			}
-			unusedOther = true
-		}
-	}
-	return unusedOther && !readsOwn
+	return slices.ContainsFunc(e.sources, func(source query.Source) bool { return !tables.HadRows(source.Table) })
 }
 
 // movesBackward reports whether changing a sequence from state b to state a could make it repeat values.

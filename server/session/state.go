@@ -55,11 +55,9 @@ type state struct {
 	audit   audit.Sink
 	address string // Client address, as written to the audit log.
 
-	// partial holds the tables that rejected imported rows in this transaction, with the reasons. firstInserts lists
-	// the tables into which the transaction tried to insert their first rows. See markPartial.
-	partial      map[engine.OID]string
-	firstInserts []engine.OID
-	omitted      map[ddl.Omission]int // Number of objects of each kind that were skipped while restoring a dump; nil if there are none.
+	// partial holds the tables that rejected imported rows in this transaction, with the reasons. See markPartial.
+	partial map[engine.OID]string
+	omitted map[ddl.Omission]int // Number of objects of each kind that were skipped while restoring a dump; nil if there are none.
 
 	budget      *budget.Node
 	tableMemory *TableMemory

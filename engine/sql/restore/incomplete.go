@@ -89,19 +89,3 @@ func (ts Tables) ancestors(table engine.OID, partitioned bool) (list []engine.OI
 		table = list[next]
 	}
 }
-
-// Sequences returns the sequences that a table owns or uses in its defaults.
-func (ts Tables) Sequences(table engine.OID) (list []engine.OID) {
-	ts.DB.OwnedSequences(table, func(seq *engine.Sequence) bool {
-		list = append(list, seq.OID)
-		return true
-	})
-	if t, ok := ts.DB.TableByOID(table); ok {
-		for i := range t.Columns {
-			if c := &t.Columns[i]; !c.Dropped && c.Default != nil {
-				list = append(list, c.Default.Sequences...)
-			}
-		}
-	}
-	return list
-}

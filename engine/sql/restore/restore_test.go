@@ -156,10 +156,30 @@ func TestGuardAllowsCompleteTables(t *testing.T) {
 		SELECT setval('p_id_seq', max(id)) FROM ONLY p => 7
 		DROP TABLE c
 		SELECT setval('p_id_seq', max(id)) FROM p => 7
-		RESET check_function_bodies; CREATE TABLE t (id serial); CREATE TABLE empty (id serial)
+		RESET check_function_bodies; CREATE TABLE t (id serial)
 		BEGIN; INSERT INTO t SELECT FROM generate_series(1, 3); ROLLBACK
 		SELECT setval('t_id_seq', coalesce(max(id), 0) + 1, false) FROM t => 1
-		SELECT setval('p_id_seq', (SELECT max(id) - 1 FROM p)), setval('empty_id_seq', (SELECT coalesce(max(id), 5000) FROM empty)) => 6|5000
-		BEGIN; INSERT INTO empty DEFAULT VALUES; ROLLBACK
-		SELECT setval('empty_id_seq', coalesce(max(id), 1)) FROM empty => 55000`)
+		SELECT setval('t_id_seq', coalesce(max(id), 1)) FROM t => 1
+		BEGIN; INSERT INTO t DEFAULT VALUES; ROLLBACK
+		BEGIN; INSERT INTO t DEFAULT VALUES; ROLLBACK
+		SELECT setval('t_id_seq', coalesce(max(id), 1)) FROM t => 1`)
+}
+
+// TestGuardProtectsValuesUsedElsewhere checks that neither a rolled-back INSERT nor a second table in the statement
+// lets setval repeat values that a client has taken with nextval.
+func TestGuardProtectsValuesUsedElsewhere(t *testing.T) {
+	runScript(t, `
+		RESET check_function_bodies; CREATE TABLE a (id serial); CREATE TABLE b (id serial); CREATE TABLE c (id serial)
+		BEGIN; INSERT INTO a DEFAULT VALUES; ROLLBACK
+		SELECT nextval('a_id_seq') => 2
+		SELECT setval('a_id_seq', coalesce(max(id), 1)) FROM a => 55000
+		BEGIN; INSERT INTO a DEFAULT VALUES; ROLLBACK
+		SELECT setval('a_id_seq', coalesce(max(id), 1)) FROM a => 55000
+		SELECT nextval('b_id_seq') => 1
+		BEGIN; INSERT INTO b DEFAULT VALUES; ROLLBACK
+		SELECT setval('b_id_seq', coalesce(max(id), 0) + 1, false) FROM b => 55000
+		CREATE TABLE late (id int GENERATED ALWAYS AS IDENTITY (START 1000))
+		SELECT setval('late_id_seq', coalesce(max(id), 1)) FROM late => 55000
+		INSERT INTO c DEFAULT VALUES; SELECT setval('c_id_seq', 1000)
+		SELECT setval('c_id_seq', greatest((SELECT max(id) FROM c), (SELECT max(id) FROM a))) => 55000`)
 }
