@@ -66,6 +66,9 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 	if IsReg(typ) {
 		return be.AppendUint32(dst, uint32(v.num)), nil
 	}
+	if t := rangeTypeOf(typ); t.subtype != 0 {
+		return t.appendBinary(dst, v.str)
+	}
 	if a := v.Array(); a != nil {
 		return appendArrayBinary(dst, a, encoderFor(enc))
 	}
@@ -134,7 +137,11 @@ func appendRecordBinary(enc *charset.Encoding, dst []byte, r *RecordValue) ([]by
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(r.Fields)))
 	var err error
 	for i, v := range r.Fields {
-		dst = binary.BigEndian.AppendUint32(dst, r.Types[i])
+		typ := r.Types[i]
+		if typ == Text && i < len(r.Untyped) && r.Untyped[i] {
+			typ = Unknown
+		}
+		dst = binary.BigEndian.AppendUint32(dst, typ)
 		if dst, err = appendSized(dst, r.Types[i], v, encoderFor(enc)); err != nil {
 			return nil, err
 		}
@@ -245,6 +252,9 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	if IsEnum(typ) { // only the catalog knows which label that is
 		s, err := validText(enc, b)
 		return NewText(s), err
+	}
+	if t := rangeTypeOf(typ); t.subtype != 0 {
+		return t.parseBinary(b)
 	}
 	if e := ElemOf(typ); e != 0 {
 		return parseArrayBinary(e, b, func(typ OID, b []byte) (Value, error) { return ParseBinaryIn(enc, typ, b) })

@@ -29,10 +29,8 @@ var opaqueShapes = sync.OnceValue(func() map[string]*regexp.Regexp {
 	const number = `[-+]?(\.?\d[\w.+-]*|nan|inf|infinity)`
 	shape := func(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?is)^(` + pattern + `)$`) }
 	return map[string]*regexp.Regexp{
-		"geometry":   shape(`[(\[{<\s]*` + number + `([()\[\]{}<>\s,]+` + number + `)+[)\]}>\s,]*`),
-		"macaddr":    shape(`[\da-fx:.+\s-]{11,}`),
-		"range":      shape(`empty|[(\[].*,.*[)\]]`),
-		"multirange": shape(`\{.*\}`),
+		"geometry": shape(`[(\[{<\s]*` + number + `([()\[\]{}<>\s,]+` + number + `)+[)\]}>\s,]*`),
+		"macaddr":  shape(`[\da-fx:.+\s-]{11,}`),
 	}
 })
 
@@ -43,10 +41,6 @@ func parseOpaque(typ OID, s string) (Value, error) {
 	switch {
 	case t.Category == 'G' && !matches("geometry"), strings.HasPrefix(t.Name, "macaddr") && !matches("macaddr"):
 		return Null(), invalidSyntax(t.Name, s)
-	case t.Kind == 'r' && !matches("range"):
-		return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed range literal: "%s"`, s)
-	case t.Kind == 'm' && !matches("multirange"):
-		return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed multirange literal: "%s"`, s)
 	}
 	return NewText(s), nil
 }

@@ -90,6 +90,9 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 	case OidVector:
 		return parseVector(Oid, s)
 	}
+	if t := rangeTypeOf(typ); t.subtype != 0 {
+		return t.parseText(st, s)
+	}
 	if IsOpaque(typ) {
 		return parseOpaque(typ, s)
 	}

@@ -65,12 +65,15 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	if r := v.Record(); r != nil { // a row of a relation
 		return s.appendRecord(dst, r)
 	}
+	if isDateTimeRange(typ) {
+		return rangeTypeOf(typ).appendInStyle(s, dst, v.str)
+	}
 	return append(dst, v.str...)
 }
 
 // TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
-	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID {
+	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID && !isDateTimeRange(typ) {
 		return v.str
 	}
 	return string(s.AppendText(nil, typ, v))

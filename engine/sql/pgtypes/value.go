@@ -42,6 +42,9 @@ type RecordValue struct {
 	Types  []OID
 	Fields []Value
 	Names  []string // Field names; nil means f1, f2 and so on.
+	// Untyped marks the fields that were written as literals without a type. They are treated as text, but the
+	// binary format reports the type unknown, as in PostgreSQL. It may be nil.
+	Untyped []bool
 }
 
 // IntervalValue is an interval in PostgreSQL's internal representation.

@@ -65,6 +65,10 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 			return nil, err
 		}
 		row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
+		for _, arg := range args {
+			_, literal := arg.(*constExpr)
+			row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
+		}
 		s.a.noteFields(args)
 		return row, s.resolveUnknowns(row.args)
 	case *parser.Indirection:

@@ -270,7 +270,7 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 			return value{}, err
 		}
 	}
-	r := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(e.args)), Fields: make([]value, len(e.args)), Names: e.names}
+	r := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(e.args)), Fields: make([]value, len(e.args)), Names: e.names, Untyped: e.untyped}
 	for i, a := range e.args {
 		v, err := a.eval(f)
 		if err != nil {

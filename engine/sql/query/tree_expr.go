@@ -193,6 +193,8 @@ type rowExpr struct {
 	info
 	args  []expr
 	names []string
+	// untyped marks the literals without a type; see pgtypes.RecordValue.
+	untyped []bool
 	// there is not NULL where an outer join has found a row of the relation. It is nil for others.
 	there expr
 }
