@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -69,7 +70,8 @@ func (p pytest) list(ctx context.Context, w *workspace) ([]string, error) {
 	if err == nil && len(tests) == 0 {
 		err = errors.New("pytest found no tests")
 	}
-	return tests, err
+	slices.Sort(tests)
+	return slices.Compact(tests), err
 }
 
 func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (results, error) {
@@ -78,16 +80,26 @@ func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (
 		return nil, err
 	}
 	found := results{}
+	var running string
 	err := p.start(ctx, w, func(e pytestEvent) {
-		switch e.Status {
-		case "":
-			found[e.Test] = &result{Status: failed, Failures: []string{"pytest crashed or hung during the test\n"}}
-		case failed:
-			found[e.Test] = &result{Status: failed, Failures: []string{e.Output}}
-		default:
-			found[e.Test] = &result{Status: e.Status}
+		if found[e.Test] == nil {
+			found[e.Test] = &result{Status: skipped}
+		}
+		// A test with subtests has several results. It fails if any of them fails.
+		r := found[e.Test]
+		running = ""
+		switch {
+		case e.Status == "":
+			running = e.Test
+		case e.Status == failed:
+			r.Status, r.Failures = failed, append(r.Failures, e.Output)
+		case r.Status == skipped:
+			r.Status = e.Status
 		}
 	}, "--selection="+selection)
+	if r := found[running]; r != nil {
+		r.Status, r.Failures = failed, append(r.Failures, "pytest crashed or hung during the test\n")
+	}
 	return found, err
 }
 

@@ -104,6 +104,28 @@ var suites = []*suite{
 		port:      5433,
 	},
 	{
+		name:   "psycopg",
+		client: "psycopg 3",
+		framework: pytest{
+			module:        "psycopg",
+			needs:         []string{"psycopg_pool", "pytest_asyncio"},
+			sourcePackage: "psycopg3",
+			args: []string{
+				"-p", "pytest_asyncio.plugin", "--asyncio-mode=auto", "--group-parameters", "--assert=rewrite",
+				"--cache-clear", // Otherwise psycopg runs no more tests after a crash.
+				// testdata/psycopg.txt gives the reasons for these.
+				"--ignore=tests/crdb", "--ignore-glob=tests/test_dns*", "--ignore=tests/test_typing.py", "tests",
+			},
+		},
+		port:  5432,
+		setup: "CREATE DATABASE psycopg_test;",
+		env: []string{
+			"PSYCOPG_TEST_DSN=host=127.0.0.1 user=postgres dbname=psycopg_test",
+			// Some tests name no host. They must not use the default socket, which may belong to another server.
+			"PGHOST=127.0.0.1", "PGUSER=postgres",
+		},
+	},
+	{
 		name:      "sqlalchemy",
 		client:    "SQLAlchemy (dialect compliance suite)",
 		framework: pytest{module: "sqlalchemy", needs: []string{"psycopg2"}},

@@ -6,10 +6,13 @@ import sys
 import pytest
 
 reports = []  # of the setup, the call and the teardown of the current test
+group_parameters = False
 
 
 def name_of(nodeid):
     """Returns a test's name without the server version, which SQLAlchemy appends to the names of classes."""
+    if group_parameters:
+        nodeid = nodeid.partition("[")[0]
     return re.sub(r"_postgresql\+[^:]*", "", nodeid)
 
 
@@ -20,6 +23,12 @@ def emit(nodeid, status="", output=""):
 
 def pytest_addoption(parser):
     parser.addoption("--selection", help="a file with the names of the tests to run, one on each line")
+    parser.addoption("--group-parameters", action="store_true", help="treat the cases of a test as its subtests")
+
+
+def pytest_configure(config):
+    global group_parameters
+    group_parameters = config.option.group_parameters
 
 
 @pytest.hookimpl(hookwrapper=True)
