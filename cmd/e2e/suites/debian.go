@@ -71,6 +71,10 @@ func downloadSource(ctx context.Context, nameAndVersion, target string) error {
 // binaryRepository matches the type of a repository in both of apt's file formats.
 var binaryRepository = regexp.MustCompile(`(?m)^([ \t]*|Types:[ \t]*)deb([ \t]+deb-src)?([ \t]|$)`)
 
+func asSourceRepositories(list []byte) []byte {
+	return binaryRepository.ReplaceAll(list, []byte("${1}deb-src${3}"))
+}
+
 // copyRepositories copies apt's lists of repositories from etc to target, and changes their type to deb-src.
 func copyRepositories(etc, target string) error {
 	parts, err := filepath.Glob(filepath.Join(etc, "sources.list.d", "*"))
@@ -87,7 +91,7 @@ func copyRepositories(etc, target string) error {
 		} else if err != nil {
 			return err
 		}
-		text = binaryRepository.ReplaceAll(text, []byte("${1}deb-src${3}"))
+		text = asSourceRepositories(text)
 		if err := os.WriteFile(filepath.Join(target, fmt.Sprint(i, filepath.Ext(path))), text, 0o600); err != nil {
 			return err
 		}
