@@ -64,7 +64,7 @@ func (s *Session) handleMalformed(m malformed) error {
 
 // cycle runs f to handle a message whose response ends with ReadyForQuery: Query, Sync or FunctionCall.
 func (s *Session) cycle(f func() error) error {
-	if err := s.runGuarded(f); err != nil {
+	if _, err := s.runGuarded(f); err != nil {
 		return err
 	}
 	s.skipToSync, s.deadline = false, time.Time{}
@@ -76,21 +76,14 @@ func (s *Session) cycle(f func() error) error {
 // Sync are ignored.
 func (s *Session) step(f func() error) error {
 	s.ready = false
-	var failed bool
-	err := s.runGuarded(func() error {
-		err := f()
-		failed = err != nil
+	failed, err := s.runGuarded(f)
+	if !failed || err != nil {
 		return err
-	})
-	if failed {
-		s.skipToSync = true
-		if err == nil {
-			// Send the error now, as PostgreSQL does. The client cannot request it, because its Flush messages are
-			// ignored until Sync.
-			return s.flush()
-		}
 	}
-	return err
+	s.skipToSync = true
+	// Send the error now, as PostgreSQL does. The client cannot request it, because its Flush messages are ignored
+	// until Sync.
+	return s.flush()
 }
 
 // recoverPanic runs f and converts a panic into a statement error. A bug then aborts only one transaction, and the
@@ -106,13 +99,13 @@ func (s *Session) recoverPanic(f func() error) (err error) {
 	return f()
 }
 
-// runGuarded runs f, subject to cancel requests and statement_timeout. If f fails, runGuarded sends the error to the
-// client and returns nil, unless the error must close the session.
-func (s *Session) runGuarded(f func() error) error {
+// runGuarded runs f, subject to cancel requests and statement_timeout. It reports whether the message failed, which
+// can happen before f is called. An error is sent to the client, and is returned only if it must close the session.
+func (s *Session) runGuarded(f func() error) (failed bool, err error) {
 	s.interrupt.begin()
 	s.statement, s.caughtUp = time.Now(), false
 	s.noticeErr, s.signaledSelf = nil, false
-	err := s.checkDeadline()
+	err = s.checkDeadline()
 	s.timeStatement()
 	defer s.endTimeout()
 	defer s.timeTransaction()
@@ -127,12 +120,12 @@ func (s *Session) runGuarded(f func() error) error {
 	s.interrupt.end()
 	s.slice.Begin()
 	if err == nil {
-		return nil
+		return false, nil
 	}
 	s.deadline = time.Time{}
 	e := s.clientError(err)
 	if e.Severity == sqlstate.SeverityFatal || s.interrupt.terminated() != nil {
-		return e
+		return true, e
 	}
 	if e.Code == sqlstate.InternalError && e.Cause != nil {
 		s.log.Error("statement failed", "pid", s.pid, "error", e.Message, "cause", e.Cause)
@@ -140,5 +133,5 @@ func (s *Session) runGuarded(f func() error) error {
 	s.directory.countError(s.database, e.Code)
 	_ = s.conn.SendError(s.withTypeNames(e)) // SendError can fail only for notices.
 	s.fail()
-	return nil
+	return true, nil
 }

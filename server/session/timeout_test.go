@@ -57,6 +57,21 @@ func TestStatementTimeoutBetweenMessages(t *testing.T) {
 	}
 }
 
+// TestStatementTimeoutSkipsToSync checks that a timeout between two messages discards the rest of the pipeline.
+func TestStatementTimeoutSkipsToSync(t *testing.T) {
+	parse, sync := &pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Sync{}
+	s, send := pausable(t)
+	send(simple("SET statement_timeout = '1h'"))
+	for _, next := range []pgproto3.FrontendMessage{&pgproto3.Describe{ObjectType: 'S'}, &pgproto3.Bind{}, &pgproto3.Flush{}} {
+		send(parse)
+		s.deadline = s.deadline.Add(-2 * time.Hour)
+		got := send(next, parse, &pgproto3.Bind{}, &pgproto3.Execute{}, sync)
+		if len(got) != 2 || !strings.Contains(got[0], "statement timeout") {
+			t.Errorf("%T: got %v, want only the timeout and ReadyForQuery", next, got)
+		}
+	}
+}
+
 // TestTransactionTimer checks when the transaction_timeout timer starts and stops.
 func TestTransactionTimer(t *testing.T) {
 	s, send := pausable(t)
