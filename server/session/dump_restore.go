@@ -18,7 +18,8 @@ import (
 //
 // A session is in restore mode while check_function_bodies is off. pg_dump and pg_restore turn that setting off at
 // the start of each connection, whereas interactive users normally leave it on. A user who types CREATE FUNCTION
-// therefore still gets an error, and is not misled into thinking that the function exists.
+// therefore still gets an error, and is not misled into thinking that the function exists. SET LOCAL does
+// not start restore mode, because dumps never use it.
 //
 // Migrations turn the setting off too, so restore mode must be safe for any script. It never skips a statement that
 // could change a sequence. Package restore has the rules.

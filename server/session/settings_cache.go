@@ -77,7 +77,7 @@ func (s *state) readSettings() {
 		valuesPerSecond:    int64(s.settings.Number("seqd.max_values_per_second")),
 		readOnly:           s.transactionSetting("transaction_read_only") == "on",
 		isolation:          isolations[s.transactionSetting("transaction_isolation")],
-		restoringDump:      checkBodies == "off",
+		restoringDump:      checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off",
 		searchPath:         path,
 		resolution:         path + "\x00" + role,
 		style:              s.readStyle(),

@@ -59,6 +59,15 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string) (string, error) {
 	return strings.Join(values, "|"), nil
 }
 
+func TestSetLocalDoesNotStartRestoreMode(t *testing.T) {
+	runScript(t, `
+		BEGIN; SET LOCAL check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => SKIPPED
+		COMMIT; RESET check_function_bodies
+		BEGIN; SET LOCAL check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => 0A000
+		ROLLBACK
+		BEGIN; SET check_function_bodies = off; CREATE FUNCTION f() RETURNS int RETURN 1 => SKIPPED`)
+}
+
 func TestSequenceChangesAreNeverSkipped(t *testing.T) {
 	runScript(t, `
 		CREATE TABLE a (id serial, n int CHECK (n > 0)); CREATE TABLE i (id int GENERATED ALWAYS AS IDENTITY)

@@ -201,6 +201,14 @@ func (s *Set) Get(name string) (string, bool) {
 	return "", ok
 }
 
+// GetAfterCommit returns the value that a parameter will have if the transaction commits. It ignores SET LOCAL.
+func (s *Set) GetAfterCommit(name string) string {
+	committed := *s
+	committed.Commit()
+	value, _ := committed.Get(name)
+	return value
+}
+
 func errUnknown(name string) error {
 	return sqlstate.Errorf(sqlstate.UndefinedObject, "unrecognized configuration parameter \"%s\"", name)
 }
