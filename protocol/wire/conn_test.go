@@ -84,6 +84,19 @@ func TestOversizeMessage(t *testing.T) {
 	}
 }
 
+func TestDescribeMoreThan65535Parameters(t *testing.T) {
+	f := &fakeConn{}
+	c := New(f, Config{})
+	c.Send(&pgproto3.ParameterDescription{ParameterOIDs: make([]uint32, 1<<16+1)})
+	if err := c.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	msg, err := pgproto3.NewFrontend(bytes.NewReader(f.out), io.Discard).Receive()
+	if d, ok := msg.(*pgproto3.ParameterDescription); !ok || len(d.ParameterOIDs) != 1<<16+1 {
+		t.Fatalf("got %T and error %v, want a description of 65537 parameters", msg, err)
+	}
+}
+
 func TestFlushIsOneWrite(t *testing.T) {
 	f := &fakeConn{}
 	c := New(f, Config{})

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"errors"
 	"net"
 	"sync"
@@ -136,11 +137,27 @@ func (o *output) afterAppend() {
 func (c *Conn) Send(msg pgproto3.BackendMessage) {
 	buf, err := msg.Encode(c.out.ensureBuffer())
 	if err != nil {
+		if d, ok := msg.(*pgproto3.ParameterDescription); ok {
+			buf, err = appendParameterDescription(c.out.ensureBuffer(), d.ParameterOIDs), nil
+		}
+	}
+	if err != nil {
 		c.out.err = errors.Join(c.out.err, err)
 		return
 	}
 	c.out.buf = buf
 	c.out.afterAppend()
+}
+
+// appendParameterDescription encodes a ParameterDescription with more than 65535 parameters, which pgproto3 rejects.
+// As in PostgreSQL, the 16-bit count overflows. A client can compute the real count from the message's length.
+func appendParameterDescription(dst []byte, types []uint32) []byte {
+	dst = binary.BigEndian.AppendUint32(append(dst, 't'), uint32(6+4*len(types)))
+	dst = binary.BigEndian.AppendUint16(dst, uint16(len(types)))
+	for _, oid := range types {
+		dst = binary.BigEndian.AppendUint32(dst, oid)
+	}
+	return dst
 }
 
 // SendError appends an ErrorResponse to the output, or a NoticeResponse if the severity is below ERROR.

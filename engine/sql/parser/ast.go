@@ -325,7 +325,7 @@ type ExplainStmt struct {
 // UnsupportedStmt is a PostgreSQL 15 statement that seqd does not support, as identified by its leading keywords.
 // The session rejects it with 0A000 (feature_not_supported).
 type UnsupportedStmt struct {
-	Tag string // PostgreSQL's command tag: "CREATE FUNCTION", "DO" …
+	Tag string // The command tag, such as "CREATE FUNCTION", or the feature if only some forms are unsupported.
 	// RunsQuery is set if the statement would run a query: CREATE MATERIALIZED VIEW without WITH NO DATA.
 	RunsQuery bool
 	Inherits  *Inheritance // Set by ATTACH PARTITION, and by CREATE FOREIGN TABLE if the table has parents.

@@ -5,13 +5,17 @@ func (p *parser) createType(u *unsupportedWords) Statement {
 	p.want(kwType)
 	name := p.anyNameRelation()
 	if p.tok.kind != kwAs || p.peek() != kwEnum {
-		switch p.tok.kind {
-		case kwAs, '(', ';', tokEOF:
-		default:
+		feature := "user-defined base types"
+		switch {
+		case p.tok.kind == kwAs && p.peek() == '(':
+			feature = "user-defined composite types"
+		case p.tok.kind == kwAs:
+			feature = "user-defined range types"
+		case p.tok.kind != '(' && p.tok.kind != ';' && p.tok.kind != tokEOF:
 			p.unexpected()
 		}
 		p.skipStatement(false)
-		return &UnsupportedStmt{Tag: "CREATE TYPE", Pos: u.pos}
+		return &UnsupportedStmt{Tag: feature, Pos: u.pos}
 	}
 	p.wants(kwAs, kwEnum, '(')
 	s := &CreateEnumStmt{Name: name, Labels: []string{}}

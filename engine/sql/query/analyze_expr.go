@@ -174,14 +174,19 @@ func constant(c *parser.Const) (expr, error) {
 	return &constExpr{info: typed(t, c.Pos), v: v}, nil
 }
 
-// maxParams is how many parameters the protocol can carry.
-const maxParams = 65535
+// maxParams is the highest parameter number. It limits the memory that a single reference such as $99999999 needs.
+// A Bind message has at most 65535 values, but PostgreSQL lets a client prepare a statement with more parameters.
+const maxParams = 1 << 18
 
 // param analyses $n (variable_paramref_hook).
 func (s *scope) param(n *parser.ParamRef) (expr, error) {
 	p := s.a.params
-	if n.Number < 1 || n.Number > maxParams || p == nil {
+	if n.Number < 1 || p == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedParameter, "there is no parameter $%d", n.Number).At(int(n.Pos))
+	}
+	if n.Number > maxParams {
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement can have at most %d parameters", maxParams).
+			WithHint("Split the statement, or pass the values in an array.").At(int(n.Pos))
 	}
 	for len(p.types) < n.Number {
 		p.types = append(p.types, 0)

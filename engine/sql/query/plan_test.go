@@ -70,7 +70,7 @@ func TestParameterErrors(t *testing.T) {
 		{"SELECT $1 IS NULL", sqlstate.IndeterminateDatatype, "could not determine data type of parameter $1", 0},
 		{"SELECT $1::bool, nextval($1)", sqlstate.UndefinedFunction, "function nextval(boolean) does not exist", 18},
 		{"SELECT $0", sqlstate.UndefinedParameter, "there is no parameter $0", 8},
-		{"SELECT $70000", sqlstate.UndefinedParameter, "there is no parameter $70000", 8},
+		{"SELECT $300000", sqlstate.ProgramLimitExceeded, "a statement can have at most 262144 parameters", 8},
 	} {
 		stmt, err := parseSelect(c.sql)
 		if err == nil {
