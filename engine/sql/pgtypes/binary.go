@@ -72,8 +72,8 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 	if a := v.Array(); a != nil {
 		return appendArrayBinary(dst, a, encoderFor(enc))
 	}
-	if err := checkBinaryFormat(typ); err != nil {
-		return nil, err
+	if IsOpaque(typ) {
+		return appendOpaqueBinary(enc, dst, typ, v.str)
 	}
 	return appendEncoded(enc, dst, v.str)
 }
@@ -241,6 +241,10 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 		return parseBitsBinary(b)
 	case Inet, Cidr:
 		return parseInetBinary(typ, b)
+	case macaddr, macaddr8:
+		return parseMacaddrBinary(typ, b)
+	case Hstore:
+		return parseHstoreBinary(enc, b)
 	case Void:
 		return NewText(""), nil
 	case Record:
@@ -259,8 +263,8 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	if e := ElemOf(typ); e != 0 {
 		return parseArrayBinary(e, b, func(typ OID, b []byte) (Value, error) { return ParseBinaryIn(enc, typ, b) })
 	}
-	if err := checkBinaryFormat(typ); err != nil {
-		return Null(), err
+	if IsOpaque(typ) {
+		return Null(), errBinaryFormat(typ)
 	}
 	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary input function available for type %s", Format(typ))
 }

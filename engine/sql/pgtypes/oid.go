@@ -33,7 +33,9 @@ const (
 	Float4                  OID = 700
 	Float8                  OID = 701
 	Unknown                 OID = 705
+	macaddr8                OID = 774
 	Money                   OID = 790
+	macaddr                 OID = 829
 	Inet                    OID = 869
 	BoolArray               OID = 1000
 	ByteaArray              OID = 1001

@@ -5,19 +5,19 @@ import (
 	"strings"
 	"sync"
 
+	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 )
 
-// IsOpaque reports whether seqd stores the values of a type as the text that the client sent, without interpreting
-// it. Different texts can denote the same value, so opaque values must never be compared, sorted or hashed.
+// IsOpaque reports whether seqd stores the values of a type as text and cannot compute with them.
+// Different texts can denote the same value, so opaque values must never be compared, sorted or hashed.
 func IsOpaque(typ OID) bool {
 	switch typ {
 	case 600, 601, 602, Box, 604, 628, 718, // point, lseg, path, box, polygon, line, circle
-		774, 829, // macaddr8, macaddr
 		3614, 3615, 4072, // tsvector, tsquery, jsonpath
 		3904, 3906, 3908, 3910, 3912, 3926, // ranges
 		4451, 4532, 4533, 4534, 4535, 4536, // multiranges
-		Money, XML, Hstore:
+		macaddr, macaddr8, Money, XML, Hstore:
 		return true
 	}
 	return false
@@ -34,8 +34,12 @@ var opaqueShapes = sync.OnceValue(func() map[string]*regexp.Regexp {
 	}
 })
 
-// parseOpaque returns the text unchanged, unless it clearly cannot be a value of the type.
+// parseOpaque returns the text unchanged, unless it clearly cannot be a value of the type. Only an hstore is
+// parsed completely and normalized.
 func parseOpaque(typ OID, s string) (Value, error) {
+	if typ == Hstore {
+		return parseHstore(s)
+	}
 	t, _ := TypeByOID(typ)
 	matches := func(family string) bool { return opaqueShapes()[family].MatchString(strings.Trim(s, spaces)) }
 	switch {
@@ -62,11 +66,19 @@ func OpaqueError(operation string, typ OID) *sqlstate.Error {
 		WithHint("seqd stores values of this type as text and does not interpret them. Cast the value to text.")
 }
 
-// checkBinaryFormat rejects the binary wire format for an opaque type. The exception is xml, whose binary format is
-// its text.
-func checkBinaryFormat(typ OID) error {
-	if IsOpaque(typ) && typ != XML {
-		return OpaqueError("the binary format", typ).WithHint("Use the text format, or cast the value to or from text.")
+func errBinaryFormat(typ OID) error {
+	return OpaqueError("the binary format", typ).WithHint("Use the text format, or cast the value to or from text.")
+}
+
+// appendOpaqueBinary converts the text of an opaque value to the binary format, which only some types support.
+func appendOpaqueBinary(enc *charset.Encoding, dst []byte, typ OID, s string) ([]byte, error) {
+	switch typ {
+	case XML:
+		return appendEncoded(enc, dst, xmlOutput(s))
+	case Hstore:
+		return appendHstoreBinary(enc, dst, s)
+	case macaddr, macaddr8:
+		return appendMacaddrBinary(dst, typ, s)
 	}
-	return nil
+	return nil, errBinaryFormat(typ)
 }

@@ -20,8 +20,10 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		return strconv.AppendInt(dst, v.num, 10)
 	case XID8:
 		return strconv.AppendUint(dst, uint64(v.num), 10)
-	case Text, Varchar, Unknown, Name, Cstring, JSON, JSONB, XML, BPChar, Refcursor, AclItem, Bit, Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
+	case Text, Varchar, Unknown, Name, Cstring, JSON, JSONB, BPChar, Refcursor, AclItem, Bit, Varbit, TID, Inet, Cidr, Char, PgSnapshot, TxidSnapshot:
 		return append(dst, v.str...)
+	case XML:
+		return append(dst, xmlOutput(v.str)...)
 	case Bool:
 		return append(dst, "ft"[v.num&1])
 	case Float8:
@@ -73,7 +75,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 
 // TextOf is like AppendText, but returns a string.
 func (s *Style) TextOf(typ OID, v Value) string {
-	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID && !isDateTimeRange(typ) {
+	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID && typ != XML && !isDateTimeRange(typ) {
 		return v.str
 	}
 	return string(s.AppendText(nil, typ, v))
