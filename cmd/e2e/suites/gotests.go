@@ -38,8 +38,9 @@ func goPrefix(pkg string) string {
 
 func (g goTests) prepare(ctx context.Context, dir string) (*program, error) {
 	modules := filepath.Join(testdata, "modules")
-	// Compiling without optimization saves much more time than the tests lose.
-	build := []string{"go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w", "-o", dir + "/"}
+	// Compiling without optimization saves much more time than the tests lose. The compiler and the linker are also
+	// faster if they rarely collect garbage.
+	build := []string{"env", "GOGC=400", "go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w", "-o", dir + "/"}
 	for _, pkg := range g.packages {
 		build = append(build, path.Join(g.module, pkg))
 	}
