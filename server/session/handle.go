@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -96,6 +97,7 @@ func (s *Session) recoverPanic(f func() error) (err error) {
 				WithHint("This is a bug in seqd. See the server log for details.")
 		}
 	}()
+	defer pgtypes.CatchOpaque(&err)
 	return f()
 }
 

@@ -64,6 +64,8 @@ func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
 		return
 	}
 	switch typ {
+	case pgtypes.Hstore: // PostgreSQL converts it to a JSON object.
+		pgtypes.ThrowOpaque("conversion to JSON", typ)
 	case pgtypes.Bool:
 		if v.Bool() {
 			w.dst = append(w.dst, "true"...)

@@ -9,7 +9,8 @@ import (
 )
 
 // Compare compares two non-NULL values of the same type as the type's default B-tree operator class does. Strings
-// are compared bytewise (collation "C"). Types without an ordering are compared by their text.
+// are compared bytewise (collation "C"). Types without an ordering are compared by their text. Compare
+// panics if it has to compare two opaque values (see ThrowOpaque).
 func Compare(typ OID, a, b Value) int {
 	switch typ {
 	case Bool, Int2, Int4, Int8, Date, Timestamp, Timestamptz, Time, Oid, XID, CID, TID:
@@ -50,6 +51,7 @@ func Compare(typ OID, a, b Value) int {
 	if x, y := a.Record(), b.Record(); x != nil && y != nil {
 		return compareRecord(x, y)
 	}
+	mustBeComparable(typ)
 	return strings.Compare(a.str, b.str)
 }
 
@@ -145,7 +147,7 @@ func compareRecord(a, b *RecordValue) int {
 }
 
 // AppendKey appends a key for hashing and grouping. Two keys are equal if and only if Compare considers the values
-// equal. NULLs are equal to each other.
+// equal. NULLs are equal to each other. AppendKey panics if v contains an opaque value (see ThrowOpaque).
 func AppendKey(dst []byte, typ OID, v Value) []byte {
 	if v.IsNull() {
 		return append(dst, 0)
@@ -185,6 +187,7 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 	case IsEnum(typ): // the label's OID, which stays when the label gets another name or place
 		dst = AppendText(dst, Oid, NewInt(int64(v.OID())))
 	default:
+		mustBeComparable(typ)
 		dst = AppendText(dst, typ, v)
 	}
 	n := len(dst) - at - 5

@@ -2,6 +2,7 @@ package pgtypes
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -81,4 +82,50 @@ func appendOpaqueBinary(enc *charset.Encoding, dst []byte, typ OID, s string) ([
 		return appendMacaddrBinary(dst, typ, s)
 	}
 	return nil, errBinaryFormat(typ)
+}
+
+// incomparable reports whether the values of a type must not be compared by their text. PostgreSQL defines no
+// comparison for xml, so comparing its text cannot give a different result. Earlier releases compared it in arrays
+// and row values.
+func incomparable(typ OID) bool { return IsOpaque(typ) && typ != XML }
+
+// IncomparableIn returns the type of the opaque value that prevents v from being compared, or 0 if there is none. v
+// must not be a row value.
+func IncomparableIn(typ OID, v Value) OID {
+	if a := v.Array(); a != nil {
+		if incomparable(a.Elem) && slices.ContainsFunc(a.Elems, func(e Value) bool { return !e.IsNull() }) {
+			return a.Elem
+		}
+	} else if !v.IsNull() && incomparable(typ) {
+		return typ
+	}
+	return 0
+}
+
+func mustBeComparable(typ OID) {
+	if incomparable(typ) {
+		ThrowOpaque("comparison", typ)
+	}
+}
+
+// opaquePanic is the value with which ThrowOpaque panics.
+type opaquePanic struct{ err error }
+
+// ThrowOpaque panics with an OpaqueError. It is for functions that cannot return an error, such as the comparison
+// function of a sort. CatchOpaque converts the panic back to an error.
+//
+// The check cannot be made when a statement is analyzed. The type of a row value does not identify its fields, and
+// the views of earlier releases can sort and group by opaque columns that contain only NULL.
+func ThrowOpaque(operation string, typ OID) { panic(opaquePanic{OpaqueError(operation, typ)}) }
+
+// CatchOpaque recovers from a panic of ThrowOpaque, and stores its error in *err. It must be called with defer. Any
+// other panic continues.
+func CatchOpaque(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case opaquePanic:
+		*err = p.err
+	default:
+		panic(p)
+	}
 }

@@ -50,7 +50,7 @@ func (s *scope) newTrail(c *withItem) (*trail, error) {
 	t.marks = [2]expr(marks)
 	t.cols = append(t.cols, relColumn{name: c.Cycle.Mark, typ: typ, typmod: typmod},
 		relColumn{name: c.Cycle.Path, typ: pgtypes.ArrayOf(pgtypes.Record), typmod: -1})
-	return t, s.a.needEquality(typ, 0)
+	return t, needEquality(typ, 0)
 }
 
 // attach adds the columns to the item's query. The recursive term passes the parent row's SEARCH and
@@ -65,11 +65,6 @@ func (t *trail) attach(c *cte) error {
 	}
 	if err := t.resolve(c.cols[:n]); err != nil {
 		return err
-	}
-	for _, col := range slices.Concat(t.searchBy, t.cycleBy) {
-		if typ := pgtypes.OpaqueIn(col.typ); typ != 0 {
-			return pgtypes.OpaqueError("SEARCH and CYCLE", typ)
-		}
 	}
 	parent := lastRound(q.right.from)
 	if parent == nil || parent.cte != c {

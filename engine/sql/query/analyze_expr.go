@@ -69,7 +69,6 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 			_, literal := arg.(*constExpr)
 			row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
 		}
-		s.a.noteFields(args)
 		return row, s.resolveUnknowns(row.args)
 	case *parser.Indirection:
 		return s.indirection(n)
@@ -328,9 +327,6 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 	}
 	if !ordered(t) {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify a comparison function for type %s", pgtypes.Format(t)).At(int(n.Pos))
-	}
-	if err := s.a.rejectOpaque("comparison", t, n.Pos); err != nil {
-		return nil, err
 	}
 	return &minMaxExpr{info: info{t: t, mod: mod, at: n.Pos}, least: n.Least, args: args}, nil
 }

@@ -399,15 +399,13 @@ func (s *scope) rowOperator(op []string, left, right []expr, at parser.Pos) (exp
 	return &rowCompareExpr{info: inf, less: cmp, equal: equal, orEqual: first != name}, nil
 }
 
-// ordered reports whether a type has a default B-tree operator class.
+// ordered reports whether a type has a default B-tree operator class. It also accepts the opaque types that have
+// none, such as point, because the views of earlier releases can sort by them. Comparing their values fails.
 func ordered(t pgtypes.OID) bool {
 	switch t {
 	case pgtypes.JSON, pgtypes.XML, pgtypes.XID, pgtypes.CID, pgtypes.AclItem, pgtypes.Unknown, pgtypes.Void,
 		pgtypes.JSONArray, pgtypes.AclItemArray, pgtypes.Refcursor:
 		return false
-	}
-	if opaque := pgtypes.OpaqueIn(t); opaque != 0 {
-		return HasOpClass("btree", opaque)
 	}
 	return true
 }

@@ -21,6 +21,9 @@ type grouping struct {
 	sets   [][]int
 	having expr
 	aggs   []*aggExpr
+	// determined is the number of keys, at the end of the list, that are columns of a table whose primary key is
+	// grouped by. They have one value in each group, so they are never compared.
+	determined int
 }
 
 // aggregateCall makes an aggregate of this level, or of the level that its
@@ -73,7 +76,7 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 		agg.orderBy = append(agg.orderBy, k)
 	}
 	for _, arg := range agg.args {
-		if err := s.a.needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
+		if err := needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
 			return err
 		}
 	}
@@ -157,6 +160,7 @@ func (g *grouper) rewrite(e *expr) error {
 		if c = g.s.origin(c); g.determines(c) {
 			// A column with one value in every group can be a key itself.
 			g.keys = append(g.keys, c)
+			g.determined++
 			for i := range g.sets {
 				g.sets[i] = append(g.sets[i], len(g.keys)-1)
 			}

@@ -151,7 +151,7 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 	if hasWindow(e) {
 		return nil, sqlstate.New(sqlstate.WindowingError, "window functions are not allowed in GROUP BY").At(int(e.pos()))
 	}
-	if err := s.a.needEquality(e.typ(), x.Location()); err != nil {
+	if err := needEquality(e.typ(), x.Location()); err != nil {
 		return nil, err
 	}
 	if k := slices.Index(g.targets, i); k >= 0 {

@@ -38,8 +38,6 @@ type analyzer struct {
 	refusedSet bool
 	// calls are the functions in it that not everybody may execute, those in views, too.
 	calls []uint32
-	// opaqueFields lists the opaque types among the fields of the row values that were analyzed so far.
-	opaqueFields []pgtypes.OID
 	// collatedC holds the expressions that a COLLATE clause gives the C locale.
 	collatedC map[expr]bool
 	// stored is set while a stored expression of a table is analyzed.

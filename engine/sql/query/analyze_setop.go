@@ -49,7 +49,7 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 				return err
 			}
 		}
-		if err := s.a.needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
+		if err := needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
 			return err
 		}
 		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, slot: base + i})

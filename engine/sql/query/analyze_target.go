@@ -246,9 +246,6 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 		return k, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s", pgtypes.Format(e.typ())).
 			WithHint("Use an explicit ordering operator or modify the query.").At(int(sb.Expr.Location()))
 	}
-	if err := s.a.rejectOpaque("sorting", e.typ(), sb.Expr.Location()); err != nil {
-		return k, err
-	}
 	switch sb.Nulls {
 	case parser.NullsFirst:
 		k.nullsFirst = true
@@ -328,9 +325,9 @@ func (s *scope) key(x parser.Expr) (expr, error) {
 }
 
 // needEquality rejects a type whose values cannot be tested for equality.
-func (a *analyzer) needEquality(t pgtypes.OID, at parser.Pos) error {
+func needEquality(t pgtypes.OID, at parser.Pos) error {
 	if ordered(t) || t == pgtypes.XID || t == pgtypes.CID || t == pgtypes.AclItem || t == pgtypes.AclItemArray {
-		return a.rejectOpaque("comparison", t, at)
+		return nil
 	}
 	return sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an equality operator for type %s", pgtypes.Format(t)).At(int(at))
 }
@@ -369,7 +366,7 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 			return err
 		}
 		for _, item := range t.items {
-			if err := s.a.needEquality(item.e.typ(), item.e.pos()); err != nil {
+			if err := needEquality(item.e.typ(), item.e.pos()); err != nil {
 				return err
 			}
 		}
@@ -383,7 +380,7 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 	for _, x := range list {
 		i, err := s.findTarget(x, t, kindDistinctOn, true)
 		if err == nil {
-			err = s.a.needEquality(t.items[i].e.typ(), x.Location())
+			err = needEquality(t.items[i].e.typ(), x.Location())
 		}
 		if err != nil {
 			return err

@@ -200,7 +200,7 @@ func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*w
 	for _, x := range d.PartitionBy {
 		e, err := in.key(x)
 		if err == nil {
-			err = s.a.needEquality(e.typ(), e.pos())
+			err = needEquality(e.typ(), e.pos())
 		}
 		if err != nil {
 			return nil, err

@@ -46,6 +46,15 @@ func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 	if err != nil {
 		return 0, nil, err
 	}
+	if err := catchOpaque(func() error { return p.complete(r, out) }); err != nil {
+		out.Close()
+		return 0, nil, err
+	}
+	return out.count, out, nil
+}
+
+// complete runs a statement that begin has started, and collects its result in out.
+func (p *Plan) complete(r *execution, out *returned) (err error) {
 	if p.change != nil {
 		var c *changer
 		if c, err = r.changes.changer(p.change, nil, out); err == nil {
@@ -54,14 +63,10 @@ func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 	} else {
 		err = out.all(p.root, r)
 	}
-	if err == nil {
-		err = r.changes.finish(p)
-	}
 	if err != nil {
-		out.Close()
-		return 0, nil, err
+		return err
 	}
-	return out.count, out, nil
+	return r.changes.finish(p)
 }
 
 // begin starts a statement that changes rows.

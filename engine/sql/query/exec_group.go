@@ -111,7 +111,9 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 	gr := it.q.group
 	it.key = append(it.key[:0], byte(set), byte(set>>8))
 	for _, k := range gr.sets[set] {
-		it.key = pgtypes.AppendKey(it.key, gr.keys[k].typ(), all[k])
+		if k < len(gr.keys)-gr.determined {
+			it.key = pgtypes.AppendKey(it.key, gr.keys[k].typ(), all[k])
+		}
 	}
 	g := it.byKey[string(it.key)]
 	if g == nil {

@@ -135,7 +135,8 @@ func immutableIO(t pgtypes.OID) bool {
 func (f *constFolder) replace(e *expr) {
 	r := &execution{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
 	defer r.memory.Close()
-	v, err := (*e).eval(&frame{execution: r})
+	var v value
+	err := catchOpaque(func() (err error) { v, err = (*e).eval(&frame{execution: r}); return err })
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		return // too long to lie in a plan: it is computed when it is asked for
 	}

@@ -48,16 +48,18 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 		if err != nil {
 			return nil, false, false, err
 		}
-		if k.index.Unique && !v.IsNull() {
-			if typ := pgtypes.OpaqueIn(k.types[i]); typ != 0 {
+		if typ := pgtypes.IncomparableIn(k.types[i], v); typ != 0 {
+			if k.index.Unique {
 				return nil, false, false, pgtypes.OpaqueError("unique keys", typ).
 					WithHint("Drop \"%s\", or replace it with a unique index on the value cast to text.", k.index.Name)
 			}
+			out = true // No lookup can search for this value.
+			continue
 		}
 		null = null || v.IsNull()
 		key = appendIndexKey(key, k.types[i], v)
 	}
-	return key, null && !k.index.NullsNotDistinct, false, nil
+	return key, null && !k.index.NullsNotDistinct, out, nil
 }
 
 // same reports whether two keys are equal for every row, and both can read the rows of either.

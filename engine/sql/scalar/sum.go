@@ -45,6 +45,8 @@ func (s *Sum) Add(typ pgtypes.OID, v Value) error {
 		i, err := addInterval(s.inter, v.Interval())
 		s.inter = i
 		return err
+	default:
+		return pgtypes.OpaqueError("function sum", typ)
 	}
 	return nil
 }
