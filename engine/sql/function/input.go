@@ -1,8 +1,6 @@
 package function
 
 import (
-	"strings"
-
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -33,11 +31,8 @@ func inputError(s Session, text, typeName string) (invalid *sqlstate.Error, err 
 	if err = s.CheckInput(text, typ); err == nil {
 		return nil, nil
 	}
-	// These classes are data exceptions, constraint violations, and names that do not resolve.
-	for _, class := range []string{"22", "23", "3F", "42"} {
-		if strings.HasPrefix(string(sqlstate.CodeOf(err)), class) {
-			return sqlstate.From(err), nil
-		}
+	if namespace.IsInputError(err) {
+		return sqlstate.From(err), nil
 	}
 	return nil, sqlstate.CopyAt(err, 0)
 }

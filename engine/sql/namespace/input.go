@@ -1,6 +1,20 @@
 package namespace
 
-import "seqd/engine/sql/pgtypes"
+import (
+	"slices"
+
+	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
+)
+
+// IsInputError reports whether an error means that a value is invalid for its type. Such errors include violations
+// of a domain's constraints, and names of unknown objects in types such as regclass. COPY's ON_ERROR and
+// pg_input_is_valid handle only these errors.
+func IsInputError(err error) bool {
+	code := sqlstate.CodeOf(err)
+	return slices.Contains([]sqlstate.Code{"22", "23", "3F", "42"}, code[:min(2, len(code))]) &&
+		code != sqlstate.InsufficientPrivilege && code != sqlstate.DivisionByZero
+}
 
 // InputText parses text as the input function of typ does. It uses the catalog for regclass and the other reg…
 // types, and the session's settings for dates.
