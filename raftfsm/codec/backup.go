@@ -56,9 +56,9 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	}
 	c := &Cluster{Format: viewsFormat, Largest: cluster.Largest, rates: string(appendAll(nil, 1, info.Rates, appendRate))}
 	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
-	// (LargeFormat) is needed only for longer records and for the options of OptionsFormat. To find out whether
-	// format 5 is sufficient, first write the snapshot in that format and discard the output.
-	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
+	// (LargeFormat) is needed only for longer records, and for the options and row values of OptionsFormat. To find
+	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
+	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil || hasExtendedValues(s.Contents()) {
 		c.Format = EntryVersion
 	}
 	return WriteSnapshot(out, h, s, c)

@@ -12,9 +12,6 @@ const (
 	auditFormat      = 5
 )
 
-// extensionTypesFormat is the first cluster format in which all nodes know the types citext and hstore.
-const extensionTypesFormat = 6
-
 // RequiredFormat returns the log format that the cluster must have reached before an entry may be proposed. This is
 // usually the format in which the entry is encoded (FormatOf).
 //
@@ -53,9 +50,6 @@ func formatOfLabel(put *engine.Put) uint64 {
 	case id != nil && id.Number != engine.LastToken:
 		return workerIDsFormat
 	case put.Expect == 0 && l.Extension() != nil:
-		if new(engine.DatabaseInfo).ExtensionType(l.Extension().Name) != engine.InvalidOID {
-			return extensionTypesFormat
-		}
 		return extensionsFormat
 	case put.Expect == 0 && l.Audits():
 		return auditFormat

@@ -10,8 +10,15 @@ import (
 // checkFormat rejects a command that needs a newer log format version than the cluster uses. A follower must make
 // this check itself. The leader may run an older release that cannot even decode the command.
 func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
-	required := codec.RequiredFormat(codec.Entry{Command: c})
-	if b.route.Load().self || required <= max(1, b.node.Format()) {
+	if b.route.Load().self {
+		return nil
+	}
+	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: c}))
+}
+
+// RequireFormat returns an error unless the cluster has reached the required log format version.
+func (b *Backend) RequireFormat(ctx context.Context, required uint64) error {
+	if required <= max(1, b.node.Format()) {
 		return nil
 	}
 	if err := b.CatchUp(ctx); err != nil { // The leader may have just raised the format version.

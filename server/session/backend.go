@@ -40,6 +40,8 @@ type Backend interface {
 	// MayNotify checks that NOTIFY can be used. It returns an error if some cluster member might be running a seqd
 	// release that does not support notifications.
 	MayNotify() error
+	// RequireFormat returns an error unless all cluster members support the given log format version.
+	RequireFormat(ctx context.Context, format uint64) error
 	// Lock prevents other sessions from using the sequence until Unlock is called, and returns the sequence's
 	// current position. While the lock is held, only the calling session can change the position. Lock waits if
 	// another session holds the lock, and returns immediately if the calling session already holds it. In a

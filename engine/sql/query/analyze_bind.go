@@ -12,6 +12,7 @@ import (
 // support is rejected with 0A000 (feature_not_supported).
 func (a *analyzer) bind(c *callExpr) error {
 	c.Result, c.Args = c.t, typesOf(c.args)
+	a.noteFunction(c.Fn)
 	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
 		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))

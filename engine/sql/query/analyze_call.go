@@ -377,6 +377,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	if n := len(args) - 1; c.Variadic && fn.Variadic == pgtypes.Any && pgtypes.ElemOf(inputs[n]) == 0 {
 		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "VARIADIC argument must be an array").At(int(args[n].pos()))
 	}
+	s.a.noteFunction(fn)
 	switch {
 	case c.Over != nil:
 		return s.windowFunction(c, fn, args, filter, result)

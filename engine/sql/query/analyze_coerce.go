@@ -250,6 +250,7 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.at))
 	}
+	a.noteConstant(target, v)
 	out.v, out.mod = v, mod
 	return out, nil
 }

@@ -233,6 +233,7 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 		return nil, nil, err
 	}
 	src.alias, r.relVisible = r.name, n.Alias != nil
+	s.a.extended = s.a.extended || n.Alias == nil
 	return src, []*namespaceItem{r}, nil
 }
 

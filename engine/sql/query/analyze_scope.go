@@ -38,6 +38,8 @@ type analyzer struct {
 	refusedSet bool
 	// calls are the functions in it that not everybody may execute, those in views, too.
 	calls []uint32
+	// extended reports whether the statement uses SQL that requires extendedFormat.
+	extended bool
 	// collatedC holds the expressions that a COLLATE clause gives the C locale.
 	collatedC map[expr]bool
 	// stored is set while a stored expression of a table is analyzed.

@@ -280,6 +280,9 @@ func DefineView(s Session, stmt *parser.SelectStmt, view *engine.View) ([]engine
 	v := &viewSession{Session: s, t: &engine.Table{View: view}, stmt: stmt, bound: namespace.NewBindings(view)}
 	v.bound.Recording = true
 	q, a, err := v.inspect()
+	if err == nil {
+		err = a.checkFormat()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -201,7 +201,7 @@ func (a *alteration) one(row engine.Row, from, to *frame, was *engine.Table) err
 		return err
 	}
 	if a.rewrite {
-		text, err := a.guard.rel.encode(to.row)
+		text, err := a.guard.rel.encode(a.s, to.row)
 		if err != nil {
 			return err
 		}

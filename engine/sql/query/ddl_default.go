@@ -29,5 +29,5 @@ func CheckDefault(x parser.Expr, s Session, column string, want pgtypes.OID, typ
 			WithHint("You will need to rewrite or cast the expression.")
 	}
 	c, ok := r.(*constExpr)
-	return ok && c.v.IsNull(), nil
+	return ok && c.v.IsNull(), a.checkFormat()
 }

@@ -45,7 +45,9 @@ func storable(x parser.Expr, s Session, t *engine.Table, kind exprKind, check fu
 	a := &analyzer{s: s}
 	e, err := (&scope{level: rowLevel(newHeapRelation(s.Database(), t)), a: a, kind: kind}).expr(x)
 	if err == nil {
-		err = check(a, e)
+		if err = check(a, e); err == nil {
+			return a.checkFormat()
+		}
 	}
 	if _, unparsed := x.(*parser.UnsupportedExpr); unparsed {
 		return err // The text cannot be stored, because it could not be parsed again.

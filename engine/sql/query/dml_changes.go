@@ -111,7 +111,7 @@ func (c *changes) write(t *changedTable, origin uint64, old []value) (uint32, er
 			later = append(later, k)
 		}
 	}
-	text, err := t.rel.encode(t.f.row)
+	text, err := t.rel.encode(c.live, t.f.row)
 	if err != nil {
 		return 0, err
 	}

@@ -104,6 +104,9 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if from, err = generationColumns(fits, t); err != nil {
 		return "", nil, err
 	}
+	if err := a.checkFormat(); err != nil {
+		return "", nil, err
+	}
 	if text, ok := deparseStored(fits, s); ok {
 		return text, from, nil
 	}

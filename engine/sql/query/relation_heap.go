@@ -118,7 +118,10 @@ func (r *heapRelation) decode(row engine.Row, into []value) error {
 }
 
 // encode is the reverse of decode.
-func (r *heapRelation) encode(row []value) (string, error) {
+func (r *heapRelation) encode(s Session, row []value) (string, error) {
+	if err := r.checkFormat(s, row); err != nil {
+		return "", err
+	}
 	if len(r.columns) == len(r.types) {
 		return tuple.Encode(r.types, r.storeEnums(row))
 	}

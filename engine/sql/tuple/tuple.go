@@ -12,6 +12,8 @@ package tuple
 import (
 	"encoding/binary"
 	"errors"
+	"iter"
+	"slices"
 
 	"seqd/engine/sql/pgtypes"
 )
@@ -69,6 +71,30 @@ func Decode(text string, types []pgtypes.OID, used []bool, row []pgtypes.Value) 
 		}
 	}
 	return nil
+}
+
+// HasExtendedValues reports whether any of the encoded rows contains a value that release 0.3.0 cannot read (see
+// pgtypes.IsExtended). It reads the rows only if one of the types has such values.
+func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
+	used := make([]bool, len(types))
+	for i, typ := range types {
+		used[i] = pgtypes.HasExtendedValues(typ)
+	}
+	if !slices.Contains(used, true) {
+		return false
+	}
+	row := make([]pgtypes.Value, len(types))
+	for text := range rows {
+		if Decode(text, types, used, row) != nil {
+			return true
+		}
+		for i, v := range row {
+			if pgtypes.IsExtended(types[i], v) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // next returns the first value of a text, and what follows it. Behind the end all values are NULL.
