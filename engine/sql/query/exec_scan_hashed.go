@@ -6,8 +6,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// hashedSource is a table in which a subquery looks for a value of the query around it, by a column
-// that has no index. If it is asked often, it is read once more, into a hash table, and then no longer.
+// hashedSource is a table or system catalog that a correlated subquery searches by a column without an index. After
+// a few scans, its rows are read into a hash table, which replaces all later scans.
 type hashedSource struct {
 	*relationSource
 	by joinKey // left is the value, right the column
@@ -25,7 +25,9 @@ const scansBeforeHash = 4
 
 // hashed returns a planned relation as a hashedSource, if it has a condition for that.
 func hashed(src *relationSource) source {
-	if _, table := src.rel.(*heapRelation); !table || src.key != nil || src.number > 0 {
+	_, table := src.rel.(*heapRelation)
+	_, catalog := src.rel.(catalogRelation)
+	if !table && !catalog || src.key != nil || src.number > 0 {
 		return src
 	}
 	own := ownSlots(src)
