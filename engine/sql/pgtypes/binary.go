@@ -39,7 +39,7 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 		return appendSnapshotBinary(dst, v.str)
 	case Numeric:
 		return appendNumericBinary(dst, v.Numeric()), nil
-	case JSONB:
+	case JSONB, jsonpath:
 		return appendEncoded(enc, append(dst, 1), v.str)
 	case Bytea, UUID:
 		return append(dst, v.str...), nil
@@ -235,8 +235,10 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 			return parseJSON(s)
 		}
 		return NewText(s), nil
-	case JSONB:
-		return parseJSONBBinary(enc, b)
+	case JSONB, jsonpath:
+		return parseVersionedBinary(enc, typ, b)
+	case PgSnapshot, TxidSnapshot:
+		return parseSnapshotBinary(b)
 	case Bit, Varbit:
 		return parseBitsBinary(b)
 	case Inet, Cidr:

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"seqd/protocol/sqlstate"
 )
 
 // Snapshot is a pg_snapshot value. Transactions below Min have finished, those at or above Max had not yet started,
@@ -86,4 +88,31 @@ func appendSnapshotBinary(dst []byte, text string) ([]byte, error) {
 		dst = binary.BigEndian.AppendUint64(dst, id)
 	}
 	return dst, err
+}
+
+// parseSnapshotBinary is the inverse of appendSnapshotBinary.
+func parseSnapshotBinary(b []byte) (Value, error) {
+	if len(b) < 4 {
+		return Null(), tooShort()
+	}
+	bad := sqlstate.New(sqlstate.InvalidBinaryRepresentation, "invalid external pg_snapshot data")
+	running := int64(int32(binary.BigEndian.Uint32(b)))
+	switch size := 20 + 8*running; {
+	case running < 0:
+		return Null(), bad
+	case int64(len(b)) < size:
+		return Null(), tooShort()
+	case int64(len(b)) > size:
+		return Null(), ErrBinaryLength
+	}
+	var ids []uint64
+	for b = b[4:]; len(b) > 0; b = b[8:] {
+		ids = append(ids, binary.BigEndian.Uint64(b))
+	}
+	// The text parser checks the order of the IDs and removes duplicates.
+	s, err := ParseSnapshot("pg_snapshot", Snapshot{Min: ids[0], Max: ids[1], Running: ids[2:]}.String())
+	if err != nil {
+		return Null(), bad
+	}
+	return NewText(s.String()), nil
 }
