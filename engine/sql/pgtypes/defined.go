@@ -20,6 +20,15 @@ const (
 // IsEnum reports whether a type is an enum.
 func IsEnum(oid OID) bool { return oid&^(arrayTypes-1) == enumTypes }
 
+// IsDomain reports whether a type is a domain, or an array of a user-defined domain.
+func IsDomain(oid OID) bool {
+	if isDefined(oid) {
+		return oid >= domainTypes
+	}
+	t, ok := TypeByOID(oid)
+	return ok && t.Kind == 'd'
+}
+
 // isDefined reports whether a user has made a type, or the type of its elements.
 func isDefined(oid OID) bool { return oid >= enumTypes && oid < domainTypes+2*arrayTypes }
 

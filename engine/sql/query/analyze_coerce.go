@@ -390,6 +390,8 @@ func commonTypmod(list []expr) int32 {
 type params struct {
 	types []pgtypes.OID // Unknown: not yet; 0: $n was skipped
 	seen  []parser.Pos  // where each was seen first
+	// domains has the parameters that were declared with a domain, by zero-based index. types has their base types.
+	domains map[int]namespace.Declared
 }
 
 // decide gives an undetermined parameter a type (variable_coerce_param_hook).

@@ -84,6 +84,31 @@ func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error
 	return d, a.domainChecks(d, t)
 }
 
+// declareDomainParam records that parameter i has a domain as its type, and returns the base type.
+func (a *analyzer) declareDomainParam(i int, domain pgtypes.OID) pgtypes.OID {
+	if a.params.domains == nil {
+		a.params.domains = map[int]namespace.Declared{}
+	}
+	a.params.domains[i] = namespace.ResolveOID(a.s, domain)
+	return a.params.domains[i].Type
+}
+
+// checkDomainParam applies the modifier and the constraints of the domain that a parameter was declared with, if any.
+func (a *analyzer) checkDomainParam(p *paramExpr) (expr, error) {
+	d, ok := a.params.domains[p.n]
+	if !ok {
+		return p, nil
+	}
+	if pgtypes.IsDomain(d.Type) {
+		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", d.Type)
+	}
+	e, err := a.coerceTo(p, d.Type, d.Typmod, coerceAssignment, 0)
+	if err != nil {
+		return nil, err
+	}
+	return a.toDomain(e, d.Domain, false)
+}
+
 // domainChecks adds what a domain asks to d. What the domain below asks comes first.
 func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 	over := pgtypes.OID(t.Domain.Over)

@@ -200,7 +200,7 @@ func (s *scope) param(n *parser.ParamRef) (expr, error) {
 	if p.types[i] == 0 {
 		p.types[i] = pgtypes.Unknown
 	}
-	return &paramExpr{info: typed(p.types[i], n.Pos), n: i}, nil
+	return s.a.checkDomainParam(&paramExpr{info: typed(p.types[i], n.Pos), n: i})
 }
 
 func (s *scope) boolean(n *parser.BoolExpr) (expr, error) {
