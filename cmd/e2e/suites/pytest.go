@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,9 +20,13 @@ type pytest struct {
 	module string
 	// needs lists the other modules that the tests import, apart from pytest.
 	needs []string
-	// sourcePackage is the Debian source package whose directory "tests" contains the tests. If it is empty, the
-	// installed module contains them, and testdata/MODULE has the files with which pytest finds and configures them.
+	// sourcePackage is the Debian source package that contains the tests. If it is empty, the installed module
+	// contains them, and testdata/MODULE has the files with which pytest finds and configures them.
 	sourcePackage string
+	// testDir is the directory of the tests in the source package (default: tests).
+	testDir string
+	// config is a configuration file that the tests need from the source package, or is empty.
+	config string
 	// args contains additional arguments of pytest.
 	args []string
 }
@@ -61,7 +66,15 @@ func (p pytest) source(ctx context.Context, dir string) (string, error) {
 	if err := os.RemoveAll(source); err != nil {
 		return "", err
 	}
-	return source, os.CopyFS(filepath.Join(source, "tests"), os.DirFS(filepath.Join(unpacked, "tests")))
+	tests := cmp.Or(p.testDir, "tests")
+	if err := os.CopyFS(filepath.Join(source, tests), os.DirFS(filepath.Join(unpacked, tests))); err != nil || p.config == "" {
+		return source, err
+	}
+	config, err := os.ReadFile(filepath.Join(unpacked, p.config))
+	if err != nil {
+		return "", err
+	}
+	return source, os.WriteFile(filepath.Join(source, p.config), config, 0o644)
 }
 
 func (p pytest) list(ctx context.Context, w *workspace) ([]string, error) {

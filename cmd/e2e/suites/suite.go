@@ -130,12 +130,42 @@ var suites = []*suite{
 		client:    "SQLAlchemy (dialect compliance suite)",
 		framework: pytest{module: "sqlalchemy", needs: []string{"psycopg2"}},
 		port:      5432,
-		setup: `CREATE DATABASE test;
-			\connect test
-			CREATE SCHEMA test_schema;
-			CREATE SCHEMA test_schema_2;`,
+		setup:     sqlalchemySetup,
+	},
+	{
+		name:   "sqlalchemy-postgresql",
+		client: "SQLAlchemy (PostgreSQL dialect)",
+		framework: pytest{
+			module: "sqlalchemy", needs: []string{"psycopg2"},
+			sourcePackage: "sqlalchemy", testDir: "test", config: "setup.cfg",
+			args: []string{
+				// The suite's conftest.py would load this plugin and the library from the source package.
+				"--noconftest", "-p", "sqlalchemy.testing.plugin.pytestplugin",
+				"--maxfail=0", "--dburi=postgresql+psycopg2://postgres@127.0.0.1:5432/test",
+				// The tests of the SQL compiler do not use a server.
+				"--ignore=test/dialect/postgresql/test_compiler.py", "test/dialect/postgresql",
+			},
+		},
+		port: 5432,
+		setup: sqlalchemySetup + `
+			CREATE EXTENSION hstore;
+			CREATE EXTENSION btree_gist;`,
+		env: []string{"SQLALCHEMY_WARN_20=true"},
+	},
+	{
+		name:      "asyncpg",
+		client:    "asyncpg",
+		framework: pytest{module: "asyncpg", sourcePackage: "asyncpg"},
+		port:      5432,
+		// Without PGHOST, the tests would start their own PostgreSQL server.
+		env: []string{"PGHOST=127.0.0.1", "PGPORT=5432", "PGUSER=postgres"},
 	},
 }
+
+const sqlalchemySetup = `CREATE DATABASE test;
+	\connect test
+	CREATE SCHEMA test_schema;
+	CREATE SCHEMA test_schema_2;`
 
 const pgxTLS = "host=localhost dbname=pgx_test sslmode=verify-full sslrootcert=$SOURCE/testsetup/certs/ca.pem"
 
