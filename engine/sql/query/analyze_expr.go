@@ -60,16 +60,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	case *parser.ArrayExpr:
 		return s.array(n, 0, -1)
 	case *parser.RowExpr:
-		args, err := s.expressionList(n.Args)
-		if err != nil {
-			return nil, err
-		}
-		row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
-		for _, arg := range args {
-			_, literal := arg.(*constExpr)
-			row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
-		}
-		return row, s.resolveUnknowns(row.args)
+		return s.rowConstructor(n)
 	case *parser.Indirection:
 		return s.indirection(n)
 	case *parser.CollateClause:
@@ -140,6 +131,20 @@ func (s *scope) resolveUnknowns(list []expr) error {
 		}
 	}
 	return nil
+}
+
+// rowConstructor analyzes ROW(…).
+func (s *scope) rowConstructor(n *parser.RowExpr) (expr, error) {
+	args, err := s.expressionList(n.Args)
+	if err != nil {
+		return nil, err
+	}
+	row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
+	for _, arg := range args {
+		_, literal := arg.(*constExpr)
+		row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
+	}
+	return row, s.resolveUnknowns(row.args)
 }
 
 // constant gives a literal its type (make_const).
