@@ -210,7 +210,7 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set.walk(reflect.ValueOf(someCluster()))               // TestSnapshotsRoundTrip checks its round trip
 	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // only for logging; command results never have a Cause
 	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
-	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint"} {
+	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint", "Routine"} {
 		set[reflect.TypeFor[sqlstate.Error]()][name] = true // set only by the session that reports the error
 	}
 	set.check(t)

@@ -56,7 +56,7 @@ func TestGoal(t *testing.T) {
 		{name: "fed source", source: fed(at(110, 1), 100, 199, "a"), target: at(5, 1), want: 200},
 		{name: "fed descending source", source: fed(at(-110, -1), -100, -199, "a"), target: at(-5, -1), want: -200},
 		{name: "copy of a block", source: fed(at(110, 1), 100, 199, "a"), target: fed(unused(100, 1), 100, 199, "a"), want: 111},
-		{name: "copy of an earlier block", source: fed(at(210, 1), 200, 299, "a"), target: fed(at(100, 1), 100, 199, "a"), failure: "block"},
+		{name: "copy of an earlier block", source: fed(at(210, 1), 200, 299, "a"), target: fed(at(100, 1), 100, 199, "a"), failure: "seqd feed limits"},
 		{name: "separate blocks", source: fed(at(210, 1), 200, 299, "a"), target: fed(at(100, 1), 100, 199, "b"), margin: 5, want: 101},
 	} {
 		p := &pair{source: c.source, target: c.target, margin: c.margin}
