@@ -67,6 +67,7 @@ type Column struct {
 	// Virtual is set, in addition to Generated, for a column that was declared GENERATED ALWAYS AS (…) VIRTUAL.
 	Virtual bool
 	// NotNullName is the name that the user gave to the column's NOT NULL constraint, or "" if it has none.
+	// For NOT NULL … NOT VALID, it names the check constraint that represents the NOT NULL constraint.
 	NotNullName string
 }
 

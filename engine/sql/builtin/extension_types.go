@@ -97,8 +97,9 @@ func (t *extensionTables) addCitextSearches(ci pgtypes.OID) {
 	define("translate", "translate(translate(S, lower(P), $3), upper(P), $3)", text, text)
 }
 
-// addHstore declares the members of hstore. The type is opaque, so none of the functions is implemented. They are
-// declared so that a call fails with 0A000 (feature_not_supported) instead of resolving to another function.
+// addHstore declares the members of hstore. The type is opaque, so only the constructors are implemented. The other
+// functions are declared so that a call fails with 0A000 (feature_not_supported) instead of resolving to another
+// function.
 func (t *extensionTables) addHstore() {
 	const x, h, text, texts, boolean = "hstore", pgtypes.Hstore, pgtypes.Text, pgtypes.TextArray, pgtypes.Bool
 	t.members[h] = ExtensionMember{Extension: x, Name: x}
@@ -108,12 +109,12 @@ func (t *extensionTables) addHstore() {
 		}
 		return fn
 	}
-	t.declareCast(texts, h, 'e', declare(x, h, texts))
+	t.declareCast(texts, h, 'e', t.declare(x, x, "hstore_from_array", h, texts))
 	t.declareCast(h, pgtypes.JSON, 'e', declare("hstore_to_json_loose hstore_to_json", pgtypes.JSON, h))
 	t.declareCast(h, pgtypes.JSONB, 'e', declare("hstore_to_jsonb_loose hstore_to_jsonb", pgtypes.JSONB, h))
 	declare(x, h, pgtypes.Record)
-	declare(x, h, text, text)
-	declare(x, h, texts, texts)
+	t.declare(x, x, "hstore_from_text", h, text, text).Strict = false
+	t.declare(x, x, "hstore_from_arrays", h, texts, texts).Strict = false
 	declare("akeys avals hstore_to_array hstore_to_matrix", texts, h)
 	declare("skeys svals", text, h)
 	declare("each", pgtypes.Record, h)

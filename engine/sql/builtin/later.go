@@ -26,6 +26,7 @@ const laterFunctions = `6291 any_value i anyelement aggregate_dummy: anyelement
 6371 int4 i int4 bytea_int4: bytea
 6372 int8 i int8 bytea_int8: bytea
 6382 reverse i bytea bytea_reverse: bytea
+6412 casefold i text lower: text
 6364 crc32 i int8 crc32_bytea: bytea
 6365 crc32c i int8 crc32c_bytea: bytea
 6221 date_add s timestamptz timestamptz_pl_interval: timestamptz, interval

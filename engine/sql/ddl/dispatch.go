@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"seqd/engine/sql/parser"
-	"seqd/protocol/sqlstate"
 )
 
 // runDDL executes a statement that changes the catalog.
@@ -103,8 +102,10 @@ func (s *executor) runSharedDDL(stmt parser.Statement) (string, error) {
 		return s.grantRole(stmt)
 	case *parser.GrantStmt:
 		return s.grant(stmt)
+	case *parser.UnsupportedStmt: // An element of CREATE SCHEMA.
+		return "", Unsupported(stmt.Tag)
 	}
-	return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support this statement (%T)", stmt)
+	return "", Unsupported("this statement")
 }
 
 func (s *executor) renameAny(r *parser.RenameStmt) (string, error) {

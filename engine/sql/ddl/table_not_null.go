@@ -26,8 +26,15 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 	if c.Name != "" && (m.table.Constraint(c.Name) != nil || other >= 0 && other != int(n-1)) {
 		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", c.Name, m.table.Name)
 	}
+	if check := unvalidatedNotNull(m.table, n); check != nil {
+		if c.NotValid {
+			return nil
+		}
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "incompatible NOT VALID constraint \"%s\" on relation \"%s\"", check.Name, m.table.Name).
+			WithHint("You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.")
+	}
 	if c.NotValid && !column.NotNull && m.alter != nil {
-		return m.addUnvalidatedNotNull(c)
+		return m.addUnvalidatedNotNull(c, column)
 	}
 	if column.NotNull = true; c.Name != "" {
 		column.NotNullName = c.Name
@@ -36,8 +43,9 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 }
 
 // addUnvalidatedNotNull adds NOT NULL … NOT VALID as an equivalent check constraint. The column's NotNull flag
-// cannot represent it, because existing rows may contain nulls.
-func (m *tableMaker) addUnvalidatedNotNull(c *parser.Constraint) (err error) {
+// cannot represent it, because existing rows may contain nulls. The column's NotNullName distinguishes the
+// constraint from a check constraint that the user wrote.
+func (m *tableMaker) addUnvalidatedNotNull(c *parser.Constraint, column *engine.Column) (err error) {
 	check := parser.Constraint{Kind: parser.ConstraintCheck, Name: c.Name, NotValid: true,
 		Text: parser.QuoteIdent(c.Columns[0]) + " IS NOT NULL"}
 	if check.Name == "" {
@@ -46,7 +54,26 @@ func (m *tableMaker) addUnvalidatedNotNull(c *parser.Constraint) (err error) {
 	if check.Expr, err = query.ParseStored(m.s.Evaluator(), check.Text); err != nil {
 		return err
 	}
+	column.NotNullName = check.Name
 	return m.addConstraint(&check)
+}
+
+// unvalidatedNotNull returns the check constraint that represents NOT NULL … NOT VALID on column n, or nil.
+func unvalidatedNotNull(t *engine.Table, n int16) *engine.Constraint {
+	c := t.Constraint(t.Columns[n-1].NotNullName)
+	if c == nil || c.Kind != engine.ConstraintCheck || !c.NotValid || !slices.Equal(c.Columns, []int16{n}) {
+		return nil
+	}
+	return c
+}
+
+// unvalidatedColumn returns the column whose NOT NULL … NOT VALID constraint is c. It returns nil if c is nil or is
+// another kind of constraint.
+func unvalidatedColumn(t *engine.Table, c *engine.Constraint) *engine.Column {
+	if c == nil || len(c.Columns) != 1 || unvalidatedNotNull(t, c.Columns[0]) != c {
+		return nil
+	}
+	return &t.Columns[c.Columns[0]-1]
 }
 
 // notNullColumn returns the number of the column whose NOT NULL constraint has the given name, or 0 if there is

@@ -47,6 +47,9 @@ func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, p
 			f.OrderBy = p.sortClause()
 		}
 	}
+	if k := p.tok.kind; k != ')' && k != ';' && k != tokEOF && len(name) == 1 && sqlJSONFunctions[name[0]] {
+		p.rejectSQLJSON(upper(name[0]), pos)
+	}
 	p.want(')')
 	p.up(outer)
 	return f, at, plain

@@ -44,6 +44,9 @@ func (p *parser) is(left Expr, mode exprMode) (Expr, int) {
 		p.want(kwNormalized)
 		return p.negateIf(not, systemCall("is_normalized", pos, args...), pos), precNone
 	}
+	if p.tok.text == "json" && k != tokString {
+		p.rejectSQLJSON("IS JSON", pos)
+	}
 	p.unexpected()
 	return nil, precNone
 }

@@ -1,6 +1,10 @@
 package parser
 
-import "strings"
+import (
+	"strings"
+
+	"seqd/protocol/sqlstate"
+)
 
 // A dump from a newer PostgreSQL can contain syntax that this parser does not know. A syntax error in one default
 // would lose a whole table and its identity sequences. ParseWithoutViews therefore replaces the constructs named in
@@ -55,6 +59,18 @@ func usesSQLJSON(text string) bool {
 		}
 	}
 	return false
+}
+
+// sqlJSONFunctions lists the functions whose arguments can have special syntax in PostgreSQL 16 to 18.
+var sqlJSONFunctions = map[string]bool{
+	"json": true, "json_array": true, "json_arrayagg": true, "json_exists": true, "json_object": true, "json_objectagg": true,
+	"json_query": true, "json_serialize": true, "json_table": true, "json_value": true,
+}
+
+// rejectSQLJSON fails with 0A000 (feature_not_supported) for a construct of SQL/JSON.
+func (p *parser) rejectSQLJSON(construct string, pos Pos) {
+	p.throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the SQL/JSON syntax of %s", construct).
+		WithHint("Use the JSON functions and operators of PostgreSQL 15, such as json_build_object.").At(int(pos)))
 }
 
 // lenientExpr calls read to parse a default, a check or a generation expression.

@@ -40,7 +40,7 @@ func (p *parser) vacuumStmt() Statement {
 		return s
 	}
 	p.list(func() {
-		r := VacuumRelation{Name: p.qualifiedName()}
+		r := VacuumRelation{Name: p.relationExpr()}
 		if p.got('(') {
 			r.Columns = p.nameList()
 			p.want(')')

@@ -145,3 +145,15 @@ func parseHstoreBinary(enc *charset.Encoding, b []byte) (Value, error) {
 	}
 	return newHstore(pairs), nil
 }
+
+// HstoreOf returns the hstore for a list of text values in which keys and values alternate.
+func HstoreOf(items []Value) (Value, error) {
+	pairs := make([]hstorePair, 0, len(items)/2)
+	for item := range slices.Chunk(items, 2) {
+		if item[0].IsNull() {
+			return Null(), sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for hstore key")
+		}
+		pairs = append(pairs, hstorePair{item[0].str, item[1]})
+	}
+	return newHstore(pairs), nil
+}

@@ -287,6 +287,13 @@ func (s *scope) collate(n *parser.CollateClause) (expr, error) {
 		return arg, nil
 	case "default":
 		return arg, nil
+	case "pg_c_utf8", "pg_unicode_fast", "unicode":
+		// A table definition accepts an expression that fails with 0A000, and every later insert would then fail.
+		if withoutSubquery[s.kind] == "" && s.kind != kindGenerated {
+			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
+				WithHint("For Unicode case conversion, create the database with LOCALE 'C.UTF-8'.").At(int(n.Pos))
+		}
+		fallthrough
 	default:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(n.Collation, ".")).At(int(n.Pos))
 	}

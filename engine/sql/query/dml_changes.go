@@ -87,7 +87,7 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	if err := t.check(t.f); err != nil {
 		return 0, err
 	}
-	number, err := c.write(t, 0, nil)
+	number, err := c.write(t, engine.Row{}, nil)
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		c.live.Refused(t.rel.t.OID, func(column int16) value { return t.f.row[t.rel.place(column)] })
 	}
@@ -98,12 +98,13 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	return number, c.tick()
 }
 
-// write stores the row in the table's frame. If it is a new version, origin is the row's ID, and old what
-// it was.
-func (c *changes) write(t *changedTable, origin uint64, old []value) (uint32, error) {
+// write stores the row in the table's frame. For an update, replaced is the previous version of the row, and old
+// contains its values.
+func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint32, error) {
+	origin := replaced.ID()
 	var later []*indexKey
 	for _, k := range t.keys {
-		twice, err := c.admit(t, k, old)
+		twice, err := c.admit(t, k, replaced, old)
 		if err != nil {
 			return 0, err
 		}
@@ -158,7 +159,7 @@ func (c *changes) replace(t *changedTable, number uint32, old []value) (uint32, 
 	if err != nil {
 		return 0, err
 	}
-	next, err := c.write(t, row.ID(), old)
+	next, err := c.write(t, row, old)
 	if err != nil {
 		return 0, err
 	}

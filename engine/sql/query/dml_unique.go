@@ -38,9 +38,9 @@ func (t *changedTable) deferrable(k *indexKey) bool {
 	return constraint != nil && constraint.Deferrable
 }
 
-// admit makes sure that the row in the table's frame can have its key in an index. old is the row that it
-// replaces, or nil. It returns true if another row has the key, and that counts only later.
-func (c *changes) admit(t *changedTable, k *indexKey, old []value) (later bool, err error) {
+// admit checks the key of the row in the table's frame against a unique index. replaced and old are as for write.
+// It returns true if another row has the key and the constraint is deferrable, so the key must be checked again.
+func (c *changes) admit(t *changedTable, k *indexKey, replaced engine.Row, old []value) (later bool, err error) {
 	key, err := t.keyOf(k, t.f.row)
 	if key == nil {
 		return false, err
@@ -56,8 +56,10 @@ func (c *changes) admit(t *changedTable, k *indexKey, old []value) (later bool, 
 				return false, err
 			}
 		}
-		_, found, err := c.having(k, key)
-		return len(found) > 0, err
+		// An unchanged key needs a check only if this transaction wrote the previous version, which may have had a
+		// pending check.
+		now, found, err := c.having(k, key)
+		return len(found) > 0 && !(kept && now.Committed.Has(replaced)), err
 	}
 	if kept {
 		return false, nil
