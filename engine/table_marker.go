@@ -11,6 +11,7 @@ const (
 	columnHasChildren = -2
 	columnParents     = -3
 	columnHadRows     = -4
+	columnNullColumn  = -5
 )
 
 // HasChildrenMarker returns the marker of a table that had partitions or child tables in a dump. The children name
@@ -22,6 +23,12 @@ func HasChildrenMarker(table OID) *Comment {
 // HadRowsMarker returns the marker of a table that counts as having had rows, although no row was ever committed.
 func HadRowsMarker(table OID) *Comment {
 	return &Comment{Class: ClassRelation, OID: table, Column: columnHadRows, Text: "had rows"}
+}
+
+// NullColumnMarker returns the marker of a table with a generated column that was loaded as an ordinary column. A
+// dump has no values for such a column. Unlike RowsMissing, this marker is not removed by TRUNCATE.
+func NullColumnMarker(table OID) *Comment {
+	return &Comment{Class: ClassRelation, OID: table, Column: columnNullColumn, Text: "generation expression skipped"}
 }
 
 // ParentsMarker returns the marker of a table that was a partition or a child table in a dump. Its text is the word

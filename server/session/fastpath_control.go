@@ -78,6 +78,7 @@ func (s *Session) runFastControl(u *fastUnit) error {
 	case commits:
 		return s.commit()
 	case rollsBack:
+		s.undoLoads(0)
 		s.abort()
 	}
 	return nil

@@ -53,6 +53,48 @@ func (s *state) targetOf(stmt parser.Statement) *engine.Table {
 	return t
 }
 
+// noteLoad remembers the target of an INSERT or a COPY FROM that has succeeded while a dump is being restored. If an
+// error later rolls the rows back, noteLostLoads marks the table.
+func (s *state) noteLoad(stmt parser.Statement) {
+	if !s.restoringDump() || s.db() == nil {
+		return
+	}
+	since := 0
+	if n := len(s.tx.savepoints); n > 0 {
+		since = s.tx.savepoints[n-1].loaded
+	}
+	if t := s.targetOf(stmt); t != nil && !slices.Contains(s.tx.loaded[since:], t.OID) && restore.SuppliesKeys(s.db(), stmt, t) {
+		s.tx.loaded = append(s.tx.loaded, t.OID)
+	}
+}
+
+// noteLostLoads marks the tables in s.tx.loaded[since:] as incomplete, because their new rows are being rolled back.
+func (s *state) noteLostLoads(since int) {
+	for _, table := range s.tx.loaded[since:] {
+		s.notePartial(table, "rows of a dump were rolled back because their transaction failed")
+	}
+}
+
+// undoLoads is called when the client rolls back the loads in s.tx.loaded[since:]. Their tables are marked only if
+// an error has forced the rollback.
+func (s *state) undoLoads(since int) {
+	if s.tx.state == txFailed {
+		s.noteLostLoads(since)
+	}
+	s.tx.loaded = s.tx.loaded[:since]
+}
+
+// noteUnparsedLoads calls noteFailedLoad for each INSERT and COPY FROM in a text that could not be parsed.
+func (s *state) noteUnparsedLoads(sql string, err error) {
+	if s.readOnly() {
+		return
+	}
+	parser.LoadTargets(sql, s.cachedSettings().strings, func(name parser.RangeVar) {
+		// The columns are unknown. A COPY without a column list stands for a statement that supplies all of them.
+		s.noteFailedLoad(&parser.CopyStmt{Relation: &name, From: true}, err)
+	})
+}
+
 // noteFailedLoad marks the target of an INSERT or a COPY FROM as incomplete if the statement fails while a dump is
 // being restored. It does not matter whether the error is reported or the statement is skipped. Rows that would
 // have taken their keys from a sequence do not count, because their keys cannot be above the sequence.
@@ -115,13 +157,14 @@ func (s *Session) markCopy(target engine.OID, plan *query.Plan) error {
 	return nil
 }
 
-// markCopies calls markCopy for each table into which a statement has inserted rows together with their keys.
+// markCopies calls markCopy for each table that a statement has changed. It ignores the target of an INSERT that
+// takes its keys from a sequence.
 func (s *Session) markCopies(p *prepared) error {
 	if len(p.plan.Sources()) == 0 {
 		return nil
 	}
 	named := s.targetOf(p.stmt)
-	for _, target := range p.plan.InsertTargets() {
+	for _, target := range p.plan.ChangeTargets() {
 		if named != nil && named.OID == target && !restore.SuppliesKeys(s.db(), p.stmt, named) {
 			continue
 		}

@@ -1,14 +1,11 @@
 package ddl
 
 import (
-	"strings"
-
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/engine/sql/query"
 	"seqd/engine/sql/restore"
-	"seqd/protocol/sqlstate"
 )
 
 // Skipped is the command tag of a statement that is skipped while a dump is being restored.
@@ -48,9 +45,6 @@ func (s *executor) checkDefault(x parser.Expr, text *string, name string, typ pg
 				return cast.Arg, null, nil
 			}
 		}
-	}
-	if typ == pgtypes.Interval && sqlstate.CodeOf(err) == sqlstate.InvalidDatetimeFormat && strings.Contains(*text, "infinity") {
-		err = sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support infinite intervals") // Added in PostgreSQL 17.
 	}
 	if err := s.Omit(OmitDefault, err); err != nil {
 		return nil, false, err

@@ -170,7 +170,9 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 	if t == nil {
 		return err
 	}
-	for _, marker := range []*engine.Comment{engine.RowsMissing(t.OID, engine.DefaultReason), engine.HasChildrenMarker(t.OID)} {
+	for _, marker := range []*engine.Comment{
+		engine.RowsMissing(t.OID, engine.DefaultReason), engine.HasChildrenMarker(t.OID), engine.NullColumnMarker(t.OID),
+	} {
 		if err := s.Changes().Drop(marker.Key()); err != nil {
 			return err
 		}

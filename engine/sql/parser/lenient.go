@@ -122,3 +122,37 @@ func (p *parser) lenientStmt() (s Statement) {
 	}
 	return &UnsupportedStmt{Tag: feature, Pos: saved.tok.pos}
 }
+
+// LoadTargets calls found with the table of each INSERT and COPY FROM statement in sql. It reads only the beginning
+// of each statement, so it also works on text with syntax errors. It stops at the first invalid token.
+func LoadTargets(sql string, literals Strings, found func(RangeVar)) {
+	p, err := newParser(sql)
+	if err != nil {
+		return
+	}
+	p.strings = literals
+	_ = p.run(func() { // The caller already has an error for this text.
+		for p.tok.kind != tokEOF {
+			p.attempt(func() { p.loadTarget(found) })
+			for p.tok.kind != tokEOF && !p.got(';') {
+				p.advance()
+			}
+		}
+	})
+}
+
+// loadTarget reads the beginning of a statement, and calls found if the statement is an INSERT or a COPY FROM.
+func (p *parser) loadTarget(found func(RangeVar)) {
+	if p.tok.kind == kwWith {
+		p.skipUntil(func(k kind) bool { return k == kwInsert })
+	}
+	switch {
+	case p.gotWords(kwInsert, kwInto):
+		found(p.qualifiedName())
+	case p.got(kwCopy):
+		name := p.qualifiedName()
+		if p.skipUntil(func(k kind) bool { return k == kwFrom || k == kwTo }); p.tok.kind == kwFrom {
+			found(name)
+		}
+	}
+}

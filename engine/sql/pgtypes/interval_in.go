@@ -91,6 +91,9 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 	switch {
 	case p == fieldOverflow || p == monthDayOverflow:
 		return Null(), sqlstate.Errorf(sqlstate.IntervalFieldOverflow, `interval field value out of range: "%s"`, s)
+	case p != noProblem && isInfinity(s): // PostgreSQL 17 added infinite intervals.
+		return Null(), sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support infinite intervals").
+			WithHint("Use NULL or a long finite interval instead.")
 	case p != noProblem:
 		return Null(), p.err(Interval, s)
 	}
@@ -99,6 +102,12 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 		return Null(), sqlstate.New(sqlstate.DatetimeFieldOverflow, "interval out of range")
 	}
 	return FitInterval(NewInterval(IntervalValue{Micros: sum.micros, Days: int32(sum.days), Months: int32(months)}), typmod)
+}
+
+// isInfinity reports whether s is the word "infinity", with an optional sign.
+func isInfinity(s string) bool {
+	s = strings.ToLower(strings.Trim(s, spaces))
+	return s == "infinity" || s == "+infinity" || s == "-infinity"
 }
 
 // intervalSum adds up fields; years, months and days stay in 32 bits.

@@ -173,6 +173,9 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 	if err != nil {
 		return "", err
 	}
+	if err := rejectOpaqueComparison(e); err != nil {
+		return "", err
+	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
 	if d.expr(e, false); d.unknown {
 		return written, nil

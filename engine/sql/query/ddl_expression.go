@@ -10,17 +10,21 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// CheckConstraint validates the expression of a table's CHECK constraint.
-func CheckConstraint(x parser.Expr, s Session, t *engine.Table) error {
-	return storable(x, s, t, kindCheck, func(a *analyzer, e expr) error {
+// CheckConstraint validates the expression of a table's CHECK constraint. If strict is true, it also rejects
+// an expression that seqd cannot evaluate. The two functions below use strict in the same way.
+func CheckConstraint(x parser.Expr, s Session, t *engine.Table, strict bool) error {
+	return storable(x, s, t, strict, kindCheck, func(a *analyzer, e expr) error {
 		_, err := a.toBoolean(e, "CHECK")
+		if err == nil && strict {
+			err = rejectOpaqueComparison(e)
+		}
 		return err
 	})
 }
 
 // CheckIndexPredicate validates the WHERE clause of a partial index.
-func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table) error {
-	return storable(x, s, t, kindIndexWhere, func(a *analyzer, e expr) error {
+func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table, strict bool) error {
+	return storable(x, s, t, strict, kindIndexWhere, func(a *analyzer, e expr) error {
 		e, err := a.toBoolean(e, "WHERE")
 		if err == nil && anyExpr(e, isMutable) {
 			err = sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
@@ -30,8 +34,8 @@ func CheckIndexPredicate(x parser.Expr, s Session, t *engine.Table) error {
 }
 
 // CheckIndexExpression validates an expression in an index key.
-func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table) error {
-	return storable(x, s, t, kindIndex, func(_ *analyzer, e expr) error {
+func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table, strict bool) error {
+	return storable(x, s, t, strict, kindIndex, func(_ *analyzer, e expr) error {
 		if anyExpr(e, isMutable) {
 			return sqlstate.New(sqlstate.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE")
 		}
@@ -39,9 +43,9 @@ func CheckIndexExpression(x parser.Expr, s Session, t *engine.Table) error {
 	})
 }
 
-// storable analyses an expression over a table's columns, and asks check about it. What PostgreSQL has and
-// seqd does not is no error: such an expression is kept as written.
-func storable(x parser.Expr, s Session, t *engine.Table, kind exprKind, check func(*analyzer, expr) error) error {
+// storable analyzes an expression over a table's columns, and passes the result to check. Unless strict is true, a
+// feature that seqd does not support is not an error, and the expression is stored as written.
+func storable(x parser.Expr, s Session, t *engine.Table, strict bool, kind exprKind, check func(*analyzer, expr) error) error {
 	a := &analyzer{s: s}
 	e, err := (&scope{level: rowLevel(newHeapRelation(s.Database(), t)), a: a, kind: kind}).expr(x)
 	if err == nil {
@@ -52,10 +56,30 @@ func storable(x parser.Expr, s Session, t *engine.Table, kind exprKind, check fu
 	if _, unparsed := x.(*parser.UnsupportedExpr); unparsed {
 		return err // The text cannot be stored, because it could not be parsed again.
 	}
-	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && !strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
+	if !strict && sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && !strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
 		return nil
 	}
 	return err
+}
+
+// rejectOpaqueComparison returns an error if e compares opaque values with GREATEST, LEAST or an array operator. Such
+// a check would fail for every row that has a value.
+func rejectOpaqueComparison(e expr) error {
+	var typ pgtypes.OID
+	if !anyExpr(e, func(e expr) bool {
+		switch n := e.(type) {
+		case *minMaxExpr:
+			typ = pgtypes.OpaqueIn(n.t)
+		case *callExpr:
+			if n.op != "" && n.op != "||" {
+				typ = pgtypes.OpaqueIn(pgtypes.ElemOf(n.args[0].typ()))
+			}
+		}
+		return typ != 0
+	}) {
+		return nil
+	}
+	return pgtypes.OpaqueError("comparison", typ)
 }
 
 // noSubquery is how the error begins that an expression may have no subquery.

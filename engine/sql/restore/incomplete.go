@@ -31,6 +31,9 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 	if why := ts.marked(table); why != "" {
 		return why
 	}
+	if ts.DB.HasMarker(engine.NullColumnMarker(table)) {
+		return "seqd cannot evaluate one of its generated columns, and loaded that column as NULL"
+	}
 	relative := ts.ancestorWithRows(table)
 	if relative != nil {
 		return fmt.Sprintf("it was a partition of table \"%s\", and seqd keeps the rows of that table separately", relative.Name)

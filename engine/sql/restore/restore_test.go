@@ -138,6 +138,15 @@ func TestIncompleteTables(t *testing.T) {
 		"duplicate key":    "COPY t FROM STDIN <= 1\t1/40\t1",
 		"failed COPY":      "COPY t FROM STDIN <= 40 => 22P04",
 		"COPY of a column": "COPY t (id, gone) FROM STDIN <= 40\t1",
+		"failed block":     "BEGIN; INSERT INTO t VALUES (40, 1)\nCALL p() => 0A000\nCOMMIT => ROLLBACK",
+		"COPY in a block":  "BEGIN\nCOPY t FROM STDIN <= 40\t1\nCALL p() => 0A000\nROLLBACK",
+		"failed savepoint": "BEGIN; SAVEPOINT s; INSERT INTO t VALUES (40, 1); CALL p() => 0A000\nROLLBACK TO s; COMMIT",
+		"after the error":  "BEGIN; CALL p() => 0A000\nINSERT INTO t VALUES (40, 1) => 25P02\nROLLBACK",
+		"earlier in query": "INSERT INTO t VALUES (40, 1); CALL p() => 0A000",
+		"later in query":   "CALL p(); INSERT INTO t VALUES (40, 1) => 0A000",
+		"unparsed INSERT":  "SELECT ); INSERT INTO public.t VALUES (40, json_object('a': 1)) => 42601",
+		"unparsed COPY":    "COPY t (id, n) FROM STDIN nonsense => 42601",
+		"generated column": "ALTER TABLE t ADD g int GENERATED ALWAYS AS (f(id)) STORED",
 		"same transaction": "BEGIN; INSERT INTO t VALUES (40, 0)\nSELECT setval('t_id_seq', max(id)) FROM t" + guarded + "\nROLLBACK",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -149,6 +158,10 @@ func TestIncompleteTables(t *testing.T) {
 				CREATE TEMP TABLE copied AS SELECT id FROM t; INSERT INTO log SELECT id FROM t
 				SELECT setval('t_id_seq', max(id)) FROM copied`+guarded+`
 				SELECT setval('t_id_seq', max(n)) FROM log`+guarded+`
+				CREATE TABLE updated AS SELECT 0 AS n; UPDATE updated SET n = (SELECT max(id) FROM t)
+				SELECT setval('t_id_seq', n) FROM updated`+guarded+`
+				CREATE TABLE pruned AS VALUES (1), (40); DELETE FROM pruned WHERE column1 NOT IN (SELECT id FROM t)
+				SELECT setval('t_id_seq', max(column1)) FROM pruned`+guarded+`
 				SELECT nextval('t_id_seq') => 41
 				ALTER TABLE t RESET (seqd.incomplete)
 				SELECT setval('t_id_seq', max(id)) FROM t => 1`)
@@ -191,4 +204,39 @@ func TestGuardProtectsValuesUsedElsewhere(t *testing.T) {
 		SELECT setval('late_id_seq', coalesce(max(id), 1)) FROM late => 55000
 		INSERT INTO c DEFAULT VALUES; SELECT setval('c_id_seq', 1000)
 		SELECT setval('c_id_seq', greatest((SELECT max(id) FROM c), (SELECT max(id) FROM a))) => 55000`)
+}
+
+func TestUnsupportedExpressionsDoNotLoseRows(t *testing.T) {
+	runScript(t, `
+		CREATE DOMAIN span AS int4range CHECK (NOT isempty(VALUE))
+		CREATE TABLE t (id int CHECK (id > 0), r int4range CHECK (NOT isempty(r)), s span, b text CHECK (to_tsvector('simple', b) @@ 'x'))
+		ALTER TABLE t ADD CHECK (r @> 1) NOT VALID => SKIPPED
+		ALTER TABLE t ADD CHECK (ARRAY[r] <> '{}') => SKIPPED
+		ALTER DOMAIN span ADD CHECK (VALUE @> 1) => SKIPPED
+		CREATE UNIQUE INDEX ON t (lower(r)) => SKIPPED
+		CREATE UNIQUE INDEX ON t (id) WHERE NOT isempty(r) => SKIPPED
+		INSERT INTO t VALUES (1, '[1,2)', '[1,2)', 'x') => INSERT 0 1
+		RESET check_function_bodies
+		INSERT INTO t VALUES (2, '[1,2)', '[1,2)', 'x') => INSERT 0 1
+		INSERT INTO t VALUES (0) => 23514
+		SELECT ' -Infinity'::interval => 0A000`)
+}
+
+func TestSkippedGeneratedColumnOutlastsTruncate(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE t (n serial, id int GENERATED ALWAYS AS (f(n)) STORED)
+		TRUNCATE t; INSERT INTO t (n) VALUES (40)
+		SELECT setval('t_n_seq', coalesce(max(id), 1)) FROM t => 55000`)
+}
+
+func TestHarmlessRollbacksDoNotMarkTables(t *testing.T) {
+	runScript(t, `
+		CREATE TABLE t (id serial)
+		BEGIN; INSERT INTO t VALUES (9); ROLLBACK
+		BEGIN; SAVEPOINT s; INSERT INTO t VALUES (9); ROLLBACK TO s; COMMIT
+		BEGIN; INSERT INTO t VALUES (7); SAVEPOINT s; CALL p() => 0A000
+		ROLLBACK TO s; COMMIT
+		INSERT INTO t DEFAULT VALUES; CALL p() => 0A000
+		COPY t TO STDOUT nonsense => 42601
+		SELECT setval('t_id_seq', max(id)) FROM t => 7`)
 }
