@@ -27,6 +27,9 @@ type BackupInfo struct {
 	Node    string // the node that wrote the backup
 	// Rates holds the usage rates of the sequences. It is empty in backups from release 0.3.0 and earlier.
 	Rates []engine.SequenceRate
+	// ExtendedValues is set if a table row has a value that requires OptionsFormat, such as a money value. This
+	// package does not interpret rows, so the caller of WriteBackup must set the field. It is not stored.
+	ExtendedValues bool
 }
 
 // ratesField is the protobuf field number of the sequence rates. It is in the skippable range, so older releases
@@ -58,7 +61,7 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
 	// (LargeFormat) is needed only for longer records, and for the options and row values of OptionsFormat. To find
 	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
-	if EntryVersion > LargeFormat || WriteSnapshot(&trialWriter{}, h, s, c) != nil || hasExtendedValues(s.Contents()) {
+	if EntryVersion > LargeFormat || info.ExtendedValues || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
 		c.Format = EntryVersion
 	}
 	return WriteSnapshot(out, h, s, c)

@@ -6,11 +6,10 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/engine/sql/tuple"
 )
 
 // OptionsFormat is the first format in which catalog objects can have the options that hasOptions lists. It is
-// also the first in which rows can have the values that hasExtendedValues finds.
+// also the first in which rows can have the values that BackupInfo.ExtendedValues describes.
 const OptionsFormat = 6
 
 // optionsSnapshot is the snapshot version that corresponds to OptionsFormat.
@@ -88,34 +87,4 @@ func (w *recordWriter) checkOptions(o engine.Object) {
 	if w.version < optionsSnapshot && hasOptions(o) {
 		w.fail(errOptions)
 	}
-}
-
-// hasExtendedValues reports whether a table contains a value that requires OptionsFormat. Log entries do not
-// identify the types of their values, so sessions check the cluster's format before they write such a value.
-func hasExtendedValues(c *engine.Contents) bool {
-	type version struct {
-		table *engine.Table
-		rows  *engine.Rows
-	}
-	seen := map[version]bool{} // A database shares its unchanged tables with its template.
-	for db := range c.Catalog.Databases {
-		for t := range db.Tables {
-			v := version{t, c.Rows(db.OID, t.OID)}
-			if v.rows.Len() == 0 || seen[v] {
-				continue
-			}
-			seen[v] = true
-			types := make([]uint32, len(t.Columns))
-			for i, column := range t.Columns {
-				if !column.Dropped {
-					types[i] = uint32(column.Type)
-				}
-			}
-			values := func(yield func(string) bool) { v.rows.All(func(r engine.Row) bool { return yield(r.Values) }) }
-			if tuple.HasExtendedValues(types, values) {
-				return true
-			}
-		}
-	}
-	return false
 }

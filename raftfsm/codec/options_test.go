@@ -127,25 +127,14 @@ func TestLocalesAndExtensionTypesNeedTheirFormat(t *testing.T) {
 
 // TestBackupVersionFollowsRowValues checks that release 0.3.0 can restore a backup only if it can read all rows.
 func TestBackupVersionFollowsRowValues(t *testing.T) {
-	const char, money, xml = 18, 790, 142
-	for _, c := range []struct {
-		typ    engine.OID
-		values string
-		newer  bool
-	}{{money, "", false}, {money, "\x021", true}, {char, "\x02a", false}, {char, "\x02\xe9", true}, {xml, "\x02a", false}} {
-		s := storeWith(t, &engine.Table{OID: 16386, Schema: 2200, Name: "t", Owner: 10, Persistence: engine.Permanent,
-			Columns: []engine.Column{{Name: "a", Type: c.typ}}})
-		rows := []engine.ChangeRows{{Table: 16386, Touch: true, Put: []engine.Row{{Number: 1, Values: c.values}}}}
-		if err := s.Apply(1, &engine.Commit{Database: 5, Rows: rows}).Err; err != nil {
-			t.Fatal(err)
-		}
+	for _, extended := range []bool{false, true} {
 		var backup bytes.Buffer
-		if err := WriteBackup(&backup, BackupInfo{}, Header{}, s, &Cluster{}); err != nil {
+		if err := WriteBackup(&backup, BackupInfo{ExtendedValues: extended}, Header{}, engine.NewStore(), &Cluster{}); err != nil {
 			t.Fatal(err)
 		}
 		_, snapshot, _ := bytes.Cut(backup.Bytes(), []byte(snapshotMagic))
-		if newer := snapshot[0] == optionsSnapshot; newer != c.newer {
-			t.Errorf("type %d, row %q: snapshot version %d", c.typ, c.values, snapshot[0])
+		if newer := snapshot[0] == optionsSnapshot; newer != extended {
+			t.Errorf("extended values %v: snapshot version %d", extended, snapshot[0])
 		}
 	}
 }

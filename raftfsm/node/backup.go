@@ -83,7 +83,12 @@ func (a admin) Backup(ctx context.Context, r peer.BackupRequest) (peer.BackupPar
 		}
 		info.Rates = statistics.Rates(h.Cluster, a.n.fsm, now)
 	}
-	token, err := a.n.backups.begin(func(out io.Writer) error { return codec.WriteBackup(out, info, h, store, cluster) })
+	token, err := a.n.backups.begin(func(out io.Writer) error {
+		if has := a.n.config.HasExtendedValues; has != nil {
+			info.ExtendedValues = has(store.Contents())
+		}
+		return codec.WriteBackup(out, info, h, store, cluster)
+	})
 	if err != nil {
 		return peer.BackupPart{}, err
 	}

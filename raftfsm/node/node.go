@@ -42,6 +42,8 @@ type Config struct {
 	Logger    *slog.Logger
 	// Release is the release name that this node reports to other nodes. It may be empty.
 	Release string
+	// HasExtendedValues computes codec.BackupInfo.ExtendedValues for a backup. It may be nil.
+	HasExtendedValues func(*engine.Contents) bool
 	// Fatal is called at most once, when the node cannot continue, for example after a disk failure. If it is nil,
 	// the node logs the error and exits the process.
 	Fatal func(error)

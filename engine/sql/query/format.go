@@ -4,6 +4,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/pgtypes"
+	"seqd/engine/sql/tuple"
 )
 
 // This file prevents a node from storing values and SQL that the other nodes cannot read during a rolling upgrade.
@@ -41,4 +42,33 @@ func (a *analyzer) checkFormat() error {
 		return nil
 	}
 	return a.s.RequireFormat(extendedFormat)
+}
+
+// HasExtendedValues reports whether any table contains a value that requires extendedFormat.
+func HasExtendedValues(c *engine.Contents) bool {
+	type version struct {
+		table *engine.Table
+		rows  *engine.Rows
+	}
+	seen := map[version]bool{} // A database shares its unchanged tables with its template.
+	for db := range c.Catalog.Databases {
+		for t := range db.Tables {
+			v := version{t, c.Rows(db.OID, t.OID)}
+			if v.rows.Len() == 0 || seen[v] {
+				continue
+			}
+			seen[v] = true
+			types := make([]uint32, len(t.Columns))
+			for i, column := range t.Columns {
+				if !column.Dropped {
+					types[i] = uint32(column.Type)
+				}
+			}
+			values := func(yield func(string) bool) { v.rows.All(func(r engine.Row) bool { return yield(r.Values) }) }
+			if tuple.HasExtendedValues(types, values) {
+				return true
+			}
+		}
+	}
+	return false
 }
