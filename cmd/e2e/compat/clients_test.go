@@ -135,7 +135,7 @@ func hibernateJars() string {
 // hibernateOpens is what Hibernate needs to make its classes.
 const hibernateOpens = "--add-opens=java.base/java.lang=ALL-UNNAMED"
 
-const otherTypes = "seqd does not support geometric and range types."
+const otherTypes = "seqd cannot compute with geometric and range types."
 
 var clients = []client{
 	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx"), notes: "All five query modes are tested."},
