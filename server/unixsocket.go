@@ -150,7 +150,7 @@ func checkStale(lock string) error {
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	switch {
 	case err != nil || pid <= 0:
-		return fmt.Errorf("lock file %q does not contain a process ID; remove it unless another server is starting", lock)
+		return fmt.Errorf("lock file %q does not contain a process ID; remove the file unless another server is starting", lock)
 	case pid == os.Getpid() || pid == os.Getppid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH):
 		return nil
 	}

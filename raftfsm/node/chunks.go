@@ -57,7 +57,7 @@ func checkRowSizes(list []engine.ChangeRows) error {
 		for _, row := range list[i].Put {
 			if len(row.Values) > maxRow {
 				return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", len(row.Values), maxRow).
-					WithHint("Store the values in several rows.")
+					WithHint("Store the values in several smaller rows.")
 			}
 		}
 	}

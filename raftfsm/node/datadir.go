@@ -141,7 +141,7 @@ func (d *dataDir) identify(node string) error {
 	id := &d.identity
 	if err := json.Unmarshal(b, id); err != nil || id.Format < 1 || id.Cluster == "" || id.Node == "" {
 		return fmt.Errorf(`%s is damaged, but the Raft log is probably intact. Recreate the file with this content: {"format": %d, "cluster": "…", "node": "…"}. `+
-			"To find the cluster ID and the node ID, run `seqd cluster status` on another node, or look in any earlier copy of the file", d.file(identityFile), DataDirVersion)
+			"To find the cluster ID and the node ID, run `seqd cluster status` on another node, or look in any earlier copy of the damaged file", d.file(identityFile), DataDirVersion)
 	}
 	switch {
 	case id.Format > DataDirVersion:

@@ -194,7 +194,7 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 			// Only a node with an empty data directory asks to join, so this voter has lost its data, including the
 			// record of its votes. If it were accepted, it could vote twice in one term.
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is already a member", r.ID).
-				WithHint("If it has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
+				WithHint("If the node has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
 				WithHint("If that node no longer exists, remove it from the cluster first.")

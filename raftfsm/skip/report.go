@@ -37,12 +37,12 @@ type list struct {
 // concerns holds two texts for each reason to check a sequence: its keyword in the checklist file and its heading
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
-	exhausted:     {"exhausted", "CHECK: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK: these sequences are close to their limits, so they could not be advanced past all the values that they have probably used; they may return duplicates"},
-	belowEstimate: {"below_estimate", "CHECK: --skip may be too small for these sequences; their recorded allocation rates suggest that they used more values"},
-	cycles:        {"cycle", "CHECK: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
-	noRate:        {"no_rate", "CHECK: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
-	shortHistory:  {"short_history", "CHECK: the allocation rate of these sequences was recorded for less than a day, so the estimate may be too low"},
+	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
+	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates. They are close to their limits, so seqd skipped fewer values than it estimated were needed"},
+	belowEstimate: {"below_estimate", "CHECK MANUALLY: --skip may be too small for these sequences; their recorded allocation rates suggest that they have used more values than were skipped"},
+	cycles:        {"cycle", "CHECK MANUALLY: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
+	noRate:        {"no_rate", "CHECK MANUALLY: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
+	shortHistory:  {"short_history", "CHECK MANUALLY: the allocation rate of these sequences was recorded for less than a day, so seqd may have skipped too few values"},
 	noConcern:     {"", "Other sequences"},
 }
 
@@ -84,12 +84,12 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK: table rows were not adjusted; if an application generates numbers by incrementing a row in one of these tables, it may get duplicates until you UPDATE that row", tables, lines)
+	printList(b, "CHECK MANUALLY: table rows were not adjusted; if an application generates numbers by incrementing a row in one of these tables, it may get duplicates until you UPDATE that row", tables, lines)
 	if r.hasWorkerIDs() {
-		b.WriteString("\nCHECK: worker IDs may have been leased more recently than this node's data shows. This node could lease the same IDs again.\n" +
+		b.WriteString("\nCHECK MANUALLY: worker IDs may have been leased more recently than this node's data shows. This node could lease the same IDs again.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nChanges that are more recent than this node's data are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK with the last value that your applications have stored,\nand correct the sequence with setval.\n")
+	b.WriteString("\nChanges that are more recent than this node's data are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with setval.\n")
 	return b.String()
 }
 

@@ -151,11 +151,12 @@ func collisionText(b collision, unique, part bool) string {
 	if s.Later(last, b.Furthest) { // The end was rounded to a value of the sequence.
 		last = b.Furthest
 	}
-	has := "already contains values up to"
 	if !c.Formula.Plain() {
-		has = "already contains values derived from sequence values up to"
+		return fmt.Sprintf("%s returns %d next, but %s already contains values derived from sequence values up to %d: %s, %s",
+			s.SQL(), next, c.SQL(), last, consequence, when)
 	}
-	return fmt.Sprintf("%s returns %d next, but %s %s %d: %s, %s", s.SQL(), next, c.SQL(), has, last, consequence, when)
+	return fmt.Sprintf("%s returns %d next, but %s already contains values up to %d: %s, %s",
+		s.SQL(), next, c.SQL(), last, consequence, when)
 }
 
 // checkPool returns the finding for a column that contains a value less than one increment before the sequence's

@@ -178,7 +178,7 @@ func shareVerdicts(members []*member) {
 
 // errHeldBack is reported for a sequence that passed its own checks, but gets no block of values because another
 // check failed. See holdBackFirstRun.
-var errHeldBack = errors.New("this sequence passed its checks, but another check failed; the first run of seqd feed changes a database only if all checks pass")
+var errHeldBack = errors.New("this sequence passed its checks, but another check failed, so the sequence was not changed; the first run of seqd feed changes a database only if all checks pass")
 
 // holdBackFirstRun makes the first run of seqd feed all-or-nothing. It affects only new databases, in which seqd
 // feed manages no sequence yet. None of them gets a block of values if a check fails in any of them, or if the

@@ -254,7 +254,7 @@ WHERE i.indrelid = %d AND i.indisvalid AND (%d = ANY (i.indkey::int2[])
 ORDER BY x.relname`, c.Table.OID, c.Number, dependsOn(c)),
 		[]any{&i.oid, &i.name, &i.definition, &i.predicate, &i.tablespace, &i.comment, &i.constraint, &i.constraintComment,
 			&i.unique, &i.replicaIdentity, &i.clusters, &supported, &hasTarget}, func() {
-			add(&p.cautions, hasTarget, "The copy of the index %s does not inherit its statistics target. Set it again with ALTER INDEX.", pginspect.Identifier(i.name))
+			add(&p.cautions, hasTarget, "The script's copy of the index %s does not inherit its statistics target. Set the target again with ALTER INDEX.", pginspect.Identifier(i.name))
 			add(&p.Unsupported, !supported, "%s has the deferrable or exclusion constraint %s.", c.SQL(), pginspect.Identifier(i.name))
 			if !slices.Contains(p.indexes, i) {
 				p.indexes = append(p.indexes, i)
