@@ -25,7 +25,7 @@ var (
 // term. The method also works for data directories that older releases wrote.
 type voteStore struct {
 	raft.StableStore
-	cast atomic.Bool // A complete vote has been persisted since startup.
+	cast atomic.Bool // Both the term and the candidate of a vote have been persisted since startup.
 }
 
 // noCandidate is an address that matches no real candidate.

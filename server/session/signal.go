@@ -1,6 +1,7 @@
 package session
 
-// host is the query.Host of one session. It records when a statement signals its own session.
+// host is the query.Host of one session. It notices if a statement cancels or terminates its own session, so that
+// the statement can fail.
 type host struct {
 	*Directory
 	caller *Session

@@ -191,7 +191,8 @@ func (p *pair) goal() (goal point, cause string) {
 	return align(t, goal), cause
 }
 
-// behind reports whether the target must be moved. It returns false if the pair has a failure.
+// behind reports whether the target sequence must be advanced to catch up with the source. It returns false if
+// p.failure is set.
 func (p *pair) behind() bool {
 	if p.failure != "" {
 		return false
