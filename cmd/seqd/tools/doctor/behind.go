@@ -79,7 +79,7 @@ func (f *Finding) moveTo(value int64) {
 	limit, _ := s.Capacity()
 	after, fits := *s, false
 	if after.Last, fits = alignedAt(s, value); !fits {
-		f.Text += ". The sequence cannot be advanced past these values, because it reaches its limit first"
+		f.Text += ". The sequence cannot be advanced past the existing values, because it reaches its limit first"
 		return
 	}
 	furthest := "greatest"
@@ -88,11 +88,11 @@ func (f *Finding) moveTo(value int64) {
 	}
 	f.SQL = []string{lockSQL(s), fmt.Sprintf("SELECT setval(%s, %s(%d, (SELECT last_value FROM %s)))", s.Literal(), furthest, after.Last, s.SQL())}
 	if after.Called = true; after.Left(limit) < s.Left(limit)/2 || after.Left(limit) == 0 {
-		f.Risk = "the fix would skip more than half of the sequence's remaining values. Check that the row with the last ID was not inserted by mistake."
+		f.Risk = "the fix would skip more than half of the sequence's remaining values. Check whether the row with the last ID was inserted by mistake."
 	}
 }
 
-const otherRangeRisk = "these rows may come from another database that has its own range of IDs. If so, the fix would make both databases generate the same IDs. " +
+const otherRangeRisk = "the conflicting rows may come from another database that has its own range of IDs. If so, the fix would make both databases generate the same IDs. " +
 	"In that case, do not apply the fix. Use MINVALUE and MAXVALUE to limit this sequence to its own range."
 
 // checkCollision returns a finding for the values that start at b.First. If more values follow after a large gap, it
@@ -110,7 +110,7 @@ func checkCollision(b collision) []Finding {
 	}
 	f.Text = collisionText(b, unique, part)
 	if s.Note != nil {
-		f.Text += ". The sequence is managed by seqd feed: to advance it past these values, run seqd return and then seqd feed"
+		f.Text += ". The sequence is managed by seqd feed: to advance the sequence past the existing values, run seqd return and then seqd feed"
 		return []Finding{f}
 	}
 	f.moveTo(b.end)

@@ -201,7 +201,7 @@ func checkBlock(s *pginspect.Sequence) []Finding {
 	if left == 0 {
 		f.Level, f.Text = Critical, fmt.Sprintf("%s has used up the ID range that seqd feed has assigned: inserts fail", s.SQL())
 	}
-	f.Text += ". Check that seqd feed is running and read its log, or run seqd return to detach the database"
+	f.Text += ". Check that seqd feed is running and read its log, or run seqd return so that the database no longer depends on seqd feed"
 	return []Finding{f}
 }
 
@@ -225,7 +225,7 @@ func checkReferences(fed *pginspect.Sequence) (found []Finding) {
 		if c.Formula.Plain() && c.Type < key.Type && c.Type != pginspect.Other {
 			f.changeType(c, min(key.Type, pginspect.BigInt))
 			f.exclusive = append(f.exclusive, key.Table.OID) // PostgreSQL drops the foreign key and creates it again.
-			f.Risk += " To change the type while the table stays in use, run seqd doctor with --widen and the name of the sequence, " + s.SQL() + "."
+			f.Risk += " To change the column's type while the table stays in use, run seqd doctor with --widen and the sequence name " + s.SQL() + "."
 		}
 		found = append(found, f)
 	}

@@ -86,7 +86,7 @@ func (m *member) moveTo(block span) (assignment, error) {
 	}
 	next, fits := firstValue(m.s, block)
 	if !fits || block.first == block.last { // PostgreSQL requires MINVALUE to be less than MAXVALUE.
-		return a, fmt.Errorf("the remaining values (%s) are too few to assign to the sequence as a block", m.direction().format(block))
+		return a, fmt.Errorf("the remaining values (%s) are too few for seqd feed to assign a new range to the sequence", m.direction().format(block))
 	}
 	a.next = next
 	return a, nil

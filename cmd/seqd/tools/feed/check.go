@@ -168,7 +168,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 	case unread != nil:
 		m.problem = unread
 	case !m.group.exists && slices.ContainsFunc(f.targets, func(t *target) bool { return t.err != nil }):
-		m.problem = errors.New("cannot assign the sequence's first block of values while another database is unavailable, because that database may already have used some of those values")
+		m.problem = errors.New("cannot assign the sequence its first range of values: another database is unavailable, so seqd feed cannot check which values that database has used")
 	}
 }
 
@@ -189,11 +189,11 @@ func columnLimit(s *pginspect.Sequence) int64 {
 func damageFromJump(s *pginspect.Sequence) string {
 	const override = "; to let seqd feed manage it anyway, name it in --only"
 	if s.InExtension {
-		return "it belongs to an extension" + override
+		return "the sequence belongs to an extension" + override
 	}
 	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.Type == pginspect.SmallInt }
 	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
-		return "its values must fit in a smallint, and assigning them in large blocks would soon exhaust that type" + override
+		return "the sequence's values must fit in a smallint, and assigning large ranges would soon exhaust them" + override
 	}
 	for _, c := range s.References {
 		if directionOf(s).convert(s.Limit(c)) < columnLimit(s) {
@@ -216,7 +216,7 @@ func (f *Feeder) checkRoom(j job) {
 		}
 		switch {
 		case m.need == needFirst && room < width:
-			reason := fmt.Sprintf("a block of %d values does not fit between %d and the limit of %d in %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
+			reason := fmt.Sprintf("a block of %d values does not fit between %d and the limit of %d in database %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
 			for _, each := range j {
 				each.leftAlone = reason
 			}
@@ -233,7 +233,7 @@ func (f *Feeder) checkRoom(j job) {
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {
-			j.fail(fmt.Errorf("assigning values to this sequence would leave no room for the next block of values of sequence %s, whose limit is %d; change that other sequence and its columns to bigint first",
+			j.fail(fmt.Errorf("this sequence shares its supply of values with sequence %s, whose limit is %d. Assigning values to this sequence would leave no room below that limit for the other sequence; change the other sequence and its columns to bigint first",
 				other, other.direction().convert(other.limit)))
 		}
 	}

@@ -166,7 +166,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 		return err
 	}
 	if shards > databases {
-		return fmt.Errorf("%d databases were detached with seqd return --shard and still generate this sequence's values; name all of them in --to", shards)
+		return fmt.Errorf("%d databases have generated this sequence's values on their own since seqd return --shard was run; name all of them in --to", shards)
 	}
 	if _, err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err
@@ -182,7 +182,7 @@ func (c *counter) claim(ctx context.Context, shard Shard, database string) error
 		c.name, shard.Number, shard.Of, database).Scan(&other.Number, &other.Of)
 	switch {
 	case err == nil:
-		return fmt.Errorf("--shard %d/%d would generate some of the same IDs as the database that was detached as shard %d/%d", shard.Number, shard.Of, other.Number, other.Of)
+		return fmt.Errorf("--shard %d/%d would generate some of the same IDs as another database, on which seqd return was already run with --shard %d/%d", shard.Number, shard.Of, other.Number, other.Of)
 	case !errors.Is(err, pgx.ErrNoRows):
 		return err
 	}

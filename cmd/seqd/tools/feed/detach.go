@@ -134,7 +134,7 @@ func (o *ReturnOptions) selected(all []*member) (members []*member) {
 		case m.s.Note != nil:
 			members = append(members, m)
 		case o.From == "" && !m.s.Cycle && m.s.Min != lowest && m.s.Max != highest:
-			o.Log.Warn("sequence has an explicit MINVALUE and MAXVALUE, but its comment lacks the state that seqd feed stores there", "database", m.db.name, "sequence", m.s.SQL(),
+			o.Log.Warn("sequence may have been managed by seqd feed: it has an explicit MINVALUE and MAXVALUE, but its comment contains no seqd feed state", "database", m.db.name, "sequence", m.s.SQL(),
 				"hint", "If seqd feed managed the sequence and its comment has been replaced, run this command again with --from.")
 		}
 	}

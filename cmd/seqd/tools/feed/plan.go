@@ -18,7 +18,7 @@ const (
 	needMore       need = "the current block of values is running out"
 	needOwn        need = "the current block of values was assigned to a different sequence or server"
 	needBounds     need = "the sequence's bounds were altered"
-	needExclusive  need = "the current block of values overlaps that of another database"
+	needExclusive  need = "the sequence's range of values overlaps a range assigned to another database"
 	needAboveFloor need = "another database may have used values in this sequence's current range"
 )
 
@@ -70,9 +70,9 @@ func (o *Options) exclusion(m *member) string {
 	case len(o.Only) > 0 && !o.Only.Match(m.s):
 		return "not selected by --only"
 	case m.s.Cycle:
-		return "it has CYCLE, so its values are meant to repeat"
+		return "the sequence has CYCLE, so its values are meant to repeat"
 	case m.history.detached:
-		return "it was detached while this process was running; restart seqd feed to manage it again"
+		return "the sequence was detached from seqd feed while this process was running; restart seqd feed to manage the sequence again"
 	}
 	return ""
 }
@@ -171,14 +171,14 @@ func shareVerdicts(members []*member) {
 		case c.problem != nil:
 			m.problem = fmt.Errorf("the sequence of the same name in %s cannot be managed by seqd feed: %w", c.db.name, c.problem)
 		default:
-			m.leftAlone = fmt.Sprintf("the sequence of the same name in %s is left alone: %s", c.db.name, c.leftAlone)
+			m.leftAlone = fmt.Sprintf("seqd feed also skips the sequence of the same name in database %s: %s", c.db.name, c.leftAlone)
 		}
 	}
 }
 
 // errHeldBack is reported for a sequence that passed its own checks, but gets no block of values because another
 // check failed. See holdBackFirstRun.
-var errHeldBack = errors.New("this sequence passed its checks, but another check failed, so the sequence was not changed; the first run of seqd feed changes a database only if all checks pass")
+var errHeldBack = errors.New("this sequence was not changed, because a check failed for another sequence or database; the first run of seqd feed changes a database only if all checks pass")
 
 // holdBackFirstRun makes the first run of seqd feed all-or-nothing. It affects only new databases, in which seqd
 // feed manages no sequence yet. None of them gets a block of values if a check fails in any of them, or if the

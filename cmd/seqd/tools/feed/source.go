@@ -301,8 +301,8 @@ func (s *source) freeze(ctx context.Context, m *member, shard Shard) (last int64
 			return err
 		}
 		if c.frozen() && c.stride != stride(m.s) {
-			return fmt.Errorf("this sequence had INCREMENT %d in a database that was already detached with --shard, "+
-				"but has INCREMENT %d here; give it the same increment first", c.stride, m.s.Increment)
+			return fmt.Errorf("this sequence had INCREMENT %d in a database on which seqd return --shard was already run, "+
+				"but has INCREMENT %d in this database; make the increments equal first", c.stride, m.s.Increment)
 		}
 		if err := c.claim(ctx, shard, m.db.server); err != nil {
 			return err

@@ -138,7 +138,7 @@ func (p *pair) afterSource() (goal point, cause string) {
 	case s.Note != nil && t.Note == nil:
 		return pointOf(s, s.Limit(nil)).plus(distance), fmt.Sprintf("seqd feed has assigned the source a range of IDs that ends at %d", s.Limit(nil))
 	case s.Called:
-		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source is at %d", s.Last)
+		return pointOf(s, s.Last).plus(distance), fmt.Sprintf("the source's last value is %d", s.Last)
 	case s.Last == s.Start: // The source has returned nothing.
 		distance = step(s)
 	}

@@ -86,9 +86,9 @@ func (r *Report) dropUnread(source, target *database, pairs []*pair) []*pair {
 	return filter(pairs, func(p *pair) bool {
 		switch {
 		case p.source != nil && !p.source.Read:
-			r.add(Unchecked, p.target.SQL(), "not moved, because its current value on the source cannot be read: "+sourceReasons[p.source.SQL()])
+			r.add(Unchecked, p.target.SQL(), "the sequence was not advanced, because its current value on the source cannot be read: "+sourceReasons[p.source.SQL()])
 		case !p.target.Read:
-			r.add(Unchecked, p.target.SQL(), "not moved, because its current value on the target cannot be read: "+targetReasons[p.target.SQL()])
+			r.add(Unchecked, p.target.SQL(), "the sequence was not advanced, because its current value on the target cannot be read: "+targetReasons[p.target.SQL()])
 		default:
 			return true
 		}
@@ -184,7 +184,7 @@ func (r *Report) addNotes(p *pair, targetIsSeqd bool) {
 		return
 	}
 	if p.cycles() && s != nil {
-		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the source is at %d, the target at %d); "+
+		r.add(Note, t.SQL(), fmt.Sprintf("the sequence has CYCLE, so it may have wrapped around (the last value is %d on the source and %d on the target); "+
 			"this command never sets the target sequence back. The target may return values that were already used", s.Last, t.Last))
 	}
 	switch {
