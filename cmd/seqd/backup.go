@@ -101,7 +101,7 @@ func copyBackup(in io.Reader, out io.Writer) (string, error) {
 		return "", err
 	}
 	sequences, _, _ := node.AtLimit(store)
-	return fmt.Sprintf("%d sequences of cluster %s, up to Raft log entry %d, from node %s", sequences, h.Cluster, h.Index, info.Node), nil
+	return fmt.Sprintf("backed up %d sequences of cluster %s, up to Raft log entry %d, from node %s", sequences, h.Cluster, h.Index, info.Node), nil
 }
 
 // replaceable returns an error if path exists and is not a backup. An empty file, such as one that mktemp created,

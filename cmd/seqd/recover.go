@@ -98,25 +98,25 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 	var leader, hint string
 	for i, x := range others {
 		p := probes[i]
-		fmt.Fprintf(out, "node %s at %s ", x.ID, x.Addr)
+		where := x.ID + " at " + x.Addr
 		switch {
 		case !p.accepts:
-			fmt.Fprintf(out, "does not accept connections, so it is considered down (%v)\n", p.err)
+			fmt.Fprintf(out, "node %s does not accept connections, so it is considered down (%v)\n", where, p.err)
 			continue
 		case p.err == nil && p.status.ClusterID == cluster:
-			fmt.Fprintf(out, "is RUNNING, and has applied Raft log entry %d in term %d\n", p.status.Applied, p.status.Term)
+			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n", where, p.status.Applied, p.status.Term)
 			leader = or(leader, p.status.Leader)
 		case slices.Contains(assumeDown, x.ID):
-			fmt.Fprintln(out, "accepts connections, but is considered down because of --assume-down")
+			fmt.Fprintf(out, "node %s accepts connections, but is considered down because of --assume-down\n", where)
 			continue
 		case p.err != nil:
-			fmt.Fprintf(out, "ACCEPTS CONNECTIONS, but the handshake failed: %v\n", p.err)
-			hint = "\nThat node may still be running. The handshake can fail because the node is paused, or because its user or TLS settings differ from this command's. To see the node's state, " +
-				"run this command with that node's --config file. Alternatively, pass its --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
+			fmt.Fprintf(out, "node %s ACCEPTS CONNECTIONS, but the handshake failed: %v\n", where, p.err)
+			hint = "\nA node whose handshake failed may still be running. The node may be paused, run as another user, or use different TLS settings. To see the node's state, " +
+				"run this command with that node's --config file. Alternatively, pass the node's --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
 		case p.status.ClusterID == "":
-			fmt.Fprintln(out, "is RUNNING, and is waiting to join a cluster")
+			fmt.Fprintf(out, "node %s is RUNNING, and is waiting to join a cluster\n", where)
 		default:
-			fmt.Fprintf(out, "is RUNNING in another cluster, %s. If that cluster was recovered or restored from this node's cluster, join it instead of recovering\n", p.status.ClusterID)
+			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of yours, join that cluster instead of running a recovery\n", where, p.status.ClusterID)
 		}
 		up = append(up, x.ID)
 	}

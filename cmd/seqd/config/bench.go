@@ -58,7 +58,7 @@ func (b *Bench) validate() error {
 	own := len(b.Targets) == 0
 	for _, t := range b.Targets {
 		if strings.TrimSpace(t) == "" {
-			return errors.New("empty target: expected a connection string or the word \"own\"")
+			return errors.New("empty target: expected a connection string, or \"own\" for a server that the benchmark starts itself")
 		}
 		own = own || t == OwnTarget
 	}

@@ -77,7 +77,7 @@ func (r *Return) validate() error {
 		return fmt.Errorf("--shard %s: expected K/N with N between 2 and 1000, such as 1/2 for the first of two databases", r.Shard)
 	}
 	if r.From == "" {
-		return errors.New("--shard: requires --from (the seqd server), because each detached sequence must continue after the last value that seqd allocated")
+		return errors.New("--shard: requires --from (the seqd server), because the database's sequences must continue after the last value that seqd allocated")
 	}
 	return nil
 }

@@ -183,7 +183,7 @@ func (f *exhaustionMonitor) warn() {
 		}
 	}
 	if due > maxWarnings {
-		f.log.Warn("too many sequences are exhausted or nearly exhausted to log a warning for each one", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
+		f.log.Warn("more sequences are exhausted or nearly exhausted; their warnings were omitted", "count", due-maxWarnings, "remedy", "query seqd.stat_sequences() for the full list")
 	}
 }
 
@@ -195,15 +195,15 @@ func (l *fillLevel) title() string {
 func (l *fillLevel) remedy() string {
 	switch widest := l.seq.Params.Type.Max(); {
 	case l.Column != 0:
-		return "change the type of the column to bigint in every database that has the column, and change the sequence to bigint"
+		return "change the column that stores the sequence's values to bigint in every database, and change the sequence to bigint"
 	// Suggest ALTER SEQUENCE … AS bigint only if the sequence ends at the maximum or minimum of its data type. If
 	// it has a custom MAXVALUE or MINVALUE, changing the type would not move that limit.
 	case widest < math.MaxInt64 && (l.Limit == widest || l.Limit == -widest-1):
-		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use it can hold the values"
+		return "ALTER SEQUENCE " + l.title() + " AS bigint, if the columns that use the sequence can store the wider range of values"
 	case l.Limit < math.MaxInt64 && l.seq.Params.Increment > 0:
-		return "ALTER SEQUENCE " + l.title() + " NO MAXVALUE, if the columns that use it can hold the values"
+		return "ALTER SEQUENCE " + l.title() + " NO MAXVALUE, if the columns that use the sequence can store the wider range of values"
 	case l.Limit > math.MinInt64 && l.seq.Params.Increment < 0:
-		return "ALTER SEQUENCE " + l.title() + " NO MINVALUE, if the columns that use it can hold the values"
+		return "ALTER SEQUENCE " + l.title() + " NO MINVALUE, if the columns that use the sequence can store the wider range of values"
 	}
 	return "the sequence's limit cannot be raised any further; find out what is consuming so many values"
 }

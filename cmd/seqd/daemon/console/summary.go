@@ -64,7 +64,7 @@ func sentence(words string) string {
 func problems(d *Data, v *page) (all []problem) {
 	add := func(state, says, more string) { all = append(all, problem{state, says, more}) }
 	if d.Starting {
-		more := "It is loading its data or waiting for other nodes."
+		more := "The server is loading its data or waiting for other nodes."
 		if d.UnavailableReason != "" {
 			more = sentence(d.UnavailableReason)
 		}

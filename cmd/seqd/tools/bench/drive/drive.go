@@ -50,7 +50,7 @@ func (l *Load) check() error {
 	case !slices.Contains([]string{result.Long, result.Reconnect, result.Discard}, l.Session):
 		return fmt.Errorf("unknown session style %q", l.Session)
 	case (l.Every < 1) != (l.Session == result.Long):
-		return fmt.Errorf("invalid interval for session style %q: %d statements", l.Session, l.Every)
+		return fmt.Errorf("session style %q: %d is not a valid number of statements between reconnects or discards", l.Session, l.Every)
 	}
 	return nil
 }

@@ -120,7 +120,7 @@ func (v *page) describeKnee(curve []*cell, k knee) string {
 		s += fmt.Sprintf(". It loses %s per disconnect or DISCARD ALL", pluralOf(at.perLoss, "value"))
 	}
 	if k.open {
-		s += ". That setting is the largest CACHE measured, so a larger one may be faster still"
+		s += ". No larger CACHE was measured, so a larger CACHE may be even faster"
 	}
 	return s + "."
 }
@@ -146,7 +146,7 @@ func (v *page) notes() []string {
 		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
 	}
 	if s := v.noise(); s > noiseThreshold {
-		list = append(list, fmt.Sprintf("The results are noisy: in half of the results, at least one round's throughput differs from the median throughput by %s or more. The machine was probably busy with other work, so trust only large differences.", percent(s)))
+		list = append(list, fmt.Sprintf("The results are noisy: for a typical workload, throughput deviates from its median by up to %s between rounds. The machine was probably busy with other work, so trust only large differences.", percent(s)))
 	}
 	for t, target := range v.Targets {
 		if target.Problem != "" {

@@ -13,7 +13,7 @@ import (
 const maxFile = 1 << 30
 
 // ErrNewer is wrapped in the error for a file whose format is newer than this version supports.
-var ErrNewer = errors.New("written by a newer version of seqd")
+var ErrNewer = errors.New("the file was written by a newer version of seqd")
 
 // Write writes a run as JSON.
 func Write(w io.Writer, r *Run) error {
@@ -60,7 +60,7 @@ func Read(in io.Reader) (*Run, error) {
 	case head.Format == nil || *head.Format < 1:
 		return nil, errors.New("not a seqd bench result file: no format number")
 	case *head.Format > Format:
-		return nil, fmt.Errorf("%w: the file has format %d, but this version supports formats up to %d", ErrNewer, *head.Format, Format)
+		return nil, fmt.Errorf("%w: the file has format version %d, but this release supports only versions up to %d", ErrNewer, *head.Format, Format)
 	}
 	r := &Run{}
 	d := json.NewDecoder(bytes.NewReader(text))

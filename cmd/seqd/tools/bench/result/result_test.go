@@ -90,7 +90,7 @@ func TestCorruptFiles(t *testing.T) {
 		{"cut off", whole.String()[:whole.Len()/2], "not a complete seqd bench result file"},
 		{"something else", `{"a": 1}`, "no format number"},
 		{"a list", `[1]`, "not a complete seqd bench result file"},
-		{"newer", `{"format": 99, "new": true}`, "format 99, but this version supports formats up to 1"},
+		{"newer", `{"format": 99, "new": true}`, "format version 99, but this release supports only versions up to 1"},
 		{"unknown field", change(`"round": 1`, `"round": 1, "colour": 2`), `unknown field "colour"`},
 		{"no such target", change(`"target": 0`, `"target": 7`), "target 7"},
 		{"no such point", change(`"point": 0`, `"point": -1`), "workload -1"},
