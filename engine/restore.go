@@ -108,7 +108,7 @@ func (r *Restore) Shared(o Object) error {
 		}
 	}
 	if !o.Key().Class.Shared() {
-		return fmt.Errorf("catalog object of class %d must belong to a database", o.Key().Class)
+		return fmt.Errorf("a per-database catalog object (object type %d) is stored outside any database", o.Key().Class)
 	}
 	return r.add(&draft{c, &Database{}}, o, false)
 }
@@ -120,7 +120,7 @@ func (r *Restore) In(database OID, o Object) error {
 		return fmt.Errorf("database with OID %d does not exist", database)
 	}
 	if o.Key().Class.Shared() {
-		return fmt.Errorf("catalog object of class %d is shared by all databases, so it must not belong to one", o.Key().Class)
+		return fmt.Errorf("a cluster-wide catalog object (object type %d) is stored inside a database", o.Key().Class)
 	}
 	if _, schema := o.(*Schema); r.bare && schema && ownOID(o) < FirstNormalObjectID {
 		return nil
@@ -182,7 +182,7 @@ func (r *Restore) Store() (*Store, error) {
 		}
 		t, _ := r.store.positions.get(d.OID)
 		if t.len() != d.SequenceCount() {
-			return nil, fmt.Errorf("database %q has %d sequences but stores a current value for %d", d.Name, d.SequenceCount(), t.len())
+			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence values", d.Name, d.SequenceCount(), t.len())
 		}
 		for o := range d.Objects {
 			if err := v.checkObject(o); err != nil {

@@ -36,8 +36,8 @@ type NewRows struct {
 }
 
 var (
-	errPartRange = errors.New("the contents of a tree node in the snapshot do not match its OID range")
-	errPartBase  = errors.New("a tree node in the snapshot refers to another tree node that is missing or of the wrong kind")
+	errPartRange = errors.New("invalid snapshot: the entries of a radix tree node do not match the node's OID range")
+	errPartBase  = errors.New("invalid snapshot: a radix tree node refers to a node that is missing or of the wrong kind")
 )
 
 // Part adds a tree node. Nodes are numbered from 1 in the order in which they are added. Parent nodes and the

@@ -103,7 +103,7 @@ func (p *pending) enlist(l *login) {
 		return
 	}
 	for range maxEvictionCandidates {
-		if p.evictOldest(s, "it had been idle the longest") {
+		if p.evictOldest(s, "the client had been idle the longest of all clients that were logging in") {
 			return
 		}
 	}

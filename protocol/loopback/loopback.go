@@ -40,11 +40,10 @@ func (u User) String() string {
 type UntrustedError struct{ User User }
 
 func (s *UntrustedError) Error() string {
-	who := "root and the server's user (" + Self().String() + ")"
 	if Self() == Root {
-		who = "root (the server's user)"
+		return fmt.Sprintf("access is allowed only for root (the server's user), not for user %s", s.User)
 	}
-	return fmt.Sprintf("access is allowed only for %s, not for user %s", who, s.User)
+	return fmt.Sprintf("access is allowed only for root and the server's user (%s), not for user %s", Self(), s.User)
 }
 
 // Trust returns nil if the peer of conn is root or the user running this process. These two users are trusted

@@ -59,7 +59,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 	case 0:
 		return s, s.create()
 	case 1:
-		return nil, fmt.Errorf("only one of %s and %s is in %s; restore the missing file, because existing clients would not trust a new CA", CACert, CAKey, dir)
+		return nil, fmt.Errorf("the CA needs both %s and %s, but one is missing from %s; restore the missing file, because existing clients would not trust a new CA", CACert, CAKey, dir)
 	}
 	return s, s.load()
 }
@@ -114,7 +114,7 @@ func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile st
 	name := strings.ReplaceAll(hosts[0], ":", "_")
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
-		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA; files are named after the node's first host, so put a different host name or an IP address first", hosts[0], certFile)
+		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first", hosts[0], certFile)
 	}
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
 	return cert, certFile, keyFile, err

@@ -128,7 +128,7 @@ func Private(file string) error {
 	}
 	if mode := info.Mode().Perm(); mode&^allowed != 0 {
 		return errors.New(`private key file "` + file + `" has group or world access; ` +
-			"it must have permissions u=rw (0600) or less; if root owns it, u=rw,g=r (0640) is also allowed")
+			"the file must have permissions u=rw (0600) or less, or u=rw,g=r (0640) or less if owned by root")
 	}
 	return nil
 }

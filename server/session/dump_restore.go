@@ -30,9 +30,9 @@ import (
 // omissions holds a warning for each kind of object that a restore can skip. The warning is sent when the first
 // such object is skipped. In a message, %s stands for the error that was suppressed.
 var omissions = map[ddl.Omission]struct{ message, hint string }{
-	ddl.OmitRows: {"%s: such rows are skipped in this restore",
+	ddl.OmitRows: {"%s: the affected rows are skipped in this restore",
 		"seqd is designed for small tables; keep application data in your main database. Sequences and their current values are still restored."},
-	ddl.OmitStatement: {"%s: such statements are skipped in this restore",
+	ddl.OmitStatement: {"%s: the affected statements are skipped in this restore",
 		"Sequences and tables are still restored. Each skipped statement returns the command tag SKIPPED."},
 	ddl.OmitMissing: {"%s: statements that refer to missing objects are skipped in this restore", ""},
 	ddl.OmitRole: {"%s: ownership and privileges of missing roles are skipped in this restore",
@@ -40,11 +40,11 @@ var omissions = map[ddl.Omission]struct{ message, hint string }{
 	ddl.OmitView:     {"%s: views that depend on missing objects or features are skipped in this restore", ""},
 	ddl.OmitEncoding: {"%s: the database is created with encoding UTF8 instead", ""},
 	ddl.OmitType:     {"%s: columns of missing types are created with type text instead", ""},
-	ddl.OmitTable:    {"%s: such tables are created as ordinary tables instead", ""},
-	ddl.OmitPart:     {"%s: such constraints and expressions are skipped in this restore", ""},
-	ddl.OmitDefault: {"%s: such defaults are skipped in this restore",
+	ddl.OmitTable:    {"%s: the affected tables are created as ordinary tables instead", ""},
+	ddl.OmitPart:     {"%s: the affected constraints and expressions are skipped in this restore", ""},
+	ddl.OmitDefault: {"%s: the affected defaults are skipped in this restore",
 		"An INSERT that needs a skipped default fails. Give the column a value, or set another default."},
-	ddl.OmitGenerated: {"%s: such generated columns are created as ordinary columns instead",
+	ddl.OmitGenerated: {"%s: the affected generated columns are created as ordinary columns instead",
 		"A dump does not contain the values of generated columns, so these columns are NULL in all rows."},
 	ddl.OmitTrigger: {"%s: triggers and rules are skipped in this restore",
 		"Skipped triggers and rules will not run when rows change. If one of them assigns IDs, give the column a default that calls nextval."},

@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"time"
 
@@ -120,7 +121,7 @@ func (s *Session) checkStaleness(p *prepared) error {
 	was := s.stale
 	if s.stale = silence > staleWarningAfter || s.freshness == outdated; s.stale && !was {
 		s.notice(sqlstate.Warningf(sqlstate.Warning, "this node cannot reach the cluster leader").
-			WithDetail("%s Query results may be missing catalog changes made since then.", lastContact(silence)).
+			WithDetail("%s Query results may be missing recent catalog changes.", lastContact(silence)).
 			WithHint("To use sequences, connect to a node that can reach the leader. To get an error instead of stale results, set seqd.max_staleness."))
 	}
 	return nil
@@ -135,7 +136,7 @@ func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	}
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
-		WithDetail("%s The limit is %s.", lastContact(silence), value).
+		WithDetail("%s The limit (seqd.max_staleness) is %s.", lastContact(silence), value).
 		WithHint("Connect to another node, or increase seqd.max_staleness (-1 disables the limit).")
 }
 
@@ -144,5 +145,5 @@ func lastContact(silence time.Duration) string {
 	if silence == math.MaxInt64 {
 		return "The node has not heard from the leader since it started."
 	}
-	return "The node last heard from the leader " + silence.Round(100*time.Millisecond).String() + " ago."
+	return fmt.Sprintf("The node last heard from the leader %s ago.", silence.Round(100*time.Millisecond))
 }

@@ -70,7 +70,7 @@ func (s *executor) proposeDatabase(info engine.DatabaseInfo, template *engine.Da
 	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || info.Collate == "" && info.Ctype == "" {
 		return err
 	}
-	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "database \"%s\" gets the locale C, because a node of the cluster runs an older release", info.Name).
+	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "database \"%s\" gets the locale C, because a node of the cluster runs an older release that does not support other locales", info.Name).
 		WithHint("Upgrade all nodes, and then create the database again."))
 	info.Collate, info.Ctype = "", ""
 	return s.ProposeCreateDatabase(&engine.CreateDatabase{Database: info, Template: template.OID})

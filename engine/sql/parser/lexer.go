@@ -171,7 +171,7 @@ func (l *lexer) next() (token, *sqlstate.Error) {
 	l.tokens++
 	if l.tokens > maxTokens {
 		return t, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
-			"message has more than %d tokens", maxTokens).WithHint("Send fewer or shorter statements in each message.")
+			"query string has more than %d tokens", maxTokens).WithHint("Send fewer or shorter statements at a time.")
 	}
 	var err *sqlstate.Error
 	c := l.src[start]

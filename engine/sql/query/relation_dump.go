@@ -34,7 +34,7 @@ func warnOfMembership(s Session, m *engine.Membership) {
 	if !ok || !exists || !m.NoSet && m.Inherits(member) == member.Inherit {
 		return
 	}
-	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the options of the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).
+	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).
 		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.", m.Inherits(member), !m.NoSet))
 }
 

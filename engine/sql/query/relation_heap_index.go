@@ -51,7 +51,7 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 		if typ := pgtypes.IncomparableIn(k.types[i], v); typ != 0 {
 			if k.index.Unique {
 				return nil, false, false, pgtypes.OpaqueError("unique keys", typ).
-					WithHint("Drop \"%s\", or replace it with a unique index on the value cast to text.", k.index.Name)
+					WithHint("Drop the index or constraint \"%s\", or replace it with a unique index on the value cast to text.", k.index.Name)
 			}
 			out = true // No lookup can search for this value.
 			continue

@@ -165,7 +165,7 @@ func mergeNetworks(a []Value) (Value, error) {
 func abbreviate(a []Value) (Value, error) {
 	i := a[0].Inet()
 	if len(i.Addr) != 4 {
-		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "abbrev of an IPv6 network is not supported")
+		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "abbrev() is not supported for IPv6 networks")
 	}
 	octets := strings.Split(i.Host(), ".")[:max(1, (i.Bits+7)/8)]
 	return text(strings.Join(octets, ".") + "/" + strconv.Itoa(i.Bits))

@@ -129,7 +129,7 @@ func approxLog10(a *apd.Decimal) float64 {
 func compute(scale int, weight float64, f func(bits uint) *big.Float) (*apd.Decimal, error) {
 	digits := scale + int(math.Abs(weight)) + 20
 	if digits > maxWork {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "numeric results of this size are not supported")
+		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "numeric results with this many digits are not supported")
 	}
 	bits := uint(float64(digits)*math.Log2(10)) + 1
 	x := f(bits)

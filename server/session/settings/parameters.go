@@ -146,7 +146,7 @@ var unlisted = []parameter{
 // extension.
 var seqdParameters = []parameter{
 	{Name: "seqd.max_staleness", Default: "-1", kind: integer, unit: "ms", minText: "-1", maxText: "2147483647", context: user,
-		Description: "Sets the maximum age of the catalog that queries can read when the node cannot reach the leader.",
+		Description: "Sets how long queries can keep reading this node's copy of the catalog after the node loses contact with the leader.",
 		extra:       "With 0, the node checks with the leader before every query that reads the catalog. -1 disables the limit."},
 	{Name: "seqd.max_values_per_second", Default: "0", kind: integer, minText: "0", maxText: "2147483647", context: superuser,
 		Description: "Sets the maximum number of sequence values per second that a role can allocate on this node.",
