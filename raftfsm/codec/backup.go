@@ -148,7 +148,7 @@ func ReadBackup(in io.Reader) (info BackupInfo, h Header, s *engine.Store, c *Cl
 		return repeated(x, &info.Rates, decodeRate)
 	})
 	if err != nil {
-		return info, h, nil, nil, fmt.Errorf("reading the sequence rates in the backup: %w", err)
+		return info, h, nil, nil, fmt.Errorf("could not read the sequence allocation rates in the backup: %w", err)
 	}
 	c.rates = ""
 	return info, h, s, c, nil

@@ -404,7 +404,7 @@ func decodePut(b []byte, put *engine.PutSequence) error {
 func checkMove(put *engine.PutSequence) error {
 	switch {
 	case !put.Move.Valid():
-		return fmt.Errorf("the command has an unknown operation (code %d) for changing a sequence's current value", put.Move)
+		return fmt.Errorf("a replicated command changes a sequence's current value with an unknown operation (code %d)", put.Move)
 	case put.Move != engine.MoveSeen && (put.Position == nil) != (put.Move == engine.MoveNone):
 		return errMalformed
 	}

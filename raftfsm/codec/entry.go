@@ -276,7 +276,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	if typ == typePacked && version >= packedFormat {
 		entry, err := unpack(body)
 		if err != nil {
-			return Entry{}, fmt.Errorf("log entry of type %d: %w", typ, err)
+			return Entry{}, fmt.Errorf("could not decode a Raft log entry of type %d: %w", typ, err)
 		}
 		return DecodeEntry(entry)
 	}
@@ -308,7 +308,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 		err = errMalformed
 	}
 	if err != nil {
-		return Entry{}, fmt.Errorf("log entry of type %d: %w", typ, err)
+		return Entry{}, fmt.Errorf("could not decode a Raft log entry of type %d: %w", typ, err)
 	}
 	return e, nil
 }

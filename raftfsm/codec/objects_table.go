@@ -291,7 +291,7 @@ func decodeDefault(b []byte, d *engine.Default) error {
 		return errUnknownField
 	})
 	if err == nil && (len(d.Pieces) != len(d.Sequences)+1 || slices.Contains(d.Sequences, 0)) {
-		err = fmt.Errorf("invalid column default with %d SQL text fragments and %d sequence references: expected one valid reference between each pair of adjacent fragments", len(d.Pieces), len(d.Sequences))
+		err = fmt.Errorf("invalid column default: its stored expression is malformed (%d SQL text fragments, %d sequence references)", len(d.Pieces), len(d.Sequences))
 	}
 	return err
 }

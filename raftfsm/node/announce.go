@@ -88,7 +88,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
-				WithHint("If the node that had this address has moved, start that node first, so that the cluster learns its new address.")
+				WithHint("If that node now has a different address, start it first, so that the cluster learns its new address.")
 		}
 	}
 	if err := n.checkNodeAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {

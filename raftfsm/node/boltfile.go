@@ -64,7 +64,7 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 		return err
 	}
 	if f.meta.high > uint64(info.Size())/f.meta.pageSize {
-		return fmt.Errorf("%w: it is truncated at %d bytes", errDamagedFile, info.Size())
+		return fmt.Errorf("%w: the file is truncated at %d bytes", errDamagedFile, info.Size())
 	}
 	return f.page(f.meta.root, "", 0, nil, nil)
 }

@@ -54,11 +54,11 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 	}
 	defer anonymous.Close()
 	hadOthers := n.hadOthers()
-	advice := " (to run it standalone, remove --join)"
+	advice := "To run this node standalone, remove --join"
 	if hadOthers || n.restored() {
-		advice = " (this node's data comes from another cluster, so start the other nodes with empty data directories)"
+		advice = "This node has data from an earlier cluster. Start the other nodes with empty data directories, so that they can join this node"
 	}
-	search := n.beginWait("this node was standalone when it last ran, and is looking for the nodes in its --join list: " + strings.Join(n.config.Join, ", ") + advice)
+	search := n.beginWait(fmt.Sprintf("this node was standalone when it last ran, and is looking for the nodes in its --join list (%s). %s", strings.Join(n.config.Join, ", "), advice))
 	defer search.end()
 	for pause := joinRetryMin; ; {
 		seen := n.probeJoinAddrs(ctx, anonymous)
@@ -87,10 +87,9 @@ func (n *Node) chooseCluster(ctx context.Context) (string, error) {
 // that case the error warns against removing --join, because the two clusters could return the same values.
 func otherCluster(addr string, fromCluster bool) error {
 	if fromCluster {
-		return fmt.Errorf("the node at %s belongs to another cluster, which is running. This node's data comes from a recovery, a restored backup or an earlier membership in a cluster. Do not remove --join: without it, this node and the running cluster could return the same values. To keep the running cluster, start this node "+
-			"with an empty data directory. To keep this node's data, first stop all nodes of the running cluster and empty their data directories", addr)
+		return fmt.Errorf("the node at %s belongs to another cluster, which this node cannot join because it has data from a backup, a recovery or an earlier cluster. Do not remove --join, or this node and that cluster could return the same values. To join that cluster, start this node with an empty data directory. To keep this node's data instead, stop all nodes of that cluster and empty their data directories", addr)
 	}
-	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. Remove --join only if this node's sequences are unrelated to that cluster's. If this node's data is a backup or a copy of that cluster's data, removing --join would make this node and the cluster return the same values", addr)
+	return fmt.Errorf("the node at %s belongs to another cluster, and joining that cluster would delete the objects that were created on this node. To join, start this node with an empty data directory. To run this node standalone instead, remove --join. Never do that if this node's data is a backup or a copy of that cluster's data, because the node and the cluster would return the same values", addr)
 }
 
 // restored reports whether the data directory is known to come from a restore or a recovery.
@@ -172,7 +171,7 @@ var errChoosingCluster = sqlstate.New(sqlstate.CannotConnectNow, "this node was 
 // ErrForgot is returned by Open when the node has deleted its empty one-node cluster in order to join another
 // cluster. The caller must call Open again. That call needs a new transport in Config.Peer, because the old
 // transport's connections still carry the old cluster ID.
-var ErrForgot = errors.New("the node must be opened again: to join an existing cluster, it has reset its data directory, which held no user data")
+var ErrForgot = errors.New("the node reset its unused data directory in order to join an existing cluster, and must be opened again")
 
 // Open starts a node. When Open returns depends on the kind of node:
 //   - For a standalone node, Open returns once the node is serving.

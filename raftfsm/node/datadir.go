@@ -148,7 +148,7 @@ func (d *dataDir) identify(node string) error {
 		return fmt.Errorf("data directory %s has format %d, but this release supports only formats up to %d; run the newer release that wrote it",
 			d.path, id.Format, DataDirVersion)
 	case node != "" && node != id.Node:
-		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id or, if you are restoring a backup, pass the same --node-id to seqd restore and to the server", d.path, id.Node, node)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q; omit --node-id. If you are restoring a backup, pass the same --node-id to seqd restore and to the server", d.path, id.Node, node)
 	}
 	_ = os.Remove(d.file(initFile)) // This marker file is left over if an earlier process exited right after writing the identity file.
 	_, err = os.Stat(d.file(joiningFile))

@@ -52,7 +52,7 @@ func unusableFile(path string, err error) error {
 	advice := replaceAdvice
 	switch {
 	case hasErrno(err, syscall.EACCES, syscall.EPERM, syscall.EROFS):
-		advice = "The data is probably intact: " + ownershipAdvice()
+		advice = fmt.Sprintf("The data is probably intact, but %s", ownershipAdvice())
 	case errors.Is(err, errNewer) || errors.As(err, &newer):
 		advice = "The data is intact: run the version of seqd that wrote it, or a later one"
 	case errors.Is(err, errOtherCluster):
@@ -69,11 +69,11 @@ func unusableFile(path string, err error) error {
 
 // ownershipAdvice returns advice on which user must own the data directory.
 func ownershipAdvice() string {
-	name := "the user that seqd runs as"
+	name := ""
 	if u, err := user.Current(); err == nil {
-		name = fmt.Sprintf("the user that seqd runs as (%q)", u.Username)
+		name = fmt.Sprintf(" (%q)", u.Username)
 	}
-	return "the data directory and everything in it must be owned by " + name + ", with read and write permission (chown -R, chmod -R u+rwX)"
+	return fmt.Sprintf("the data directory and everything in it must be owned by the user that seqd runs as%s. That user also needs read and write permission. To fix this, use chown -R and chmod -R u+rwX", name)
 }
 
 // withPermissionAdvice appends ownershipAdvice to err if err is a permission error.

@@ -30,9 +30,10 @@ func retryDelay(err error, last time.Duration) time.Duration {
 // cluster. If Config.BootstrapExpect is set and no cluster exists, the nodes wait until that many of them are
 // running. The node with the lowest ID then bootstraps the cluster, and the others join it.
 func (n *Node) joinOrBootstrap(ctx context.Context) error {
-	what := "looking for a cluster to join at " + strings.Join(n.config.Join, ", ")
+	addrs := strings.Join(n.config.Join, ", ")
+	what := fmt.Sprintf("looking for a cluster to join at %s", addrs)
 	if n.config.BootstrapExpect > 0 {
-		what = fmt.Sprintf("%s, or for %d nodes to form a new cluster", what, n.config.BootstrapExpect)
+		what = fmt.Sprintf("looking for a cluster to join at %s; if none exists, a new cluster is created when %d nodes are running", addrs, n.config.BootstrapExpect)
 	}
 	search := n.beginWait(what)
 	defer search.end()

@@ -28,11 +28,11 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, errChoosingCluster
 	}
 	if n.config.Enter == nil {
-		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node cannot leave its cluster")
+		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
 	}
 	if others := len(n.servers()) - 1; others > 0 {
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already belongs to a cluster of %d nodes", reply.Node, others+1).
-			WithHint("Remove it from that cluster, then start it with an empty data directory and --join.")
+			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
 	}
 	if !n.Blank() {
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q cannot join: objects have been created on it, and joining would delete its data", reply.Node).

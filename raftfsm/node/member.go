@@ -308,7 +308,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
-		return fmt.Errorf("leadership transfer to %q: %w", to, err)
+		return fmt.Errorf("leadership transfer to %q failed: %w", to, err)
 	}
 	return nil
 }

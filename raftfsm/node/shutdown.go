@@ -161,7 +161,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("a node is stopping, and the cluster will lose its quorum without it: saving the last used value of each sequence so that no values are skipped", "node", id)
+	n.config.Logger.Info("saving the last used value of each sequence before a node shutdown causes a loss of quorum", "node", id)
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)

@@ -44,7 +44,7 @@ func (n *Node) checkDefaultSkip(steps uint64) error {
 	store.Apply(h.Index+1, &engine.SkipAll{Steps: steps})
 	if _, after, _ := AtLimit(store); after > before {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
-			"no sequence was advanced, because skipping the default number of values (%d) would exhaust %d of the sequences; pass the number of values to skip (seqd cluster skip N), or use setval",
+			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the sequences; pass a smaller number (seqd cluster skip N), or use setval",
 			steps, after-before)
 	}
 	return nil

@@ -178,7 +178,7 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 	if err == nil || !errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile) {
 		return err
 	}
-	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers this entry", err))
+	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))
 	if c.first = base + 1; c.first > c.last {
 		c.first, c.last = 0, 0
 	}

@@ -101,7 +101,7 @@ func complete(d *dataDir, store *raft.FileSnapshotStore, name string) bool {
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
-			return c.missing(fmt.Errorf("%w: the Raft log ends at entry %d", errDamagedFile, c.last))
+			return c.missing(fmt.Errorf("%w: the Raft log ends at entry %d, so the damaged snapshot cannot be rebuilt from it", errDamagedFile, c.last))
 		}
 		var l raft.Log
 		if err := s.GetLog(b.index, &l); err != nil || l.Term != b.term {

@@ -74,7 +74,7 @@ func (f *frameReader) next() (fr frame, err error) {
 	n := binary.BigEndian.Uint32(h)
 	fr.typ, fr.kind, fr.id = frameType(h[4]), h[5], binary.BigEndian.Uint64(h[6:])
 	if n > MaxBody {
-		return fr, fmt.Errorf("%w: body of %d bytes is too large", errFrame, n)
+		return fr, fmt.Errorf("%w: frame body of %d bytes is too large", errFrame, n)
 	}
 	if fr.typ < frameCall || fr.typ > frameRetracted {
 		return fr, fmt.Errorf("%w: unknown frame type %d", errFrame, byte(fr.typ))

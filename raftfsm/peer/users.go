@@ -69,7 +69,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 	case errors.Is(err, loopback.ErrClosed):
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("no response: either the node is hung, or the OS user that it runs as cannot be determined (%s): %w", certificateAdvice, ctx.Err())
+		return fmt.Errorf("timed out while checking which OS user the node runs as; possibly the node is hung (note: %s): %w", certificateAdvice, ctx.Err())
 	case err != nil:
 		return refusef("%v; %s", err, certificateAdvice)
 	case u == loopback.Self() || u == loopback.Root:

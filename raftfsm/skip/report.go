@@ -38,8 +38,8 @@ type list struct {
 // in the printed report.
 var concerns = [...]struct{ keyword, heading string }{
 	exhausted:     {"exhausted", "CHECK MANUALLY: these sequences are exhausted, or their values no longer fit the type of a column that uses them; use setval or ALTER SEQUENCE"},
-	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates. They are close to their limits, so seqd skipped fewer values than it estimated were needed"},
-	belowEstimate: {"below_estimate", "CHECK MANUALLY: --skip may be too small for these sequences; their recorded allocation rates suggest that they have used more values than were skipped"},
+	capped:        {"capped", "CHECK MANUALLY: these sequences may return duplicates, because they are too close to their limits for seqd to advance them far enough"},
+	belowEstimate: {"below_estimate", "CHECK MANUALLY: these sequences may return duplicates, because --skip is smaller than the estimated number of values that they allocated after this data was written"},
 	cycles:        {"cycle", "CHECK MANUALLY: these sequences have CYCLE, so advancing them may have wrapped around to values that are in use"},
 	noRate:        {"no_rate", "CHECK MANUALLY: no allocation rate was recorded for these sequences, so they were advanced by a default amount, which may be too small"},
 	shortHistory:  {"short_history", "CHECK MANUALLY: the allocation rate of these sequences was recorded for less than a day, so seqd may have skipped too few values"},
@@ -84,12 +84,12 @@ func (r *Report) String() string {
 			lines = append(lines, Name(db, t.Schema, t.Name))
 		}
 	}
-	printList(b, "CHECK MANUALLY: table rows were not adjusted; if an application generates numbers by incrementing a row in one of these tables, it may get duplicates until you UPDATE that row", tables, lines)
+	printList(b, "CHECK MANUALLY: these tables may be out of date. If an application uses a row in one of them as a counter, increase the counter with UPDATE to avoid duplicates", tables, lines)
 	if r.hasWorkerIDs() {
-		b.WriteString("\nCHECK MANUALLY: worker IDs may have been leased more recently than this node's data shows. This node could lease the same IDs again.\n" +
+		b.WriteString("\nCHECK MANUALLY: this node's data may lack the most recent worker ID leases, so the node could lease worker IDs that are still in use.\n" +
 			"Stop all processes that hold a worker ID before you start this node.\n")
 	}
-	b.WriteString("\nChanges that are more recent than this node's data are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with setval.\n")
+	b.WriteString("\nAll changes made after this node's data was written are lost, including setval calls and new sequences.\nCompare each sequence marked CHECK MANUALLY with the last value that your applications have stored,\nand correct the sequence with setval.\n")
 	return b.String()
 }
 

@@ -120,7 +120,7 @@ func (p *Pools) Do(ctx context.Context, database engine.OID, q engine.WorkerRequ
 	case engine.WorkerLease, engine.WorkerRelease:
 		return p.change(ctx, database, q)
 	}
-	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported worker ID action %d", q.Do)
+	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "unsupported type of worker ID request (code %d)", q.Do)
 }
 
 // renew extends a lease. If the commit in progress is removing that lease, the method first waits for the outcome
