@@ -244,13 +244,13 @@ func ready(w http.ResponseWriter, s State) {
 	case s.UnavailableReason != "":
 		http.Error(w, s.UnavailableReason, http.StatusServiceUnavailable)
 	case s.Leads:
-		fmt.Fprintln(w, "ok: this node is the leader")
+		fmt.Fprintln(w, "ok: leads")
 	case s.Silence > silenceMax:
 		http.Error(w, "no contact with a leader "+formatSilence(s.Silence), http.StatusServiceUnavailable)
 	case s.Leader == "":
-		fmt.Fprintln(w, "ok: this node is waiting for a leader election")
+		fmt.Fprintln(w, "ok: waits for an election")
 	default:
-		fmt.Fprintf(w, "ok: this node is a follower of node %s\n", s.Leader)
+		fmt.Fprintf(w, "ok: follows %s\n", s.Leader)
 	}
 }
 

@@ -77,9 +77,9 @@ func TestServer(t *testing.T) {
 		text string
 	}{
 		{"/healthz", func() {}, 200, "ok\n"},
-		{"/readyz", func() {}, 200, "ok: this node is the leader\n"},
-		{"/readyz", func() { state.Leads = false }, 200, "ok: this node is a follower of node a\n"},
-		{"/readyz", func() { state.Leader = "" }, 200, "ok: this node is waiting for a leader election\n"},
+		{"/readyz", func() {}, 200, "ok: leads\n"},
+		{"/readyz", func() { state.Leads = false }, 200, "ok: follows a\n"},
+		{"/readyz", func() { state.Leader = "" }, 200, "ok: waits for an election\n"},
 		{"/readyz", func() { state.UnavailableReason = "node a leads, and has committed nothing for 4s" }, 503, "node a leads, and has committed nothing for 4s\n"},
 		{"/readyz", func() { state.UnavailableReason, state.Silence = "", time.Minute }, 503, "no contact with a leader for 1m0s\n"},
 		{"/readyz", func() { state.Silence = math.MaxInt64 }, 503, "no contact with a leader since startup\n"},
