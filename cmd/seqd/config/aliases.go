@@ -1,10 +1,6 @@
 package config
 
-import (
-	"strings"
-
-	"github.com/alecthomas/kong"
-)
+import "github.com/alecthomas/kong"
 
 // renamedFlags maps the old name of each renamed flag to its current name, so that the old name still works in the
 // configuration file and as an environment variable. On the command line, old names work through the flag's
@@ -18,7 +14,7 @@ func acceptOldVariables(k *kong.Kong) error {
 	return kong.Visit(k.Model.Node, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {
 			for _, old := range flag.Aliases {
-				if name := "SEQD_" + strings.ToUpper(strings.ReplaceAll(old, "-", "_")); variableSet(name) {
+				if name := variableOf(old); variableSet(name) {
 					flag.Envs, flag.Tag.Envs = append(flag.Envs, name), append(flag.Tag.Envs, name)
 				}
 			}

@@ -2,12 +2,13 @@ package config
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
 
-// Bytes is a size in bytes. It can be written with PostgreSQL's units (64MB, 1GB), with IEC units (64MiB), or as a
-// plain number. In all forms, a kilobyte is 1,024 bytes.
+// Bytes is a size in bytes. It can be written with PostgreSQL's units (64MB, 1GB), with IEC units (64MiB), with
+// Kubernetes' units (64Mi), or as a plain number. In all forms, a kilobyte is 1,024 bytes.
 type Bytes int64
 
 // minMemory is the smallest value that --statement-memory and --query-memory accept.
@@ -17,10 +18,10 @@ var units = []struct {
 	names []string
 	size  int64
 }{
-	{[]string{"TiB", "TB", "T"}, 1 << 40},
-	{[]string{"GiB", "GB", "G"}, 1 << 30},
-	{[]string{"MiB", "MB", "M"}, 1 << 20},
-	{[]string{"KiB", "kB", "K"}, 1 << 10},
+	{[]string{"TiB", "TB", "Ti", "T"}, 1 << 40},
+	{[]string{"GiB", "GB", "Gi", "G"}, 1 << 30},
+	{[]string{"MiB", "MB", "Mi", "M"}, 1 << 20},
+	{[]string{"KiB", "kB", "Ki", "K"}, 1 << 10},
 	{[]string{"B"}, 1},
 }
 
@@ -40,8 +41,13 @@ find:
 			}
 		}
 	}
+	if size < 1<<30 { // Nobody means 1,125 GiB by 1.125GiB.
+		if err := checkSeparators(s); err != nil {
+			return err
+		}
+	}
 	n, err := strconv.ParseFloat(s, 64)
-	if total := n * float64(size); err != nil || total != total || total < 0 || total >= 1<<62 {
+	if total := n * float64(size); err != nil || size == 1 && n != math.Trunc(n) || total != total || total < 0 || total >= 1<<62 {
 		return fmt.Errorf("%q: expected a size, such as 128MiB or 1GB", text)
 	}
 	*b = Bytes(n * float64(size))

@@ -8,6 +8,7 @@ import (
 func TestBytes(t *testing.T) {
 	for text, want := range map[string]Bytes{
 		"128MiB": 128 << 20, "64MB": 64 << 20, "1GB": 1 << 30, "1.5 GiB": 3 << 29, "512kB": 512 << 10, "1000": 1000, "7B": 7, "2t": 2 << 40,
+		"512Mi": 512 << 20, "1.125Gi": 1152 << 20,
 	} {
 		var b Bytes
 		if err := b.UnmarshalText([]byte(text)); err != nil || b != want {

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
@@ -68,21 +67,20 @@ func decode(text []byte) (map[string]yaml.Node, error) {
 		if errors.Is(err, io.EOF) {
 			return nil, nil
 		}
-		return nil, err
+		return nil, explainSyntax(text, err)
 	}
 	if err := decoder.Decode(&next); err == nil && next.Content[0].Tag != "!!null" {
 		return nil, fmt.Errorf("line %d: a second YAML document starts here, after ---; put all settings in one document",
 			next.Content[0].Line)
 	} else if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
+		return nil, explainSyntax(text, err)
 	}
 	root := document.Content[0]
 	if root.Tag == "!!null" {
 		return nil, nil
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("line %d: expected \"key: value\" lines, such as listen: 127.0.0.1:5433",
-			root.Line)
+		return nil, explainSyntax(text, fmt.Errorf("line %d: expected \"key: value\" lines, such as listen: 127.0.0.1:5433", root.Line))
 	}
 	values := map[string]yaml.Node{}
 	err := root.Decode(&values)
@@ -168,30 +166,6 @@ func (f *file) Validate(app *kong.Application) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %s", f.name, strings.Join(unknown, "; "))
-}
-
-// postgresNames maps postgresql.conf settings to the corresponding seqd flags, for suggestions.
-var postgresNames = map[string]string{
-	"listen-addresses": "listen", "port": "listen", "data-directory": "data-dir",
-	"authentication-timeout": "auth-timeout", "log-min-messages": "log-level",
-	"ssl-cert-file": "tls-cert", "ssl-key-file": "tls-key", "ssl-ca-file": "tls-client-ca",
-}
-
-// nearest returns the valid setting name that the user most likely meant by an unknown key, or "" if no name is
-// similar.
-func nearest(key string, known []string) string {
-	if name := postgresNames[key]; name != "" {
-		return name
-	}
-	key = strings.TrimPrefix(strings.TrimLeft(key, "-"), "seqd-")
-	best, least := "", max(2, len(key)/3)+1
-	for _, name := range known {
-		// Ignore hyphens, so that dataDir matches data-dir exactly.
-		if d := levenshtein.ComputeDistance(strings.ReplaceAll(key, "-", ""), strings.ReplaceAll(name, "-", "")); d < least {
-			best, least = name, d
-		}
-	}
-	return best
 }
 
 // Resolve implements kong.Resolver.

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -11,27 +13,46 @@ import (
 // configuration file had the key "data-dir" without a value.
 const emptyKey = "<nil>"
 
-// expandDataDir returns the path of the data directory. It expands ~ and removes quotes, because no shell has
-// processed a value from a configuration file or an environment variable.
+// expandDataDir returns the path of the data directory. It removes quotes and expands ~ and variables, because no
+// shell has processed a value from a configuration file or an environment variable.
 //
-// Release 0.1.0 did neither, so it may have created a directory whose name contains the ~ or the quotes. If that
-// directory exists, it is used. Starting with a new, empty directory would lose the sequences and lead to duplicate
-// values.
-func expandDataDir(written string) string {
-	path := expandHome(unquote(written))
-	if path != written && isDir(written) {
-		return written
+// Earlier releases did not, so they may have created a directory with the literal name. If that directory exists,
+// it is used. Starting with a new, empty directory would lose the sequences and lead to duplicate values.
+func expandDataDir(written string) (string, error) {
+	for _, literal := range []string{written, expandHome(unquote(written))} {
+		if isDir(literal) {
+			return literal, nil
+		}
 	}
-	return path
+	return expand(unquote(written))
 }
 
-// expandUnlessExists expands a leading ~ like expandHome, unless the unexpanded path exists. Such paths can exist
-// because earlier seqd releases did not expand ~ when they created files.
-func expandUnlessExists(written string) string {
-	if _, err := os.Lstat(written); err == nil {
-		return written
+// expandUnlessExists is like expand, unless the unexpanded path exists. Such paths can exist because earlier
+// releases did not expand paths when they created files.
+func expandUnlessExists(written string) (string, error) {
+	for _, literal := range []string{written, expandHome(written)} {
+		if exists(literal) {
+			return literal, nil
+		}
 	}
-	return expandHome(written)
+	return expand(written)
+}
+
+// pathVariable matches ${NAME} anywhere in a path, and $NAME at the start of a path element.
+var pathVariable = regexp.MustCompile(`\$\{\w+\}|(^|/)\$[A-Za-z_]\w*`)
+
+// expand expands a leading ~ and environment variables in a path. A variable that is not set is an error, because
+// replacing it with nothing would select another directory.
+func expand(path string) (expanded string, err error) {
+	expanded = pathVariable.ReplaceAllStringFunc(expandHome(path), func(match string) string {
+		return os.Expand(match, func(name string) string {
+			if !variableSet(name) {
+				err = fmt.Errorf("%q refers to the environment variable %s, which is not set; write the path in full", path, name)
+			}
+			return os.Getenv(name)
+		})
+	})
+	return expanded, err
 }
 
 // expandHome expands a leading ~ as a shell does: ~ is the current user's home directory, and ~joe is joe's. If the
@@ -62,4 +83,9 @@ func expandHome(path string) string {
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,26 +61,30 @@ var otherLevels = map[string]string{
 	"notice": "info", "warning": "warn",
 }
 
-// dirFlags lists the flags whose value is a directory. It omits --data-dir, whose value goes through expandDataDir
-// instead.
-var dirFlags = []string{"dir", "own-dir", "socket-dir"}
+// pathPlaceholders identifies the flags whose value is a path, by the placeholder that the help shows for the value.
+var pathPlaceholders = []string{"DIR", "FILE"}
 
 func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	text, err := pop(ctx, "text")
 	if err != nil {
 		return err
 	}
+	word, isKeyword := keyword(ctx.Value.Name, text)
 	switch value := ctx.Value; {
 	case value.Flag == nil && value.Name == "file":
-		text = expandUnlessExists(text)
+		if !exists(text) {
+			text = expandHome(text)
+		}
 	case value.Flag == nil: // The shell has already unquoted a positional argument.
 	case value.Name == "node-id": // Keep any quotes, because release 0.1.0 stored them as part of the node ID.
 	case value.Name == "widen": // The value of --widen is an SQL name, so its double quotes must be kept.
 		text = strings.TrimSpace(text)
+	case isKeyword:
+		text = word
 	case value.Name == "data-dir":
-		text = expandDataDir(text)
-	case slices.Contains(dirFlags, value.Name):
-		text = expandUnlessExists(unquote(text))
+		text, err = expandDataDir(text)
+	case slices.Contains(pathPlaceholders, value.Tag.PlaceHolder):
+		text, err = expandUnlessExists(unquote(text))
 	case value.Enum != "":
 		text = strings.ToLower(unquote(text))
 		if other := otherLevels[text]; other != "" && value.EnumMap()[other] {
@@ -89,7 +94,25 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 		text = unquote(text)
 	}
 	target.SetString(text)
-	return nil
+	return err
+}
+
+// keyword recognizes the words that some flags accept instead of an address or a directory, in any case. It also
+// accepts "false" and "no" for "off", because tools that generate YAML treat the three as the same value.
+func keyword(flag, text string) (word string, ok bool) {
+	text = unquote(text)
+	word = strings.ToLower(text)
+	off := word == "off" || word == "false" || word == "no"
+	switch {
+	case flag == "socket-dir" && word != text && isDir(text): // An earlier release has used OFF as a directory name.
+	case flag == "socket-dir" && word == "auto":
+		return word, true
+	case off && (flag == "socket-dir" || flag == "cluster-listen"):
+		return "off", true
+	case off && flag == "admin-listen":
+		return "", true
+	}
+	return "", false
 }
 
 func decodePath(ctx *kong.DecodeContext, target reflect.Value) error {
@@ -98,10 +121,11 @@ func decodePath(ctx *kong.DecodeContext, target reflect.Value) error {
 		return err
 	}
 	if text = unquote(text); text != "" && text != "-" {
-		text = kong.ExpandPath(expandHome(text))
+		text, err = expandUnlessExists(text)
+		text = kong.ExpandPath(text)
 	}
 	target.SetString(text)
-	return nil
+	return err
 }
 
 func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
@@ -110,6 +134,9 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 		return err
 	}
 	text := decimal(unquote(written))
+	if err := checkSeparators(text); err != nil {
+		return err
+	}
 	if f, err := strconv.ParseFloat(text, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
 		text = strconv.FormatInt(int64(f), 10) // Accept forms such as 1e6.
 	}
@@ -144,6 +171,19 @@ func decodePercent(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
+// groupedDigits matches a number whose points or commas may separate thousands.
+var groupedDigits = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}([.,]\d{3})+$`)
+
+// checkSeparators rejects a number such as 100.000, which means one hundred in some countries and one hundred
+// thousand in others.
+func checkSeparators(number string) error {
+	if !groupedDigits.MatchString(number) {
+		return nil
+	}
+	return fmt.Errorf("%s is ambiguous; if you mean %s, write it without separators",
+		number, strings.NewReplacer(".", "", ",", "").Replace(number))
+}
+
 // decimal strips leading zeros, which would make strconv parse the number as octal.
 func decimal(text string) string {
 	for len(text) > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9' {
@@ -161,9 +201,12 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if ctx.Value.Name == "max-staleness" {
 		unit = "ms" // A number without a unit means milliseconds, as in the SQL setting seqd.max_staleness.
 	}
+	if err := checkSeparators(strings.TrimSpace(strings.TrimSuffix(unquote(text), "ms"))); err != nil {
+		return err
+	}
 	d, err := parseDuration(unquote(text), unit)
 	if err != nil {
-		return fmt.Errorf("expected a duration, such as 30s, 5min or 1m30s, not %q", text)
+		return fmt.Errorf("expected a duration, such as 30s, 5min or 1d12h, not %q", text)
 	}
 	target.SetInt(int64(d))
 	return nil
@@ -172,13 +215,14 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 // parseDuration parses a duration in Go's syntax or in PostgreSQL's syntax, which also allows spaces and the units
 // "min" and "d". A plain number is taken to be in the given unit.
 func parseDuration(text, unit string) (time.Duration, error) {
-	text = strings.ReplaceAll(strings.ReplaceAll(text, " ", ""), "min", "m")
-	if days, ok := strings.CutSuffix(text, "d"); ok {
+	// An uppercase M is rejected, because it could mean months.
+	text = strings.NewReplacer(" ", "", "min", "m", "D", "d", "H", "h", "S", "s").Replace(text)
+	if days, rest, ok := strings.Cut(text, "d"); ok {
 		n, err := strconv.ParseFloat(days, 64)
 		if err != nil {
 			return 0, err
 		}
-		text = strconv.FormatFloat(24*n, 'f', -1, 64) + "h"
+		text = strconv.FormatFloat(24*n, 'f', -1, 64) + "h" + rest
 	}
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		text += unit

@@ -106,7 +106,21 @@ func TestRejectedLines(t *testing.T) {
 		"data-dir: a\ndata_dir: b":                        "line 2: data_dir was already set on line 1",
 		"listen = 127.0.0.1:5433":                         "line 1: expected \"key: value\" lines",
 		"- listen":                                        "line 1: expected \"key: value\" lines",
-		"max-connections: 5\nlisten: [":                   "line 2",
+		"max-connections: 5\nlisten: [":                   "line 2: the list has no closing bracket",
+		"ephemeral: on\n\tnode-id: a":                     "line 2: the line is indented with a tab",
+		"ephemeral: on\n  node-id: a":                     "line 2: the line is indented;",
+		"ephemeral: on\nnode-id:a\njoin: b:1":             "line 2: put a space after the colon",
+		"ephemeral: on\nlisten = a:1\njoin: b:1":          "line 2: expected \"key: value\" lines",
+		"join: [a:1,\n  b:1]\nlisten: *:5433":             "line 3: YAML gives a character of this value a special meaning",
+		"ephemeral: on\nlisten: [::]:5433":                "line 2: YAML gives a character of this value a special meaning",
+		"data-dir: \"/srv\nephemeral: on":                 "line 1: the closing quotation mark is missing",
+		`data-dir: "C:\data"`:                             "line 1: a backslash inside double quotes",
+		"max-connections: 10.000":                         "10.000 is ambiguous; if you mean 10000,",
+		"table-memory: 1.024MB":                           "1.024 is ambiguous",
+		"table-memory: 1.5":                               "expected a size",
+		"max-staleness: 1.500":                            "1.500 is ambiguous",
+		"blocks-keep: 1M":                                 "expected a duration",
+		"data-dir: $SEQD_TEST_UNSET/ids":                  "SEQD_TEST_UNSET, which is not set",
 		"join: a:5533\nbootstrap-expect: 3\nnode-id: a b": "line 3: --node-id",
 	} {
 		_, err := withFile(t, text)
@@ -124,7 +138,7 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	for _, text := range []string{"1.5", "10,000", "ten", "", "inf"} {
+	for _, text := range []string{"1.5", "10,000", "100.000", "1.000.000", "ten", "", "inf"} {
 		if _, _, err := parse(t, "restore", "--skip", text, "b"); err == nil {
 			t.Errorf("%q is taken for a number", text)
 		}
@@ -138,7 +152,7 @@ func TestNumbers(t *testing.T) {
 func TestDurations(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"1m30s": 90 * time.Second, "30": 30 * time.Second, "1min": time.Minute, "1.5 min": 90 * time.Second, "500ms": 500 * time.Millisecond,
-		"1d": 24 * time.Hour, "2h": 2 * time.Hour, "1000us": time.Millisecond,
+		"1d": 24 * time.Hour, "1d12h": 36 * time.Hour, "2H": 2 * time.Hour, "1.250s": 1250 * time.Millisecond, "2h": 2 * time.Hour, "1000us": time.Millisecond,
 	} {
 		cli, _, err := parse(t, "--auth-timeout", text)
 		if err != nil || cli.Serve.AuthTimeout != want {
@@ -159,6 +173,9 @@ func TestDataDir(t *testing.T) {
 	for _, c := range []struct{ text, want, literal string }{
 		{`~`, "/home/joe", "~"},
 		{`~/data`, "/home/joe/data", "~/data"},
+		{`$HOME/ids`, "/home/joe/ids", "$HOME/ids"},
+		{`${HOME}-ids`, "/home/joe-ids", "${HOME}-ids"},
+		{`a$b`, "a$b", ""},
 		{`"/srv/a b"`, "/srv/a b", ""},
 		{`'data'`, "data", "'data'"},
 		{`~joe`, "~joe", ""},
@@ -190,5 +207,15 @@ func TestDataDir(t *testing.T) {
 	}
 	if s, err := withFile(t, "data-dir: 007\nnode-id: 01\n"); err != nil || s.DataDir != "7" || s.NodeID != "1" {
 		t.Errorf("the names of release 0.1.0 are left: %+v, %v", s, err)
+	}
+}
+
+func TestKeywordsIgnoreCase(t *testing.T) {
+	s, err := withFile(t, "cluster-listen: OFF\nsocket-dir: Off\nadmin-listen: false\n")
+	if err != nil || s.ClusterAddress() != "" || len(s.SocketDirs()) > 0 || s.AdminListen != "" {
+		t.Errorf("%+v, %v", s, err)
+	}
+	if s, err = withFile(t, "socket-dir: AUTO\n"); err != nil || !s.DefaultSocketDir() {
+		t.Errorf("%+v, %v", s, err)
 	}
 }
