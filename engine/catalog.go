@@ -15,6 +15,7 @@ type Catalog struct {
 	databaseNames table[string, OID]
 	notes         notes           // comments and security labels on roles and databases
 	mentions      table[OID, int] // for each role, how often it appears as the owner of a database or in a database's ACL
+	roleBytes     int64           // total Footprint of the roles, memberships and settings
 }
 
 // fork returns a copy that can be modified without affecting c.
@@ -30,6 +31,7 @@ func (c *Catalog) fork() *Catalog {
 		databaseNames: c.databaseNames.fork(),
 		notes:         c.notes.fork(),
 		mentions:      c.mentions.fork(),
+		roleBytes:     c.roleBytes,
 	}
 }
 

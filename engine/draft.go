@@ -99,6 +99,7 @@ func (v *draft) put(o Object) {
 	case *Type:
 		v.d.types.put(o.OID, o)
 	}
+	v.c.countRoleBytes(o, +1)
 	v.link(o)
 }
 
@@ -203,6 +204,7 @@ func (t *Table) uses(inDefault, reference func(OID)) {
 // those.
 func (v *draft) remove(o Object) {
 	v.unlink(o)
+	v.c.countRoleBytes(o, -1)
 	switch o := o.(type) {
 	case *Role:
 		v.c.roles.delete(o.OID)

@@ -151,7 +151,9 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 				failed = errPartBase
 				return
 			}
-			rows.Bytes = rows.rows.root.bytes(map[*node[Row]]bool{})
+			for _, row := range rows.rows.all {
+				rows.Bytes += int64(RowSize(row.Values))
+			}
 			list[i] = rows
 		})
 	}

@@ -82,6 +82,7 @@ func TestRows(t *testing.T) {
 		if rows, _ := tx.Rows(table); !slices.Equal(valuesOf(rows), now) {
 			t.Fatalf("the transaction sees %q, not %q", valuesOf(rows), now)
 		}
+		checkRowUsage(t, tx, table, seen)
 		if rng.IntN(5) == 0 {
 			continue // rolled back
 		}
@@ -96,9 +97,20 @@ func TestRows(t *testing.T) {
 		if !slices.Equal(valuesOf(rows), model) {
 			t.Fatalf("committed are %q, not %q", valuesOf(rows), model)
 		}
-		if rows.Bytes != s.Contents().Bytes() {
-			t.Fatalf("%d bytes are counted, there are %d", rows.Bytes, s.Contents().Bytes())
+		if rows.Bytes != new(RowMeter).Measure(s.Contents()) {
+			t.Fatalf("%d bytes are counted, there are %d", rows.Bytes, new(RowMeter).Measure(s.Contents()))
 		}
+	}
+}
+
+// checkRowUsage compares the transaction's counters with its rows. The argument seen holds the committed rows.
+func checkRowUsage(t *testing.T, tx *Tx, table OID, seen *Rows) {
+	t.Helper()
+	now, _ := tx.Rows(table)
+	var written int64
+	seen.Changes(now, func(Row) {}, func(row Row) { written += int64(RowSize(row.Values)) })
+	if got := tx.RowUsage(); got.Growth != now.size()-seen.size() || got.Written != written {
+		t.Fatalf("usage is %+v, want growth %d and %d written", got, now.size()-seen.size(), written)
 	}
 }
 
@@ -132,10 +144,10 @@ func TestRowsOfOthers(t *testing.T) {
 	if s.Catalog() != s.Contents().Catalog {
 		t.Error("the contents have another catalog")
 	}
-	before := s.Contents().Bytes()
+	before := new(RowMeter).Measure(s.Contents())
 	r := s.Apply(5, &CreateDatabase{Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1}, Template: PostgresDatabase})
-	if r.Err != nil || s.Contents().Bytes() != before {
-		t.Fatalf("%v; a branch takes %d bytes", r.Err, s.Contents().Bytes()-before)
+	if r.Err != nil || new(RowMeter).Measure(s.Contents()) != before {
+		t.Fatalf("%v; a branch takes %d bytes", r.Err, new(RowMeter).Measure(s.Contents())-before)
 	}
 	branch := begin(16500)
 	branch.Delete(table, 1)
@@ -143,7 +155,7 @@ func TestRowsOfOthers(t *testing.T) {
 	if r := s.Apply(6, branch.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if more := s.Contents().Bytes() - before; more > before/5 {
+	if more := new(RowMeter).Measure(s.Contents()) - before; more > before/5 {
 		t.Errorf("one row of a branch takes %d bytes of %d", more, before)
 	}
 	own, template := s.Contents().Rows(16500, table), s.Contents().Rows(PostgresDatabase, table)
@@ -161,8 +173,7 @@ func TestRowsOfOthers(t *testing.T) {
 	}
 }
 
-// TestBytesOfBranches verifies that rows shared between branches are counted once, and that MaxBytes is an upper
-// bound.
+// TestBytesOfBranches verifies that rows shared between branches are counted once.
 func TestBytesOfBranches(t *testing.T) {
 	s, table := rowsStore(t)
 	index := uint64(10)
@@ -178,28 +189,27 @@ func TestBytesOfBranches(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	check := func(rows int64, exact bool) {
+	var meter RowMeter
+	check := func(rows int64) {
 		t.Helper()
-		bytes := s.Contents().Bytes()
-		bound, sure := s.Contents().MaxBytes()
-		if bytes != rows*int64(RowSize("12345678")) || bound < bytes || sure != exact || exact && bound != bytes {
-			t.Errorf("%d bytes, at most %d, exact %v", bytes, bound, sure)
+		if bytes := meter.Measure(s.Contents()); bytes != rows*int64(RowSize("12345678")) {
+			t.Errorf("%d rows use %d bytes", rows, bytes)
 		}
 	}
 	insert(PostgresDatabase, 1000)
-	check(1000, true)
+	check(1000)
 	for oid := OID(20000); oid < 20003; oid++ {
 		index++
 		if r := s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser}, Template: PostgresDatabase}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
-	check(1000, true)
+	check(1000)
 	insert(20001, 640)
-	if bytes := s.Contents().Bytes(); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
+	if bytes := new(RowMeter).Measure(s.Contents()); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
 		t.Errorf("%d bytes", bytes)
 	}
-	if bound, exact := s.Contents().MaxBytes(); exact || bound != 2640*int64(RowSize("12345678")) {
-		t.Errorf("at most %d, %v", bound, exact)
+	if got, want := meter.Measure(s.Contents()), new(RowMeter).Measure(s.Contents()); got != want {
+		t.Errorf("an incremental measurement gives %d bytes, a new one %d", got, want)
 	}
 }

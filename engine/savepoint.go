@@ -11,6 +11,7 @@ type Savepoint struct {
 	writes int // length of Tx.writes
 	undone int // length of undo.steps
 	rows   map[OID]txRows
+	usage  RowUsage
 }
 
 // undo is the undo log of a transaction. Logging starts at the transaction's first savepoint. The log makes
@@ -33,13 +34,13 @@ type undoStep struct {
 // Savepoint returns a savepoint for the current state.
 func (t *Tx) Savepoint() *Savepoint {
 	t.undo.on = true
-	return &Savepoint{base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows()}
+	return &Savepoint{base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), usage: t.usage}
 }
 
 // RollbackTo undoes all changes made since s. The savepoint s remains valid, but later savepoints become invalid.
 func (t *Tx) RollbackTo(s *Savepoint) {
 	t.base, t.view = s.base, s.view
-	t.restoreRows(s.rows)
+	t.RollbackRows(s)
 	for i := len(t.writes) - 1; i >= s.writes; i-- {
 		if t.writes[i] != nil {
 			t.remove(i)

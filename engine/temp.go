@@ -25,6 +25,8 @@ type Temp struct {
 	next       OID
 	deleteRows []OID // tables with ON COMMIT DELETE ROWS
 
+	rowBytes, objectBytes int64 // see the method Bytes
+
 	base, view *Catalog // cache for the method Over: its last argument and its last result
 }
 
@@ -174,7 +176,9 @@ func (t *Temp) nextVersion() uint64 {
 }
 
 func (t *Temp) keep(o Object) {
+	t.objectBytes += Footprint(o)
 	if i, ok := t.at[o.Key()]; ok {
+		t.objectBytes -= Footprint(t.objects[i])
 		t.base, t.view = nil, nil
 		t.objects[i] = o
 		return
@@ -191,8 +195,11 @@ func (t *Temp) keep(o Object) {
 // drop removes an object and the objects attached to it, such as comments.
 func (t *Temp) drop(gone Key) {
 	t.base, t.view = nil, nil
-	delete(t.positions, gone.OID)
-	delete(t.rows, gone.OID)
+	if gone.Class == ClassRelation {
+		delete(t.positions, gone.OID)
+		t.rowBytes -= t.rows[gone.OID].size()
+		delete(t.rows, gone.OID)
+	}
 	kept := t.objects[:0:0]
 	for _, o := range t.objects {
 		if k := o.Key(); k != gone && !attachedTo(k, gone) {
@@ -203,10 +210,11 @@ func (t *Temp) drop(gone Key) {
 }
 
 func (t *Temp) reset(objects []Object) {
-	t.objects = objects
+	t.objects, t.objectBytes = objects, 0
 	clear(t.at)
 	for i, o := range objects {
 		t.at[o.Key()] = i
+		t.objectBytes += Footprint(o)
 	}
 }
 
@@ -219,5 +227,6 @@ func (t *Temp) Clear() {
 	t.base, t.view = nil, nil
 	clear(t.positions)
 	clear(t.rows)
+	t.rowBytes = 0
 	t.reset(t.objects[:1:1])
 }

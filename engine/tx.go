@@ -22,6 +22,7 @@ type Tx struct {
 	epoch    uint64 // counter that generates PrivatePosition.Epoch; used only if the field temp is nil
 	undo     undo
 	rows     map[OID]*txRows // keyed by table OID
+	usage    RowUsage
 	// deleteRows lists the tables that the transaction has created with ON COMMIT DELETE ROWS.
 	deleteRows []OID
 	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
@@ -166,6 +167,9 @@ func (t *Tx) Private(oid OID) (*PrivatePosition, bool) {
 // Dirty reports whether the transaction has pending writes, or has changed or depends on table rows.
 func (t *Tx) Dirty() bool { return t.live > 0 || len(t.rows) > 0 }
 
+// ChangesObjects reports whether the transaction creates, alters or drops any object.
+func (t *Tx) ChangesObjects() bool { return t.live > 0 }
+
 // Commit returns the command that commits the transaction's changes, or nil if there is nothing to replicate.
 // Changes to temporary objects are not included; KeepTemp saves them.
 func (t *Tx) Commit() *Commit {
@@ -308,7 +312,7 @@ func (t *Tx) Drop(k Key) error {
 	}
 	t.discardAttached(k)
 	if r := t.rows[k.OID]; r != nil && k.Class == ClassRelation {
-		r.dropped = true
+		t.dropRows(r)
 	}
 	if seq, ok := old.(*Sequence); ok {
 		return t.DropSequence(seq)

@@ -22,6 +22,8 @@ type txRows struct {
 	truncations int
 	// dropped is set if the transaction itself has dropped the table.
 	dropped bool
+	// written is this table's part of RowUsage.Written.
+	written int64
 }
 
 // over rebases the transaction's changes onto the given committed rows and returns the result. It returns false on
@@ -152,6 +154,7 @@ func (t *Tx) Add(table OID, row Row) (Row, bool) {
 		row.Origin = x.seen.Version<<32 | uint64(row.Number)
 	}
 	r.add(row)
+	t.wrote(x, row)
 	return row, true
 }
 
@@ -160,8 +163,10 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	r := t.writable(table)
 	next := r.Next
 	row, _ := r.Get(number)
+	t.deleted(t.rows[table], row)
 	row.Values = values
 	r.put(row)
+	t.wrote(t.rows[table], row)
 	r.Next, t.rows[table].rewritten = next, true
 }
 
@@ -175,11 +180,19 @@ func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
 func (t *Tx) Made(table OID, row Row) bool { return !t.rows[table].seen.Has(row) }
 
 // Delete removes a row. Tx.Follow or Tx.RelyOn must have been called for the table.
-func (t *Tx) Delete(table OID, number uint32) { t.writable(table).remove(number) }
+func (t *Tx) Delete(table OID, number uint32) {
+	r := t.writable(table)
+	if row, ok := r.Get(number); ok {
+		r.remove(number)
+		t.deleted(t.rows[table], row)
+	}
+}
 
 // Truncate removes all rows. RelyOn must have been called for the table.
 func (t *Tx) Truncate(table OID) {
 	r := t.writable(table)
+	t.usage.Growth -= r.Bytes
+	t.discard(t.rows[table], t.rows[table].written)
 	*r = Rows{Table: table, Next: 1, changed: true, origin: r.origin}
 	t.rows[table].rewritten = true
 	t.rows[table].truncations++
@@ -290,7 +303,7 @@ func (t *Temp) Rows(table OID) (*Rows, bool) {
 // keepRows saves a committed transaction's changes to the rows of temporary tables.
 func (t *Temp) keepRows(changed map[OID]*txRows) {
 	for table, r := range changed {
-		if !IsTemporary(table) {
+		if !IsTemporary(table) || r.dropped {
 			continue
 		}
 		if t.rows == nil {
@@ -300,6 +313,7 @@ func (t *Temp) keepRows(changed map[OID]*txRows) {
 		if r.now != r.seen {
 			r.now.markCommitted()
 		}
+		t.rowBytes += r.now.size() - t.rows[table].size()
 		t.rows[table] = r.now
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"seqd/server/session/capacity"
 )
 
 // TestRowsWithoutRoom checks that after an import that only partly fits in table memory, a sequence cannot be set
@@ -23,11 +25,11 @@ func TestRowsWithoutRoom(t *testing.T) {
 		"comments":               {{rows("1"), "INSERT"}, {rows("11") + ";" + rows("21"), "ERROR 53200"}, {"select 1 / count(*) from pg_description where objoid = 't'::regclass", "ERROR 22012"}, {reset, marked}},
 	} {
 		m := newMemory()
-		bound := NewTableMemory(25_000, slog.New(slog.DiscardHandler))
+		bound := capacity.New(25_000, 0, slog.New(slog.DiscardHandler))
 		for _, step := range append([][2]string{{"create table t (id serial primary key, filler text)", "CREATE TABLE"}}, x...) {
 			c := &script{in: nil}
 			s := open(t, m, c)
-			s.tableMemory = bound
+			s.capacity = bound
 			c.in = append(c.in, simple(step[0]))
 			if _, err := s.Run(); err != io.EOF {
 				t.Fatal(err)

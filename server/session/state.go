@@ -10,6 +10,7 @@ import (
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/audit"
+	"seqd/server/session/capacity"
 	"seqd/server/session/settings"
 )
 
@@ -59,9 +60,10 @@ type state struct {
 	partial map[engine.OID]string
 	omitted map[ddl.Omission]int // Number of objects of each kind that were skipped while restoring a dump; nil if there are none.
 
-	budget      *budget.Node
-	tableMemory *TableMemory
-	slice       *budget.TimeSlice // CPU time slice; nil until a statement needs one.
+	budget   *budget.Node
+	capacity *capacity.Limits
+	claim    *capacity.Claim   // Nil until the session first changes something.
+	slice    *budget.TimeSlice // CPU time slice; nil until a statement needs one.
 }
 
 // sessionHooks lists the Session methods that the type "state" may call. The rest of Session, including the

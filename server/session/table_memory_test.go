@@ -2,10 +2,15 @@ package session
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
+
+	"seqd/engine"
+	"seqd/server/session/capacity"
 )
 
 // TestTableMemoryWarnsOnce checks that a warning is logged before rows are rejected, and that it is repeated only
@@ -13,12 +18,12 @@ import (
 func TestTableMemoryWarnsOnce(t *testing.T) {
 	m := newMemory()
 	var log bytes.Buffer
-	bound := NewTableMemory(100_000, slog.New(slog.NewTextHandler(&log, nil)))
+	bound := capacity.New(100_000, 0, slog.New(slog.NewTextHandler(&log, nil)))
 	run := func(sql string) string {
 		t.Helper()
 		c := &script{}
 		s := open(t, m, c)
-		s.tableMemory = bound
+		s.capacity = bound
 		c.in = append(c.in, simple(sql))
 		if _, err := s.Run(); err != io.EOF {
 			t.Fatal(err)
@@ -36,8 +41,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 		{rows, 2, 1},
 		{"delete from t where n <= 2", 1, 1}, // Usage falls to 75%.
 		{rows, 2, 1},
-		{"delete from t where n <= 5", 1, 1},       // Usage falls to 57%.
-		{"update t set n = 10 where n = 10", 1, 1}, // The next write notices the decrease.
+		{"delete from t where n <= 5", 1, 1}, // Usage falls to 57%.
 		{rows, 4, 2},
 	} {
 		for range x.times {
@@ -54,17 +58,38 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 	}
 }
 
-// TestOpenTransactionsShareTableMemory checks that uncommitted rows count toward the limit. Each of the two
-// transactions fits alone, but not together.
-func TestOpenTransactionsShareTableMemory(t *testing.T) {
-	m, bound := newMemory(), NewTableMemory(1000, slog.New(slog.DiscardHandler))
-	a, b := open(t, m, &script{}), open(t, m, &script{})
-	a.tableMemory, b.tableMemory = bound, bound
-	if first, second := (evaluator{a}).Grow(600), (evaluator{b}).Grow(600); first != nil || second == nil {
-		t.Errorf("%v, then %v", first, second)
+// TestFootprintIsRealistic compares the size of a catalog, as --catalog-memory counts it, with the heap that it uses.
+func TestFootprintIsRealistic(t *testing.T) {
+	heap := func() float64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc)
 	}
-	a.abort()
-	if err := (evaluator{b}).Grow(600); err != nil {
-		t.Errorf("after the other has ended: %v", err)
+	const columns = "id serial PRIMARY KEY, name text NOT NULL UNIQUE, created timestamptz DEFAULT now(), a int CHECK (a > 0), b int"
+	for _, ddl := range []string{
+		"CREATE SEQUENCE sequence_%d", "CREATE TABLE table_%d (" + columns + ")", "CREATE SCHEMA schema_%d", "CREATE ROLE role_%d",
+		"CREATE TYPE type_%d AS ENUM ('a', 'b', 'c', 'd', 'e', 'f')", "CREATE VIEW view_%d AS SELECT relname, relkind FROM pg_class WHERE oid > 1",
+	} {
+		catalog := func() *engine.Catalog {
+			var sql strings.Builder
+			for i := range 1500 {
+				fmt.Fprintf(&sql, ddl+";", i)
+			}
+			m, c := newMemory(), &script{}
+			s := open(t, m, c)
+			c.in = append(c.in, simple(sql.String()))
+			if _, err := s.Run(); err != io.EOF {
+				t.Fatal(err)
+			}
+			return m.Catalog()
+		}()
+		estimate := float64(new(engine.CatalogMeter).Measure(catalog))
+		with := heap()
+		runtime.KeepAlive(catalog)
+		if used := with - heap(); estimate < used*0.7 || estimate > used*2 {
+			t.Errorf("%s: the estimate is %.0f bytes, but the catalog uses %.0f", ddl, estimate, used)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"seqd/raftfsm/node"
 	"seqd/server"
 	"seqd/server/session"
+	"seqd/server/session/capacity"
 )
 
 // adminServer connects the admin port to the running server. A nil *adminServer means that the port is disabled.
@@ -30,15 +31,14 @@ type adminServer struct {
 
 // The type "running" holds the components of a started server, from which the admin port gets its data.
 type running struct {
-	node      *node.Node
-	server    *server.Server
-	directory *session.Directory
-	// tableMemory is the memory limit for the rows of all tables, in bytes; 0 means no limit.
-	tableMemory int64
-	memory      int64 // Memory available to the process, in bytes.
-	access      *access
-	exhaustion  *exhaustionMonitor
-	psql        string // A psql command that connects to this server.
+	node       *node.Node
+	server     *server.Server
+	directory  *session.Directory
+	capacity   *capacity.Limits
+	memory     int64 // Memory available to the process, in bytes.
+	access     *access
+	exhaustion *exhaustionMonitor
+	psql       string // A psql command that connects to this server.
 	// Number of statements that the web console itself has run. They are subtracted from the statement count on the
 	// console's page.
 	ownStatements atomic.Uint64
@@ -69,11 +69,11 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	return w, nil
 }
 
-// attach connects the admin port to the server x once that server has started. It also fills in the memory limits
+// attach connects the admin port to the server x once that server has started. It also fills in the memory limit
 // in x.
-func (w *adminServer) attach(cfg *config.Serve, x *running) {
+func (w *adminServer) attach(x *running) {
 	if w != nil {
-		x.tableMemory, x.memory = int64(cfg.TableMemory), availableMemory("/")
+		x.memory = availableMemory("/")
 		w.current.Store(x)
 	}
 }
@@ -117,7 +117,9 @@ func (w *adminServer) state() (s admin.State) {
 	}
 	s.Statements, s.Values = x.directory.Totals()
 	s.Refills, s.Reserved = x.node.Refilled()
-	s.TableBytes, s.TableLimit, s.MemoryLimit = x.node.Contents().Bytes(), x.tableMemory, x.memory
+	rows, catalog := x.capacity.Usage(x.node.Contents())
+	s.TableBytes, s.TableLimit, s.MemoryLimit = rows.Used, rows.Limit, x.memory
+	s.CatalogBytes, s.CatalogLimit = catalog.Used, catalog.Limit
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
 	s.Sequences = x.exhaustion.metrics
 	for _, f := range x.node.Followers() {

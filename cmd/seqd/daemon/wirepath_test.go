@@ -31,9 +31,9 @@ func startDirectory(t testing.TB) (*server.Server, *session.Directory) {
 	return srv, directory
 }
 
-func startMember(t testing.TB) (*server.Server, *session.Directory, *member) {
+func startMember(t testing.TB, flags ...string) (*server.Server, *session.Directory, *member) {
 	t.Helper()
-	cli, _, err := config.Parse([]string{"serve", "--ephemeral", "--listen", "127.0.0.1:0", "--cluster-listen", "off"},
+	cli, _, err := config.Parse(append([]string{"serve", "--ephemeral", "--listen", "127.0.0.1:0", "--cluster-listen", "off"}, flags...),
 		io.Discard, io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func startMember(t testing.TB) (*server.Server, *session.Directory, *member) {
 	}
 	gate.member = m
 	directory := newDirectory(m)
-	srv := newServer(&cli.Serve, m.backend, gate, map[string]string{}, directory, logger)
+	srv := newServer(&cli.Serve, m.backend, gate, map[string]string{}, directory, newCapacity(&cli.Serve, logger), logger)
 	t.Cleanup(func() {
 		if err := stop(&cli.Serve, srv, m); err != nil {
 			t.Error(err)

@@ -46,6 +46,8 @@ type State struct {
 	Refills, Reserved uint64
 	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
+	// CatalogBytes is the memory used by the definitions of all objects, and CatalogLimit is the limit for it.
+	CatalogBytes, CatalogLimit int64
 	// Sequences returns the sequences that get their own metrics: the nearly exhausted, the most used and the
 	// busiest ones. Its second result is the total number of nearly exhausted sequences. It returns nothing on a
 	// follower.

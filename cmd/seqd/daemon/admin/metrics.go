@@ -55,6 +55,8 @@ var metrics = []metric{
 	counter("log_bytes", "Total bytes of entries written to this node's Raft log.", func(s *State) float64 { return float64(s.LogBytes) }),
 	counter("log_syncs", "Total number of fsync calls on the Raft log.", func(s *State) float64 { return float64(s.LogSyncs) }),
 	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
+	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
+	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
 	gauge("table_memory_limit_bytes", "Memory limit for the rows of all tables (--table-memory), in bytes; +Inf if there is no limit.", func(s *State) float64 {
 		if s.TableLimit == 0 {

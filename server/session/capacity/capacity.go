@@ -1,0 +1,118 @@
+// Package capacity enforces the limits on stored data: --table-memory for rows and --catalog-memory for object
+// definitions.
+//
+// A limit covers what is committed, plus what the sessions of this node hold privately: temporary tables and
+// uncommitted changes. It is checked before a change is proposed and never when a log entry is applied, so existing
+// data always loads, and nodes with different limits stay identical.
+//
+// Private data never blocks a small change. Otherwise any role could stop all writes by filling a temporary table.
+// Committed data still stays within the limit, because every change is checked against it.
+package capacity
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sql/budget"
+)
+
+// Limits holds the limits that all sessions of a node share. A nil Limits imposes none.
+type Limits struct {
+	rows    limit[*engine.Contents]
+	catalog limit[*engine.Catalog]
+	// versions is the size of all row versions that sessions hold privately, including those that replace a
+	// committed row and those that only a savepoint keeps.
+	versions atomic.Int64
+}
+
+// New returns the limits for rows and for the catalog, in bytes. A limit of 0 means no limit.
+func New(rows, catalog int64, log *slog.Logger) *Limits {
+	return &Limits{
+		rows: limit[*engine.Contents]{max: rows, log: log,
+			newMeter: func() meter[*engine.Contents] { return new(engine.RowMeter) },
+			warning:  "table memory is nearly full; new rows will be rejected at the --table-memory limit"},
+		catalog: limit[*engine.Catalog]{max: catalog, log: log,
+			newMeter: func() meter[*engine.Catalog] { return new(engine.CatalogMeter) },
+			warning:  "catalog memory is nearly full; new objects will be rejected at the --catalog-memory limit"},
+	}
+}
+
+// Usage is the memory in use and its limit, in bytes.
+type Usage struct{ Used, Limit int64 }
+
+// Usage returns the usage of both limits, including private data.
+func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
+	return l.rows.usage(c), l.catalog.usage(c.Catalog)
+}
+
+// meter measures the size of a state, quickly if it resembles the state that was measured last.
+type meter[State any] interface{ Measure(State) int64 }
+
+// limit is the limit on one kind of data.
+type limit[State any] struct {
+	max      int64
+	private  atomic.Int64 // Bytes of temporary data, plus the growth of open transactions.
+	newMeter func() meter[State]
+	log      *slog.Logger
+	warning  string
+
+	mu     sync.Mutex
+	meter  meter[State] // Nil unless a measurement was made within keepMeter.
+	expiry *time.Timer
+	warned bool // The warning has been logged, and usage has not fallen below warnAgainAt since.
+}
+
+// keepMeter is how long an unused meter is kept. It must expire because it keeps the last measured state in memory,
+// even after another node has deleted that data.
+const keepMeter = 30 * time.Second
+
+func (l *limit[State]) measure(s State) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.meter == nil {
+		l.meter = l.newMeter()
+	}
+	if l.expiry == nil {
+		l.expiry = time.AfterFunc(keepMeter, l.dropMeter)
+	} else {
+		l.expiry.Reset(keepMeter)
+	}
+	return l.meter.Measure(s)
+}
+
+func (l *limit[State]) dropMeter() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.meter = nil
+}
+
+func (l *limit[State]) usage(s State) Usage { return Usage{l.measure(s) + l.private.Load(), l.max} }
+
+// small returns the size up to which a session's private data counts as small: 16 KiB of a 64 MiB limit.
+func (l *limit[State]) small() int64 { return l.max / 4096 }
+
+// The warning is logged when usage reaches warnAt percent of the limit. It is not logged again until usage has
+// fallen below warnAgainAt percent.
+const (
+	warnAt      = 80
+	warnAgainAt = 60
+)
+
+func (l *limit[State]) warnIfNearlyFull(s State) {
+	if l.max == 0 {
+		return
+	}
+	used := l.usage(s).Used
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case used < l.max/100*warnAgainAt:
+		l.warned = false
+	case used >= l.max/100*warnAt && !l.warned:
+		l.warned = true
+		l.log.Warn(l.warning, "used", budget.Size(used), "limit", budget.Size(l.max))
+	}
+}

@@ -1,0 +1,176 @@
+package capacity
+
+import (
+	"seqd/engine"
+	"seqd/engine/sql/budget"
+	"seqd/protocol/sqlstate"
+)
+
+// Source provides the newest committed state.
+type Source interface{ Contents() *engine.Contents }
+
+// Private describes the data that only one session can see.
+type Private struct {
+	Temp   *engine.Temp // Nil if the session has no temporary objects.
+	Tx     *engine.Tx   // Nil if the transaction has changed nothing.
+	Pinned int64        // Bytes of deleted row versions that savepoints keep in memory.
+}
+
+// Claim is one session's share of the limits. A nil Claim has no limits. A Claim is not safe for concurrent use.
+type Claim struct {
+	limits *Limits
+	source Source
+
+	rows, versions, objects int64 // The amounts that this claim has added to the counters of Limits.
+
+	// committed is the size of the committed rows. It is measured again after the transaction has written trust more
+	// bytes, and before a row is rejected.
+	committed, trust int64
+	// dropped is the size of the committed rows of tables that the transaction has dropped. It is computed only
+	// before a row is rejected, so it can be too low.
+	dropped int64
+}
+
+// NewClaim returns an empty claim.
+func (l *Limits) NewClaim(source Source) *Claim {
+	if l == nil {
+		return nil
+	}
+	return &Claim{limits: l, source: source}
+}
+
+// Update sets the claim to the size of the session's private data. Call it after a commit or rollback, and with the
+// zero Private when the session closes.
+func (c *Claim) Update(p Private) {
+	if c == nil {
+		return
+	}
+	c.setRows(p, 0)
+	_, objects := p.Temp.Bytes()
+	c.setObjects(objects)
+	c.trust, c.dropped = 0, 0
+}
+
+// setRows claims the session's private rows and a new row of the given size. It returns by how much the session's
+// data exceeds the committed rows, which is negative if the transaction has mostly deleted rows.
+func (c *Claim) setRows(p Private, bytes int64) (excess int64) {
+	temporary, _ := p.Temp.Bytes()
+	usage := p.Tx.RowUsage()
+	// Other sessions must not use the space of deleted rows yet, because the transaction may roll back.
+	rows := temporary + max(0, usage.Growth+bytes)
+	versions := temporary + usage.Written + p.Pinned + bytes
+	if rows != c.rows || versions != c.versions {
+		c.limits.rows.private.Add(rows - c.rows)
+		c.limits.versions.Add(versions - c.versions)
+		c.rows, c.versions = rows, versions
+	}
+	return temporary + usage.Growth + bytes
+}
+
+func (c *Claim) setObjects(bytes int64) {
+	if bytes != c.objects {
+		c.limits.catalog.private.Add(bytes - c.objects)
+		c.objects = bytes
+	}
+}
+
+// AdmitRow claims memory for a row that the transaction is about to write. It fails if the live rows would exceed
+// the limit, or if all row versions together would exceed twice the limit. The second rule allows one transaction to
+// update every row, and bounds what savepoints can keep.
+func (c *Claim) AdmitRow(p Private, bytes int64) error {
+	if c == nil {
+		return nil
+	}
+	l := &c.limits.rows
+	excess := c.setRows(p, bytes)
+	if l.max == 0 {
+		return nil
+	}
+	if c.trust -= max(bytes, 0); c.trust <= 0 {
+		c.committed, c.trust = l.measure(c.source.Contents()), l.small()
+	}
+	if c.checkRows(excess) == nil {
+		return nil
+	}
+	contents := c.source.Contents()
+	c.committed, c.dropped = l.measure(contents), p.Tx.DroppedBytes(contents)
+	err := c.checkRows(excess)
+	if err != nil {
+		c.setRows(p, 0)
+	}
+	return err
+}
+
+func (c *Claim) checkRows(excess int64) error {
+	l := &c.limits.rows
+	live, versions := c.committed-c.dropped+excess, c.committed+c.versions
+	if c.versions > l.small() {
+		live += l.private.Load() - c.rows
+		versions += c.limits.versions.Load() - c.versions
+	}
+	switch {
+	case live > l.max:
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "out of table memory: the limit for all tables together is %s", budget.Size(l.max)).
+			WithHint("seqd is designed for small tables, such as test fixtures. Keep application data in your main database, or increase --table-memory.")
+	case versions > 2*l.max:
+		return sqlstate.New(sqlstate.OutOfMemory, "out of table memory: open transactions keep too many row versions").
+			WithDetail("The old and new versions of all rows together can use twice the limit of %s.", budget.Size(l.max)).
+			WithHint("Commit more often, release savepoints that are no longer needed, or increase --table-memory.")
+	}
+	return nil
+}
+
+// AdmitCommit claims memory for the objects that the transaction is about to commit. A transaction that does not
+// enlarge the catalog is always admitted, so that a full catalog can be repaired.
+func (c *Claim) AdmitCommit(p Private) error {
+	if c == nil || c.limits.catalog.max == 0 || !p.Tx.ChangesObjects() {
+		return nil
+	}
+	l := &c.limits.catalog
+	before := l.measure(p.Tx.Base()) // Both catalogs include the session's temporary objects.
+	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before)
+	if err != nil {
+		l.measure(p.Tx.Base()) // Do not let the meter keep the rejected objects in memory.
+	}
+	return err
+}
+
+// AdmitDatabase claims memory for a new database. The database shares all its objects with its template.
+func (c *Claim) AdmitDatabase(d *engine.DatabaseInfo) error {
+	if c == nil || c.limits.catalog.max == 0 {
+		return nil
+	}
+	return c.admitObjects(c.limits.catalog.measure(c.source.Contents().Catalog)+c.objects, engine.Footprint(d))
+}
+
+// admitObjects claims growth bytes. The argument before is the size of the catalog that the session sees.
+func (c *Claim) admitObjects(before, growth int64) error {
+	if growth <= 0 {
+		return nil
+	}
+	l := &c.limits.catalog
+	c.setObjects(c.objects + growth)
+	used := before + growth
+	if c.objects > l.small() {
+		used += l.private.Load() - c.objects
+	}
+	if used <= l.max {
+		return nil
+	}
+	c.setObjects(c.objects - growth)
+	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of catalog memory: the limit for all object definitions together is %s", budget.Size(l.max)).
+		WithHint("Drop objects or comments that are no longer needed, or increase --catalog-memory.")
+}
+
+// Committed updates the claim after tx has committed, and logs a warning if a limit is nearly reached.
+func (c *Claim) Committed(temp *engine.Temp, tx *engine.Tx) {
+	if c == nil {
+		return
+	}
+	c.Update(Private{Temp: temp})
+	contents := c.source.Contents()
+	c.limits.rows.warnIfNearlyFull(contents)
+	if tx.ChangesObjects() {
+		c.limits.catalog.warnIfNearlyFull(contents.Catalog)
+	}
+}
