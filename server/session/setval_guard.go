@@ -47,7 +47,7 @@ func (e *setvalGuard) NextVal(oid engine.OID) (int64, error) {
 		return value, err
 	}
 	if seq, ok := e.s.db().SequenceByOID(oid); ok {
-		e.s.directory.reclaimable.Note(engine.SequenceID{Database: e.s.database, Sequence: oid}, seq.Params, value)
+		e.s.directory.reclaimable.Note(engine.SequenceID{Database: e.s.database, Sequence: oid}, seq.Params, e.s.epochOf(oid), value)
 	}
 	return value, nil
 }
@@ -82,10 +82,10 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 	id, to := engine.SequenceID{Database: e.s.database, Sequence: oid}, sequence.State{LastValue: value, IsCalled: isCalled}
 	// Values before START may be in use, because START is often chosen to lie beyond the keys of another database.
 	beforeStart := movesBackward(to, sequence.State{LastValue: seq.Params.Start}, seq.Params.Increment)
-	if reclaimable := &e.s.directory.reclaimable; !beforeStart && reclaimable.All(id, seq.Params, now) {
+	if reclaimable := &e.s.directory.reclaimable; !beforeStart && reclaimable.All(id, seq.Params, e.s.epochOf(oid), now) {
 		result, err := e.evaluator.SetVal(oid, value, isCalled)
 		if err == nil {
-			reclaimable.Set(id, seq.Params, to)
+			reclaimable.Set(id, seq.Params, e.s.epochOf(oid), to)
 		}
 		return result, err
 	}
@@ -95,6 +95,17 @@ func (e *setvalGuard) SetVal(oid engine.OID, value int64, isCalled bool) (int64,
 			WithHint("Compute the value in the database that has the rows, and pass it to setval as a constant.")
 	}
 	return e.evaluator.SetVal(oid, value, isCalled)
+}
+
+// epochOf returns the epoch of a sequence that the session has used, or 0 if the sequence has been replaced since.
+func (s *state) epochOf(oid engine.OID) uint64 {
+	if p, ok := s.privatePosition(oid); ok {
+		return p.Epoch
+	}
+	if m := s.sequences[oid]; m != nil && m.handle != nil {
+		return m.handle.Epoch()
+	}
+	return 0
 }
 
 // incompleteSource returns the name of an incomplete table that the statement reads, and the reason why the table is

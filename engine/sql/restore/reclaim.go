@@ -18,41 +18,48 @@ const maxReclaimable = 10_000
 // The zero value is ready for concurrent use.
 type Reclaimable struct {
 	mu   sync.Mutex
-	last map[engine.SequenceID]int64 // The end of the run of such values that begins at the sequence's START.
+	last map[engine.SequenceID]runEnd
+}
+
+// runEnd is the end of the run of reclaimable values that begins at a sequence's START. It is valid only in its
+// epoch, because after a RESTART or setval the same values can go to other clients.
+type runEnd struct {
+	value int64
+	epoch uint64
 }
 
 // Note records that a value of a sequence has gone to such an INSERT. It has no effect if the previous value of the
 // sequence went elsewhere.
-func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, value int64) {
+func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64, value int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if last, ok := r.last[id]; value != p.Start && (!ok || value-p.Increment != last) {
+	if last, ok := r.last[id]; value != p.Start && (!ok || last != runEnd{value - p.Increment, epoch}) {
 		return
 	}
 	if r.last == nil || len(r.last) >= maxReclaimable {
-		r.last = map[engine.SequenceID]int64{}
+		r.last = map[engine.SequenceID]runEnd{}
 	}
-	r.last[id] = value
+	r.last[id] = runEnd{value, epoch}
 }
 
 // All reports whether every value that a sequence in the given state has returned is reclaimable.
-func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, now sequence.State) bool {
+func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64, now sequence.State) bool {
 	if !now.IsCalled {
 		return now.LastValue == p.Start
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, ok := r.last[id]
-	return ok && last == now.LastValue
+	return ok && last == runEnd{now.LastValue, epoch}
 }
 
 // Set records a setval call on a sequence for which All was true. If the call skips the sequence's first value, as
 // setval(…, 1) does, that value is reclaimable too.
-func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, to sequence.State) {
+func (r *Reclaimable) Set(id engine.SequenceID, p sequence.Params, epoch uint64, to sequence.State) {
 	r.mu.Lock()
 	delete(r.last, id)
 	r.mu.Unlock()
 	if to.IsCalled {
-		r.Note(id, p, to.LastValue)
+		r.Note(id, p, epoch, to.LastValue)
 	}
 }

@@ -240,3 +240,18 @@ func TestHarmlessRollbacksDoNotMarkTables(t *testing.T) {
 		COPY t TO STDOUT nonsense => 42601
 		SELECT setval('t_id_seq', max(id)) FROM t => 7`)
 }
+
+// TestRestartEndsReclaiming checks that values are no longer reclaimable after they have gone to a client in a later
+// epoch of the sequence.
+func TestRestartEndsReclaiming(t *testing.T) {
+	for _, restart := range []string{"ALTER SEQUENCE t_id_seq RESTART", "SELECT setval('t_id_seq', 1, false)"} {
+		runScript(t, `
+			CREATE TABLE t (id serial)
+			BEGIN
+			INSERT INTO t DEFAULT VALUES
+			ROLLBACK
+			`+restart+`
+			SELECT nextval('t_id_seq') => 1
+			SELECT setval('t_id_seq', coalesce(max(id), 1), false) FROM t => 55000`)
+	}
+}
