@@ -12,7 +12,7 @@ import (
 // keeps its Raft log and snapshots in memory, which can hold several more copies of the catalog.
 const (
 	catalogShare          = 4
-	ephemeralCatalogShare = 10
+	ephemeralCatalogShare = 16
 )
 
 // newCapacity returns the limits on stored data, from --table-memory and --catalog-memory.
