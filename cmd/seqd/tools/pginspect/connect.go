@@ -22,12 +22,9 @@ func Connect(ctx context.Context, dsn string) (*Conn, error) { return ConnectAs(
 
 // ConnectAs is like Connect, with another default for application_name.
 func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
-	if dsn != "" && !strings.Contains(dsn, "=") && !strings.Contains(dsn, "://") {
-		dsn = "dbname='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(dsn) + "'" // as in psql, a bare word is a database name
-	}
-	cfg, err := pgx.ParseConfig(dsn)
+	cfg, err := parseDSN(dsn)
 	if err != nil {
-		return nil, errors.New(Printable(withoutPassword(err)))
+		return nil, err
 	}
 	if cfg.ConnectTimeout == 0 {
 		cfg.ConnectTimeout = connectTimeout
@@ -54,6 +51,21 @@ func ConnectAs(ctx context.Context, dsn, application string) (*Conn, error) {
 		return nil, errors.New(Printable(connectError(cfg, err).Error()))
 	}
 	return &Conn{conn}, nil
+}
+
+func parseDSN(dsn string) (*pgx.ConnConfig, error) {
+	dsn, err := expandBareWord(dsn)
+	if err != nil {
+		return nil, fmt.Errorf("invalid connection string: %w", err)
+	}
+	cfg, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		return nil, errors.New(Printable(withoutPassword(err)))
+	}
+	if err := CheckDSN(dsn, &cfg.Config); err != nil {
+		return nil, fmt.Errorf("invalid connection string: %w", err)
+	}
+	return cfg, nil
 }
 
 // notGranted is the SQLSTATE of the warning privilege_not_granted. A GRANT by a role without the grant option
