@@ -1,0 +1,176 @@
+package decide
+
+import (
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+// TestSignedRank compares signedRank with the published critical values of the two-sided Wilcoxon signed-rank test.
+func TestSignedRank(t *testing.T) {
+	for alpha, table := range map[float64]map[int]int{
+		0.05: {0: -1, 1: -1, 5: -1, 6: 0, 7: 2, 8: 3, 9: 5, 10: 8, 12: 13, 15: 25, 20: 52, 25: 89, 30: 137, 50: 434},
+		0.01: {7: -1, 8: 0, 10: 3, 15: 15, 20: 37, 30: 109, 50: 373},
+	} {
+		for n, critical := range table {
+			if got := signedRank(n, alpha); got != critical+1 {
+				t.Errorf("%d rounds, alpha %v: got %d, want %d", n, alpha, got, critical+1)
+			}
+		}
+		if exact, normal := signedRank(50, alpha), signedRank(51, alpha); normal <= exact || normal > exact+30 {
+			t.Errorf("alpha %v: rank %d for 50 rounds, but %d for 51", alpha, exact, normal)
+		}
+	}
+}
+
+// steady returns measurements that deviate from the given throughputs by at most 0.2%.
+func steady(rounds int, truth ...float64) [][]float64 {
+	rates := make([][]float64, len(truth))
+	for i, rate := range truth {
+		for round := range rounds {
+			rates[i] = append(rates[i], rate*(1+0.002*math.Sin(float64(round*(i+2)))))
+		}
+	}
+	return rates
+}
+
+func TestRule(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		rates [][]float64
+		want  int
+	}{
+		{"no sizes", nil, Inconclusive},
+		{"one size", steady(15, 100), Inconclusive},
+		{"no rounds", steady(0, 100, 200), Inconclusive},
+		{"too few rounds", steady(5, 100, 200), Inconclusive},
+		{"no values", steady(15, 0, 0), Inconclusive},
+		{"the largest size was not measured", steady(15, 100, 100, 0), Inconclusive},
+		{"the smallest size was not measured", steady(15, 0, 100, 200), Inconclusive},
+		{"flat", steady(15, 100, 101, 99), 0},
+		{"larger is slower", steady(15, 100, 80, 50), 0},
+		{"gain just below the limit", steady(15, 100, 100, 109), 0},
+		{"gain just above the limit", steady(15, 100, 100, 111), 2},
+		{"levels off", steady(15, 10, 50, 97, 99, 100), 2},
+		{"peak in the middle", steady(15, 10, 100, 60), 1},
+		{"keeps rising", steady(15, 1, 2, 4, 8), 3},
+		{"small steps add up", steady(15, 100, 104, 108, 112, 116), 3},
+	} {
+		if got := Cache(tt.rates); got.Choice != tt.want {
+			t.Errorf("%s: got %+v, want choice %d", tt.name, got, tt.want)
+		}
+	}
+	if got := Cache(steady(5, 100, 200)).RoundsNeeded; got != FirstCheckpoint {
+		t.Errorf("after 5 rounds, %d are said to be needed", got)
+	}
+}
+
+// scenario describes a simulated machine.
+type scenario struct {
+	name     string
+	truth    []float64 // true throughput of each size
+	noise    float64   // standard deviation of the logarithm of a measurement
+	drift    float64   // change of the logarithm of the machine's speed per measurement
+	bursts   float64   // probability, per measurement, that background load starts or stops halving the speed
+	outliers float64   // fraction of the measurements that stall
+	// The fraction of runs that give a recommendation must be between these limits.
+	decidedMin, decidedMax float64
+}
+
+// simulate measures as seqd bench does: in random order within a round, with a check at every checkpoint, without
+// the sizes that are too small, and with a last check when the time is up.
+func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) {
+	rates := make([][]float64, len(s.truth))
+	r.TooSmall = make([]bool, len(s.truth))
+	speed, busy := 0.0, false
+	for rounds = 1; ; rounds++ {
+		for _, i := range random.Perm(len(s.truth)) {
+			if i > 0 && r.TooSmall[i] {
+				continue
+			}
+			speed += s.drift
+			rate := s.truth[i] * math.Exp(speed+s.noise*random.NormFloat64())
+			if busy = busy != (random.Float64() < s.bursts); busy {
+				rate /= 2
+			}
+			if random.Float64() < s.outliers {
+				rate /= 2 + 18*random.Float64()
+			}
+			rates[i] = append(rates[i], rate)
+		}
+		if IsCheckpoint(rounds) || rounds == limit {
+			if r = Cache(rates); r.Choice != Inconclusive || rounds == limit {
+				return r, rounds
+			}
+		}
+	}
+}
+
+// wrong reports whether the true throughputs contradict the recommendation.
+func (s scenario) wrong(choice int) bool {
+	for i := range choice {
+		if slices.Max(s.truth[i:]) <= s.truth[i]*(1+MinGain) {
+			return true
+		}
+	}
+	return slices.Max(s.truth[choice:]) > s.truth[choice]*(1+MaxGain) || (choice > 0 && s.truth[choice] <= s.truth[0])
+}
+
+// missed reports whether any interval or bound in r excludes the truth.
+func (s scenario) missed(r Result) bool {
+	for i, gain := range r.Gains {
+		if truth := s.truth[i] / s.truth[0]; truth < gain.Low || truth > gain.High {
+			return true
+		}
+	}
+	return r.Headroom > 0 && slices.Max(s.truth[r.Choice+1:])/s.truth[r.Choice] > r.Headroom
+}
+
+// TestSimulations checks the error rate, the coverage of the intervals and the rate of inconclusive results. The
+// variable SEQD_SIMULATIONS sets the number of runs per scenario.
+func TestSimulations(t *testing.T) {
+	runs := 200
+	if n, err := strconv.Atoi(os.Getenv("SEQD_SIMULATIONS")); err == nil {
+		runs = n
+	}
+	flat, knee := []float64{100, 100, 100}, []float64{100, 180, 183}
+	for seed, s := range []scenario{
+		{name: "flat", truth: flat, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
+		{name: "knee", truth: knee, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
+		{name: "knee among seven sizes", truth: []float64{20, 35, 60, 85, 99, 100, 100}, noise: 0.05, decidedMin: 0.95, decidedMax: 1},
+		{name: "flat with drift", truth: flat, noise: 0.05, drift: 0.02, decidedMin: 0.95, decidedMax: 1},
+		{name: "knee with drift", truth: knee, noise: 0.05, drift: -0.02, decidedMin: 0.95, decidedMax: 1},
+		{name: "flat with bursts", truth: flat, noise: 0.05, bursts: 0.05, decidedMin: 0.9, decidedMax: 1},
+		{name: "flat with outliers", truth: flat, noise: 0.05, outliers: 0.05, decidedMin: 0.85, decidedMax: 1},
+		{name: "knee with outliers", truth: knee, noise: 0.05, outliers: 0.05, decidedMin: 0.8, decidedMax: 1},
+		// A wrong answer is most likely if the gain is just outside the range in which both answers are acceptable.
+		{name: "gain of 4.9%", truth: []float64{100, 104.9}, noise: 0.1, decidedMax: 1},
+		{name: "gain of 10.1%", truth: []float64{100, 110.1}, noise: 0.1, decidedMax: 1},
+		{name: "flat with heavy noise", truth: flat, noise: 0.6, outliers: 0.1, decidedMax: 0.02},
+		{name: "gain of 15% with heavy noise", truth: []float64{100, 115, 115}, noise: 0.6, outliers: 0.1, decidedMax: 0.03},
+	} {
+		random := rand.New(rand.NewPCG(uint64(seed), 1))
+		var decided, wrong, missed, rounds float64
+		for range runs {
+			r, n := s.simulate(random, 60)
+			rounds += float64(n)
+			if s.missed(r) {
+				missed++
+			}
+			if r.Choice != Inconclusive {
+				decided++
+				if s.wrong(r.Choice) {
+					wrong++
+				}
+			}
+		}
+		n := float64(runs)
+		t.Logf("%-30s decided %5.1f%%, wrong %.2f%%, interval missed %.2f%%, %.0f rounds", s.name, 100*decided/n, 100*wrong/n, 100*missed/n, rounds/n)
+		if wrong/n > 0.02 || missed/n > 1-Confidence || decided/n < s.decidedMin || decided/n > s.decidedMax {
+			t.Errorf("%s: a rate is outside its limits", s.name)
+		}
+	}
+}
