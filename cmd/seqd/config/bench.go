@@ -21,16 +21,18 @@ type Bench struct {
 	Prelog   []uint64 `placeholder:"N" group:"Workload:" help:"Values of --prelog-max for the server that the benchmark starts (the \"own\" target)."`
 	Nodes    []int    `placeholder:"N" group:"Workload:" help:"Numbers of nodes in the cluster that the benchmark starts (the \"own\" target)."`
 
-	Rounds   int           `default:"15" placeholder:"N" group:"Measurement:" help:"Number of rounds (default: ${default}). Each round measures every workload once on every target."`
-	Duration time.Duration `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement. By default it is at most 1s, and chosen so that the whole run takes about 100s."`
-	Kill     bool          `group:"Measurement:" help:"Also measure how many values a crash skips, by killing the server with SIGKILL under load. Only the server that the benchmark starts (the \"own\" target) is killed."`
-	OwnDir   string        `placeholder:"DIR" group:"Measurement:" help:"Directory for the data of the server that the benchmark starts (default: the system's temporary directory). Choose a directory on the disk that you want to measure."`
-	Yes      bool          `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
+	TimeLimit *time.Duration `placeholder:"TIME" group:"Measurement:" help:"Start no new round after this time, even if the recommendation is not clear yet. The default is 50s for the default workload on one or two targets, and longer for larger runs. With --rounds, there is no limit by default."`
+	Rounds    *int           `placeholder:"N" group:"Measurement:" help:"Measure every workload exactly this many times on every target (default: measure until the recommendation is clear). A recommendation usually needs at least 15 rounds."`
+	Duration  time.Duration  `placeholder:"TIME" group:"Measurement:" help:"Duration of each measurement (default: 80ms). With --rounds, the default is at most 1s, and chosen so that the whole run takes about 100s."`
+	Kill      bool           `group:"Measurement:" help:"Also measure how many values a crash skips, by killing the server with SIGKILL under load. Only the server that the benchmark starts (the \"own\" target) is killed."`
+	OwnDir    string         `placeholder:"DIR" group:"Measurement:" help:"Directory for the data of the server that the benchmark starts (default: the system's temporary directory). Choose a directory on the disk that you want to measure."`
+	Yes       bool           `group:"Measurement:" help:"Allow benchmarking servers on other machines."`
 
+	Details   bool   `group:"Output:" help:"Print all results, including latency and CPU time, before the recommendation. Presets other than \"default\" always print them."`
 	JSON      string `name:"json" placeholder:"FILE" group:"Output:" help:"Save the run as JSON, for --show and --compare."`
 	CSV       string `name:"csv" placeholder:"FILE" group:"Output:" help:"Write every individual measurement as CSV."`
 	Benchstat string `placeholder:"FILE" group:"Output:" help:"Write every individual measurement in the Go benchmark format, for benchstat."`
-	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with plots."`
+	HTML      string `name:"html" placeholder:"FILE" group:"Output:" help:"Write a self-contained HTML report with the recommendation and plots."`
 	PNG       string `name:"png" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as PNG images."`
 	SVG       string `name:"svg" placeholder:"DIR" group:"Output:" help:"Write the plots to this directory as SVG images that adapt to light and dark themes."`
 	Show      bool   `group:"Output:" help:"Report a saved run instead of measuring. Give the --json file in place of the targets."`
@@ -63,8 +65,10 @@ func (b *Bench) validate() error {
 		own = own || t == OwnTarget
 	}
 	switch {
-	case b.Rounds < 1 || b.Rounds > 1000:
-		return fmt.Errorf("--rounds %d: must be between 1 and 1000", b.Rounds)
+	case b.Rounds != nil && (*b.Rounds < 1 || *b.Rounds > 1000):
+		return fmt.Errorf("--rounds %d: must be between 1 and 1000", *b.Rounds)
+	case b.TimeLimit != nil && *b.TimeLimit < time.Second:
+		return fmt.Errorf("--time-limit %v: must be at least 1s", *b.TimeLimit)
 	case b.Duration < 0 || (b.Duration > 0 && b.Duration < 10*time.Millisecond) || b.Duration > time.Hour:
 		return fmt.Errorf("--duration %v: must be between 10ms and 1h", b.Duration)
 	case !own && b.Kill:
@@ -91,7 +95,10 @@ func (b *Bench) validateFiles() error {
 
 // Help returns the detailed description of the command.
 func (*Bench) Help() string {
-	return `To compare seqd with a local PostgreSQL server and write an HTML report, run:
+	return `The benchmark ends with a recommendation for each target: the CACHE to use, its gain in throughput, and its cost
+in lost values and ordering. If the measurements are too noisy, it says "Inconclusive" and what to change.
+
+To compare seqd with a local PostgreSQL server and write an HTML report, run:
 
   seqd bench own pg=postgres://postgres@127.0.0.1:5432/postgres --html report.html
 

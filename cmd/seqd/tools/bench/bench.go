@@ -2,7 +2,8 @@
 //   - A target is a server under test. It is "spawned" if the benchmark started it.
 //   - An axis is a benchmark parameter, such as CACHE or the number of clients.
 //   - A point is a workload: one value for each parameter.
-//   - A round measures every workload once on every target.
+//   - A family is a set of workloads that differ only in CACHE. The main family decides the recommendation.
+//   - A round measures the workloads of a family once on every target.
 //   - A sample is one measurement: one target, one workload, one round.
 //
 // If a target fails or the run is interrupted, the measurements taken so far are still returned.
@@ -13,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"seqd/cmd/seqd/tools/bench/grid"
@@ -41,22 +43,18 @@ type runner struct {
 	dead    []bool
 	related bool // whether two of the targets may point to the same server
 	count   int  // number of sequences created so far
+	// kept holds the sequences that later rounds use again, by target and point.
+	kept map[[2]int]keptSequence
 }
 
 // Run connects to the servers under test and measures them. It stores all results, including each server's errors,
 // in the last argument. It always cleans up afterward, even if ctx is canceled. The returned error reports only
 // cleanup failures.
 func Run(ctx context.Context, c Config, run *result.Run) error {
-	r := &runner{Config: c, run: run, dead: make([]bool, len(c.Targets))}
+	r := &runner{Config: c, run: run, dead: make([]bool, len(c.Targets)), kept: map[[2]int]keptSequence{}}
 	run.Points = c.Points
 	r.open(ctx)
-	for round := 1; round <= c.Plan.Rounds; round++ {
-		for point := range c.Points {
-			for _, together := range r.groups() {
-				r.sample(ctx, round, point, together)
-			}
-		}
-	}
+	r.measure(ctx)
 	run.Interrupted = ctx.Err() != nil
 	err := r.close(ctx)
 	run.Targets = nil
@@ -64,6 +62,43 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 		run.Targets = append(run.Targets, t.Info)
 	}
 	return err
+}
+
+// measure runs rounds until the schedule is complete or the time is up. Within a round, the CACHE sizes are measured
+// in random order, so that a gradual or periodic change in the machine's speed favors none of them.
+func (r *runner) measure(ctx context.Context) {
+	s := newSchedule(r.Points, len(r.Targets), r.Plan.Rounds)
+	failed := func(target int) bool { return r.Targets[target].Info.Problem != "" }
+	began, done := time.Now(), 0
+	for ctx.Err() == nil && slices.Contains(r.dead, false) {
+		family, round, ok := s.next()
+		if !ok || (r.Plan.TimeLimit > 0 && time.Since(began) >= r.Plan.TimeLimit) {
+			return
+		}
+		r.run.Settings.Rounds = max(r.run.Settings.Rounds, round)
+		for _, i := range rand.Perm(len(s.families[family])) {
+			point := s.families[family][i]
+			if r.Plan.Rounds == 0 { // The progress is in seconds, because the number of measurements is unknown.
+				total := max(int(r.Plan.TimeLimit.Seconds()), 1)
+				r.Progress(min(int(time.Since(began).Seconds()), total-1), total, r.where(round, point))
+			} else {
+				r.Progress(done, r.Plan.Rounds*len(r.Points), r.where(round, point))
+			}
+			done++
+			for _, group := range r.groups() {
+				r.sample(ctx, round, point, slices.DeleteFunc(group, func(target int) bool { return !s.needed(target, point) }))
+			}
+		}
+		s.completed(family, r.run, failed)
+	}
+}
+
+// where describes a measurement for progress and error messages.
+func (r *runner) where(round, point int) string {
+	if r.Plan.Rounds == 0 {
+		return fmt.Sprintf("round %d, %s", round, r.Points[point])
+	}
+	return fmt.Sprintf("round %d of %d, %s", round, r.Plan.Rounds, r.Points[point])
 }
 
 // open connects to all servers under test. Each target gets its own schema, because two targets may point to the

@@ -3,12 +3,14 @@
 package grid
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"seqd/cmd/seqd/tools/bench/decide"
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
@@ -90,7 +92,7 @@ const (
 )
 
 // Points returns one workload for each combination of the parameter values. CACHE varies fastest. Workloads that
-// differ only in CACHE are therefore measured one after another and appear in adjacent table rows.
+// differ only in CACHE therefore appear in adjacent table rows.
 func (a Axes) Points() ([]result.Point, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -192,7 +194,8 @@ const (
 
 // Plan specifies how often and for how long each workload is measured.
 type Plan struct {
-	Rounds           int
+	Rounds           int           // number of rounds; 0 means until the recommendation is clear
+	TimeLimit        time.Duration // time after which no new round starts; 0 means no limit
 	Duration, Warmup time.Duration
 	Kill             bool // whether each measurement ends by killing the server; applies only to servers that the benchmark started
 }
@@ -222,16 +225,51 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 // information.
 //
 // Many short measurements are better than a few long ones. A brief slowdown of the machine then affects all
-// servers, and not just one. docs/choosing-cache.md shows how much two runs differ.
+// servers, and not just one.
 const (
 	fitTime     = 112 * time.Second
 	durationMin = 120 * time.Millisecond
 	durationMax = time.Second
 )
 
-// Fit returns a copy of p with the durations filled in. If p.Duration is zero, Fit chooses it so that the whole run
-// takes about fitTime. The warm-up is one tenth of the duration.
+// These are the parameters of a run without a fixed number of rounds. Its measurements are short, so that the CACHE
+// sizes of one round are measured under nearly the same conditions.
+const (
+	// SurveyRounds is the number of rounds that every workload gets before the main workloads get priority.
+	SurveyRounds = 2
+
+	shortDuration = 80 * time.Millisecond
+	shortWarmup   = 20 * time.Millisecond
+	timeLimitMin  = 50 * time.Second
+	// The default time limit allows mainRounds rounds of the main workloads, or allRounds rounds of all workloads.
+	mainRounds, allRounds = 33, 10
+)
+
+// fitOpenEnded fills in the durations and the time limit of a plan without a fixed number of rounds.
+func (p Plan) fitOpenEnded(points []result.Point, targets int, own []int) Plan {
+	p.Duration = cmp.Or(p.Duration, shortDuration)
+	p.Warmup = max(p.Duration/10, shortWarmup)
+	families, main := result.Families(points)
+	if main < 0 { // There is no CACHE to choose, so there is no result to wait for.
+		p.Rounds = decide.FirstCheckpoint
+		return p
+	}
+	if p.TimeLimit == 0 {
+		one := p
+		one.Rounds = 1
+		all := one.Estimate(points, targets, own)
+		family := one.Estimate(points[families[main][0]:][:1], targets, own) * time.Duration(len(families[main]))
+		p.TimeLimit = max(timeLimitMin, allRounds*all, SurveyRounds*all+(mainRounds-SurveyRounds)*family).Round(time.Second)
+	}
+	return p
+}
+
+// Fit returns a copy of p with the durations filled in. If p has a fixed number of rounds and p.Duration is zero,
+// Fit chooses the duration so that the whole run takes about fitTime. The warm-up is one tenth of the duration.
 func (p Plan) Fit(points []result.Point, targets int, own []int) Plan {
+	if p.Rounds == 0 {
+		return p.fitOpenEnded(points, targets, own)
+	}
 	if p.Duration == 0 {
 		overhead := p.Estimate(points, targets, own)
 		samples := time.Duration(max(1, len(points)*targets*p.Rounds))

@@ -18,6 +18,8 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 			a.Max = 1
 		}
 		a.Tick.Marker = relabeled{s.show}
+	case gains:
+		s.applyGain(a, low, high)
 	case logarithmic:
 		a.Scale = plot.LogScale{}
 		a.Min, a.Max = low, high
@@ -51,6 +53,21 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 				label = ""
 			}
 			ticks = append(ticks, plot.Tick{Value: t.at, Label: label})
+		}
+		a.Tick.Marker = plot.ConstantTicks(ticks)
+	}
+}
+
+// applyGain configures an axis for relative changes. The scale is logarithmic in the ratio, so that a large gain of
+// one server does not hide the small gains of another.
+func (s scale) applyGain(a *plot.Axis, low, high float64) {
+	margin := math.Pow((1+high)/(1+low), 0.06)
+	a.Scale, a.Min, a.Max = log1pScale{}, (1+low)/margin-1, (1+high)*margin-1
+	a.Tick.Marker = relabeled{s.show}
+	if (1+high)/(1+low) > 4 {
+		ticks := decades(1+a.Min, 1+a.Max, func(ratio float64) string { return s.show(ratio - 1) })
+		for i := range ticks {
+			ticks[i].Value--
 		}
 		a.Tick.Marker = plot.ConstantTicks(ticks)
 	}

@@ -21,6 +21,7 @@ type seen struct {
 	Small    []string // plots that are too small
 	Smallest float64  // smallest font size in any plot, in pixels
 	Plots    int
+	Unfolded int      // number of plots that are visible at first
 	Nameless int      // number of plots without a title or a description
 	Twice    []string // duplicate element IDs
 	Line     string   // computed color of the first target's line
@@ -29,6 +30,7 @@ type seen struct {
 
 const examine = `(() => {
  const r = {Overflow: document.documentElement.scrollWidth - window.innerWidth, Outside: [], Meeting: [], Small: [], Smallest: 99, Plots: 0, Nameless: 0, Twice: []};
+ r.Unfolded = [...document.querySelectorAll("figure")].filter(f => !f.closest("details:not([open])")).length;
  document.querySelectorAll("details").forEach(d => d.open = true);
  for (const svg of document.querySelectorAll("figure svg")) {
   r.Plots++;
@@ -56,7 +58,7 @@ const examine = `(() => {
 func TestPageInBrowser(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "report.html")
 	var doc bytes.Buffer
-	if err := HTML(&doc, syntheticRun()); err != nil {
+	if err := HTML(&doc, decidedRun()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(file, doc.Bytes(), 0o600); err != nil {
@@ -101,8 +103,8 @@ func check(t *testing.T, name string, got seen) {
 	if got.Overflow > 0 {
 		t.Errorf("%s: the page is %.0f pixels too wide", name, got.Overflow)
 	}
-	if got.Plots != 20 || got.Nameless > 0 || len(got.Small) > 0 || len(got.Twice) > 0 {
-		t.Errorf("%s: %d plots, %d without a name; too small: %q; ids twice: %q", name, got.Plots, got.Nameless, got.Small, got.Twice)
+	if got.Plots != 21 || got.Unfolded != 1 || got.Nameless > 0 || len(got.Small) > 0 || len(got.Twice) > 0 {
+		t.Errorf("%s: %d plots, %d unfolded, %d without a name; too small: %q; ids twice: %q", name, got.Plots, got.Unfolded, got.Nameless, got.Small, got.Twice)
 	}
 	if got.Smallest < 8 {
 		t.Errorf("%s: text of %.1f pixels", name, got.Smallest)

@@ -98,35 +98,3 @@ func shown(list []group, cells []cell) []group {
 	}
 	return out
 }
-
-// curve returns one server's results for a set of workloads that differ in one parameter. It omits workloads that
-// were not measured.
-func (v *page) curve(target int, f family) []*cell {
-	var list []*cell
-	for _, p := range f.points {
-		if c := v.at(target, p); c != nil && known(c.rate.median) {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
-// kneeAlong returns the knee of a throughput curve: the smallest CACHE that comes close to the best throughput. The
-// curve must be ordered by CACHE.
-func (v *page) kneeAlong(curve []*cell) knee {
-	var medians []float64
-	var rounds [][]float64
-	for _, c := range curve {
-		medians = append(medians, c.rate.median)
-		var rates []float64
-		for _, s := range v.At(c.target, c.point) {
-			rates = append(rates, s.ValuesPerSecond())
-		}
-		rounds = append(rounds, rates)
-	}
-	return kneeOf(medians, rounds)
-}
-
-func (v *page) cacheOf(c *cell) string {
-	return cacheAxis.label(v.Points[c.point])
-}

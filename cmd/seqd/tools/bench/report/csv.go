@@ -73,6 +73,7 @@ var csvColumns = []struct {
 
 // CSV writes the measurements of a run as CSV rows, in chronological order.
 func CSV(w io.Writer, r *result.Run) error {
+	r = printable(r)
 	out := csv.NewWriter(w)
 	row := make([]string, len(csvColumns))
 	for i, c := range csvColumns {
@@ -81,7 +82,7 @@ func CSV(w io.Writer, r *result.Run) error {
 	_ = out.Write(row) // write errors are returned by out.Error below
 	for i := range r.Samples {
 		for j, c := range csvColumns {
-			row[j] = c.of(r, &r.Samples[i])
+			row[j] = withoutFormula(c.of(r, &r.Samples[i]))
 		}
 		_ = out.Write(row)
 	}

@@ -3,6 +3,7 @@ package report
 import (
 	"image/color"
 	"math"
+	"slices"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/font"
@@ -29,6 +30,8 @@ var (
 	small    = style(typeface, 11.5, muted.light)
 	plainInk = style(typeface, 11.5, foreground.light)
 	heading  = style(bold(typeface), 13, foreground.light)
+
+	thresholdLine = draw.LineStyle{Color: muted.light, Width: 1, Dashes: []vg.Length{1.5, 3}}
 )
 
 func bold(f font.Font) font.Font { f.Weight = 3; return f }
@@ -79,7 +82,7 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 	const row, sample, gap = 15, 22, 14
 	x, y := c.Min.X, c.Max.Y-9
 	put := func(name string, sampleOf func(from, to vg.Length, y vg.Length)) {
-		width := sample + 5 + plainInk.Width(name)
+		width := sample + 5 + 1.12*plainInk.Width(name) // The viewer may substitute a wider font.
 		if x > c.Min.X && x+width > c.Max.X {
 			x, y = c.Min.X, y-row
 		}
@@ -96,14 +99,16 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 			c.DrawGlyph(k.marker(), vg.Point{X: (from + to) / 2, Y: y})
 		})
 	}
-	if f.knees {
-		put("sufficient CACHE", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
+	if f.threshold != 0 {
+		put(percent(f.threshold)+" gain", func(from, to, y vg.Length) { c.StrokeLine2(thresholdLine, from, y, to, y) })
+	}
+	if slices.ContainsFunc(f.series, func(s series) bool { return slices.ContainsFunc(s.marks, func(m mark) bool { return m.chosen }) }) {
+		put("recommended", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
 	}
 	return c.Max.Y - 9 - y + row + 4
 }
 
-// ring draws a circle around a data point. It highlights the smallest CACHE that comes close to the best
-// throughput.
+// ring draws a circle around a data point. It highlights the recommended CACHE.
 func ring(c *draw.Canvas, at vg.Point) {
 	c.SetLineStyle(draw.LineStyle{Color: foreground.light, Width: 1.4})
 	var p vg.Path
@@ -129,11 +134,15 @@ func newPlot(f figure) *plot.Plot {
 	grid.Horizontal.Color, grid.Horizontal.Width = gridLines.light, 0.8
 	p.Add(grid)
 	xlow, xhigh, ylow, yhigh := f.extent()
+	if f.threshold != 0 {
+		p.Add(&plotter.Line{XYs: plotter.XYs{{X: xlow, Y: f.threshold}, {X: xhigh, Y: f.threshold}}, LineStyle: thresholdLine})
+		yhigh = max(yhigh, f.threshold)
+	}
 	for _, s := range f.series {
 		p.Add(plottersOf(f, s)...)
 	}
 	for _, s := range f.series {
-		p.Add(knees(s.marks))
+		p.Add(rings(s.marks))
 	}
 	p.Add(tags(f.series))
 	f.x.apply(&p.X, xlow, xhigh)
@@ -171,8 +180,8 @@ func plottersOf(f figure, s series) []plot.Plotter {
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})
 }
 
-// bars is a plotter that draws a vertical line through each data point. The line shows the range from the slowest
-// to the fastest round. gonum's error bars are not used, because their caps would hide the small markers.
+// bars is a plotter that draws a vertical line through each data point. The line shows a range or a confidence
+// interval. gonum's error bars are not used, because their caps would hide the small markers.
 type bars struct {
 	marks []mark
 	color color.Color
@@ -187,12 +196,13 @@ func (b bars) Plot(c draw.Canvas, p *plot.Plot) {
 	}
 }
 
-type knees []mark
+// rings is a plotter that circles the recommended CACHE.
+type rings []mark
 
-func (k knees) Plot(c draw.Canvas, p *plot.Plot) {
+func (k rings) Plot(c draw.Canvas, p *plot.Plot) {
 	x, y := p.Transforms(&c)
 	for _, m := range k {
-		if m.knee {
+		if m.chosen {
 			ring(&c, vg.Point{X: x(m.x), Y: y(m.y)})
 		}
 	}

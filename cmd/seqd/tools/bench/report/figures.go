@@ -11,12 +11,12 @@ import (
 
 // figure describes a plot in data coordinates, before it is drawn.
 type figure struct {
-	id       string // identifier used in file names and HTML anchors
-	title    string
-	subtitle string // the parameter values that distinguish this figure from similar ones
-	x, y     scale
-	series   []series
-	knees    bool // whether any data point is circled (see kneeRule), so that the legend must explain the circle
+	id        string // identifier used in file names and HTML anchors
+	title     string
+	subtitle  string // the parameter values that distinguish this figure from similar ones
+	x, y      scale
+	series    []series
+	threshold float64 // height of a dashed horizontal line; 0 for none
 }
 
 // section is a group of figures on one topic.
@@ -34,10 +34,10 @@ type series struct {
 
 type mark struct {
 	x, y      float64
-	low, high float64 // minimum and maximum over the rounds; both equal y if y is not a median
+	low, high float64 // ends of the error bar; both equal y if there is none
 	label     string  // text drawn next to the data point; usually empty
 	tip       string  // tooltip that describes the data point
-	knee      bool
+	chosen    bool    // whether the data point is circled as the recommended CACHE
 }
 
 // form is the type of an axis scale.
@@ -45,6 +45,7 @@ type form int
 
 const (
 	linear        form = iota // linear, starting at zero
+	gains                     // relative changes, which are above -1
 	logarithmic               // log(x), for positive values only
 	logarithmic1p             // log(1+x), so that zero can be shown
 	categorical               // one position per category
@@ -65,11 +66,12 @@ type tick struct {
 
 // sections returns all figures for the run, grouped by topic.
 func (v *page) sections() []section {
-	cacheAbout := "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest. " + kneeRule
+	cacheAbout := "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest."
 	list := []section{
+		{gainSection, "Gain from a larger CACHE", "", v.gainFigure()},
 		{"throughput", "Throughput vs. CACHE", cacheAbout, v.alongCache(v.throughputAlongCache)},
 		{"trade", "Cost of a larger CACHE",
-			"Each marker is one CACHE setting, and CACHE increases from left to right. The vertical axis is the throughput. The horizontal axis is the number of values lost when a session disconnects or runs DISCARD ALL. " + kneeRule,
+			"Each marker is one CACHE setting, and CACHE increases from left to right. The vertical axis is the throughput. The horizontal axis is the number of values lost when a session disconnects or runs DISCARD ALL.",
 			v.alongCache(v.tradeOff)},
 		{"loss", "Values lost vs. CACHE",
 			"When a session disconnects or runs DISCARD ALL, its unused cached values are lost and leave a gap in the sequence.",
@@ -113,9 +115,6 @@ func (v *page) along(x axis, f func(family) figure) []figure {
 			fig.id += "-" + r.id + "-" + r.label(v.Points[fam.points[0]])
 		}
 		fig.id = slug(fig.id)
-		for _, s := range fig.series {
-			fig.knees = fig.knees || slices.ContainsFunc(s.marks, func(m mark) bool { return m.knee })
-		}
 		list = append(list, fig)
 	}
 	return list
@@ -189,25 +188,11 @@ func (v *page) cacheScale(f family) scale {
 	return x
 }
 
-// isKnee returns a function that reports whether a result is its server's knee among the workloads in f. The knee
-// is the smallest CACHE that comes close to the server's best throughput.
-func (v *page) isKnee(f family) func(*cell) bool {
-	at := map[[2]int]bool{}
-	for t := range v.Targets {
-		curve := v.curve(t, f)
-		if k := v.kneeAlong(curve); k.at >= 0 && len(curve) > 1 {
-			at[[2]int{t, curve[k.at].point}] = true
-		}
-	}
-	return func(c *cell) bool { return at[[2]int{c.target, c.point}] }
-}
-
 func (v *page) throughputAlongCache(f family) figure {
-	isKnee := v.isKnee(f)
 	fig := figure{id: "throughput", title: "Throughput vs. CACHE", x: v.cacheScale(f)}
 	fig.series = v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
 		m := v.rateMark(c, float64(v.Points[c.point].Cache))
-		m.knee = isKnee(c)
+		m.chosen = v.recommended(c)
 		return m, true
 	})
 	fig.y = rates(fig.series)
@@ -215,14 +200,13 @@ func (v *page) throughputAlongCache(f family) figure {
 }
 
 func (v *page) tradeOff(f family) figure {
-	isKnee := v.isKnee(f)
 	fig := figure{id: "trade-off", title: "Throughput vs. values lost",
 		x: scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short}}
 	fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) {
 		m := v.rateMark(c, c.perLoss)
 		m.tip += ", loses " + pluralOf(c.perLoss, "value")
-		m.knee = isKnee(c)
-		if m.knee || i == 0 || i == len(f.points)-1 {
+		m.chosen = v.recommended(c)
+		if m.chosen || i == 0 || i == len(f.points)-1 {
 			m.label = short(float64(v.Points[c.point].Cache))
 		}
 		return m, true

@@ -39,28 +39,28 @@ func TestSections(t *testing.T) {
 	}
 }
 
-// TestTradeOff checks that the marks match the run's data, that the knee is marked, and that a target that failed
-// keeps the marks measured before the failure.
+// TestTradeOff checks that the marks match the run's data, that the recommended CACHE is marked, and that a target
+// that failed keeps the marks measured before the failure.
 func TestTradeOff(t *testing.T) {
-	v := newPage(syntheticRun())
+	v := newPage(decidedRun())
 	f := v.families(cacheAxis)[1] // eight clients
 	fig := v.tradeOff(f)
 	if len(fig.series) != 4 || len(fig.series[1].marks) != 6 || len(fig.series[2].marks) != 3 || len(fig.series[3].marks) != 0 {
 		t.Fatalf("%+v", fig.series)
 	}
-	var labels, kneesAt []string
+	var labels, chosen []string
 	for _, m := range fig.series[1].marks {
 		labels = append(labels, m.label)
-		if m.knee {
-			kneesAt = append(kneesAt, m.label)
+		if m.chosen {
+			chosen = append(chosen, m.label)
 		}
 	}
-	if !slices.Equal(labels, []string{"1", "", "", "64", "", "1,024"}) || !slices.Equal(kneesAt, []string{"64"}) {
-		t.Errorf("labels %q, knees %q", labels, kneesAt)
+	if !slices.Equal(labels, []string{"1", "", "", "64", "", "1,024"}) || !slices.Equal(chosen, []string{"64"}) {
+		t.Errorf("labels %q, chosen %q", labels, chosen)
 	}
 	c := v.at(1, f.points[3])
 	if m := fig.series[1].marks[3]; m.x != c.perLoss || m.y != c.rate.median || m.low > m.y || m.high < m.y ||
-		m.tip != "postgres, 8 clients, CACHE 64: 100,107 values/s (±2.1%), loses 27.9 values" {
+		m.tip != "postgres, 8 clients, CACHE 64: 99,409 values/s (±3.8%), loses 27.9 values" {
 		t.Errorf("%+v", m)
 	}
 }
@@ -165,7 +165,7 @@ func TestAnyShape(t *testing.T) {
 
 // TestPageEscapes checks that text from servers and users is escaped in HTML and SVG.
 func TestPageEscapes(t *testing.T) {
-	r := syntheticRun()
+	r := decidedRun()
 	evil := `<script>alert(1)</script>"'&`
 	for i := range r.Targets {
 		target := &r.Targets[i]
@@ -173,6 +173,9 @@ func TestPageEscapes(t *testing.T) {
 		target.Version, target.Problem, target.CPUUnknown = evil, evil, evil
 	}
 	r.Machine.Model = evil
+	for i := range r.Points {
+		r.Points[i].Session = evil
+	}
 	r.Command = []string{evil, "password='x y'"}
 	r.Samples[0].Errors = []result.Error{{SQLState: "XX000", Message: evil, Count: 1}}
 	doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })

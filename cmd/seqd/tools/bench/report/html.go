@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,28 +13,36 @@ import (
 	"seqd/cmd/seqd/tools/bench/result"
 )
 
-// figuresShown is the number of figures per section that are initially visible. The rest are collapsed.
-const figuresShown = 4
-
 //go:embed page.html
 var pageText string
 
-var pageTemplate = template.Must(template.New("page").Parse(pageText))
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"flags": markFlags}).Parse(pageText))
+
+var flagPattern = regexp.MustCompile(`--[a-z-]+`)
+
+// markFlags escapes text for HTML and marks its command-line flags as code, so that no line break splits a flag.
+func markFlags(text string) template.HTML {
+	return template.HTML(flagPattern.ReplaceAllString(template.HTMLEscapeString(text), "<code>$0</code>"))
+}
 
 // pageData is the input of the HTML template.
 type pageData struct {
-	Light, Dark template.CSS
-	Seqd        string
-	When, Took  string
-	Started     string // start time in RFC 3339 format
-	How         []fact
-	Targets     []pageTarget
-	Findings    []finding
-	KneeRule    string
-	Notes       []string
-	Sections    []pageSection
-	Table       pageTable
-	Command     string
+	Light, Dark    template.CSS
+	Seqd           string
+	When, Took     string
+	Started        string // start time in RFC 3339 format
+	How            []fact
+	Targets        []pageTarget
+	Workload       string // workload that decides the recommendations
+	Advice         []advice
+	Rule           string
+	Plot           *pageFigure // the figure that supports the recommendations
+	EvidenceHeader []string
+	Evidence       [][]string
+	Notes          []string
+	Sections       []pageSection
+	Table          pageTable
+	Command        string
 }
 
 type fact struct{ Name, Value string }
@@ -46,7 +55,7 @@ type pageTarget struct {
 
 type pageSection struct {
 	ID, Title, About string
-	Shown, Folded    []pageFigure
+	Figures          []pageFigure
 }
 
 type pageFigure struct {
@@ -74,27 +83,28 @@ func HTML(w io.Writer, r *result.Run) error {
 	v := newPage(r)
 	p := pageData{
 		Light: template.CSS(variables(false)), Dark: template.CSS(variables(true)),
-		Seqd: r.Seqd, When: r.Started.UTC().Format("2 January 2006, 15:04 MST"), Started: r.Started.UTC().Format(time.RFC3339),
+		Seqd: v.Seqd, When: r.Started.UTC().Format("2 January 2006, 15:04 MST"), Started: r.Started.UTC().Format(time.RFC3339),
 		Took:     r.Finished.Sub(r.Started).Round(time.Second).String(),
 		How:      v.how(),
 		Targets:  v.pageTargets(),
-		Findings: v.findings(),
-		KneeRule: kneeRule,
+		Workload: v.mainWorkload(),
+		Advice:   v.advice(),
+		Rule:     rule,
 		Notes:    v.notes(),
 		Table:    v.pageTable(),
-		Command:  command(r.Command),
+		Command:  command(v.Command),
 	}
+	p.EvidenceHeader, p.Evidence = v.evidence()
 	for _, s := range v.sections() {
 		section := pageSection{ID: s.id, Title: s.title, About: s.about}
-		for i, f := range s.figures {
-			drawn := pageFigure{f.id, f.title, f.subtitle, template.HTML(f.svg(false))}
-			if i < figuresShown {
-				section.Shown = append(section.Shown, drawn)
-			} else {
-				section.Folded = append(section.Folded, drawn)
-			}
+		for _, f := range s.figures {
+			section.Figures = append(section.Figures, pageFigure{f.id, f.title, f.subtitle, template.HTML(f.svg(false))})
 		}
-		p.Sections = append(p.Sections, section)
+		if s.id == gainSection {
+			p.Plot = &section.Figures[0]
+		} else {
+			p.Sections = append(p.Sections, section)
+		}
 	}
 	return pageTemplate.Execute(w, p)
 }
@@ -102,7 +112,7 @@ func HTML(w io.Writer, r *result.Run) error {
 func (v *page) how() []fact {
 	s, m := v.Settings, v.Machine
 	list := []fact{{"Machine", v.machine()}}
-	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets", plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
+	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets", v.rounds(), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		measured += fmt.Sprintf(", each after %s s of warm-up", brief(s.WarmupSeconds))
 	}

@@ -142,8 +142,8 @@ func (f figure) altText() string {
 	for _, s := range f.series {
 		for _, m := range s.marks {
 			b.WriteString(" " + m.tip)
-			if m.knee {
-				b.WriteString(" (sufficient CACHE)")
+			if m.chosen {
+				b.WriteString(" (recommended)")
 			}
 			b.WriteString(".")
 		}

@@ -9,14 +9,16 @@ import (
 
 func pointer[T any](v T) *T { return &v }
 
-// syntheticRun returns a deterministic, realistic run. Throughput grows with CACHE up to a knee, losses grow with
+// syntheticRun returns a deterministic, realistic run. Throughput grows with CACHE and levels off, losses grow with
 // CACHE, one target fails partway through, and one is unreachable.
-func syntheticRun() *result.Run {
+func syntheticRun() *result.Run { return syntheticRounds(5) }
+
+func syntheticRounds(rounds int) *result.Run {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	r := &result.Run{
 		Format: result.Format, Seqd: "0.1.0", Started: at, Finished: at.Add(100 * time.Second),
 		Command:  []string{"--html", "report.html", "postgres=host=127.0.0.1 port=5432"},
-		Settings: result.Settings{Preset: "cache", Rounds: 5, SecondsPerCell: 1, WarmupSeconds: 0.2, Kill: true},
+		Settings: result.Settings{Preset: "cache", Rounds: rounds, SecondsPerCell: 1, WarmupSeconds: 0.2, Kill: true},
 		Machine: result.Machine{CPUs: 2, Model: "Example 3000 at 2.5 GHz", MemoryBytes: 24 << 30, Kernel: "6.1.0",
 			OS: "linux/amd64, Debian 12", Go: "go1.26"},
 		Targets: []result.Target{

@@ -22,10 +22,10 @@ func (t tags) Plot(c draw.Canvas, p *plot.Plot) {
 	x, y := p.Transforms(&c)
 	sty := tagStyle()
 	taken := t.marked(x, y)
-	for _, kneesNow := range []bool{true, false} {
+	for _, chosenNow := range []bool{true, false} {
 		for _, s := range t {
 			for _, m := range s.marks {
-				if m.label == "" || m.knee != kneesNow {
+				if m.label == "" || m.chosen != chosenNow {
 					continue
 				}
 				aside := sty.Width(m.label)/2 + 3*markerRadius
@@ -53,7 +53,7 @@ func (t tags) marked(x, y func(float64) vg.Length) []vg.Rectangle {
 	for _, s := range t {
 		for _, m := range s.marks {
 			r := markerRadius
-			if m.knee {
+			if m.chosen {
 				r = ringRadius
 			}
 			at := vg.Point{X: x(m.x), Y: y(m.y)}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -20,7 +21,7 @@ func (v *page) firstName() string {
 func (v *page) about() []string {
 	s := v.Settings
 	how := fmt.Sprintf("seqd bench %s, %s: %s of %s s per target and workload", v.Seqd, v.Started.UTC().Format("2006-01-02 15:04 MST"),
-		plural(int64(s.Rounds), "round"), brief(s.SecondsPerCell))
+		v.rounds(), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {
 		how += fmt.Sprintf(" after %s s of warm-up", brief(s.WarmupSeconds))
 	}
@@ -35,6 +36,15 @@ func (v *page) about() []string {
 		lines = append(lines, "Fixed parameters: "+describe(v.Points[0], v.axes.fixed)+".")
 	}
 	return lines
+}
+
+// rounds describes the number of rounds, which can differ between workloads.
+func (v *page) rounds() string {
+	text := plural(int64(v.Settings.Rounds), "round")
+	if slices.ContainsFunc(v.cells, func(c cell) bool { return c.rounds < v.Settings.Rounds }) {
+		return "up to " + text
+	}
+	return text
 }
 
 func (v *page) machine() string {
@@ -78,60 +88,6 @@ func describeTarget(t result.Target) string {
 	return what
 }
 
-// finding is a sentence for the report. It names the smallest CACHE at which one server comes close to its best
-// throughput.
-type finding struct{ Name, Where, Text string }
-
-// findings returns sentences that name the smallest CACHE that comes close to the best throughput (see kneeRule).
-// There is one sentence per server for each set of workloads that differ only in CACHE.
-func (v *page) findings() []finding {
-	if !v.axes.varies(cacheAxis) {
-		return nil
-	}
-	var list []finding
-	for _, f := range v.families(cacheAxis) {
-		for t := range v.Targets {
-			curve := v.curve(t, f)
-			if text := v.describeKnee(curve, v.kneeAlong(curve)); text != "" {
-				list = append(list, finding{v.Targets[t].Name, describe(v.Points[f.points[0]], f.rest), text})
-			}
-		}
-	}
-	return list
-}
-
-// describeKnee describes the throughput gained and the values lost at the knee, which is the smallest CACHE that
-// comes close to the best throughput.
-func (v *page) describeKnee(curve []*cell, k knee) string {
-	if k.at < 0 || len(curve) < 2 {
-		return ""
-	}
-	at, first := curve[k.at], curve[0]
-	if k.at == 0 {
-		s := fmt.Sprintf("CACHE %s is sufficient. It is the smallest setting measured, and it already gives at least %.0f%% of the best throughput", v.cacheOf(at), 100*kneeShare)
-		if k.high > k.at {
-			s += v.inRounds(curve, k)
-		}
-		return s + "."
-	}
-	s := fmt.Sprintf("CACHE %s is sufficient%s. It gives %s values/s, which is %s the throughput at CACHE %s", v.cacheOf(at), v.inRounds(curve, k),
-		whole(at.rate.median), ratio(at.rate.median/first.rate.median), v.cacheOf(first))
-	if known(at.perLoss) {
-		s += fmt.Sprintf(". It loses %s per disconnect or DISCARD ALL", pluralOf(at.perLoss, "value"))
-	}
-	if k.open {
-		s += ". No larger CACHE was measured, so a larger CACHE may be even faster"
-	}
-	return s + "."
-}
-
-func (v *page) inRounds(curve []*cell, k knee) string {
-	if k.low == k.high {
-		return ""
-	}
-	return fmt.Sprintf(" (individual rounds needed a CACHE between %s and %s)", v.cacheOf(curve[k.low]), v.cacheOf(curve[k.high]))
-}
-
 func pluralOf(f float64, word string) string {
 	if s := brief(f); s != "1" {
 		return s + " " + word + "s"
@@ -139,14 +95,13 @@ func pluralOf(f float64, word string) string {
 	return "1 " + word
 }
 
-// notes returns the caveats of the run: interruptions, noise, failures and missing measurements.
+// notes returns the caveats of the run: interruptions, failures and missing measurements.
 func (v *page) notes() []string {
 	var list []string
 	if v.Interrupted {
 		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
-	}
-	if s := v.noise(); s > noiseThreshold {
-		list = append(list, fmt.Sprintf("The results are noisy: for a typical workload, throughput deviates from its median by up to %s between rounds. The machine was probably busy with other work, so trust only large differences.", percent(s)))
+	} else if n := v.unmeasuredWorkloads(); n > 0 {
+		list = append(list, fmt.Sprintf("The run ended before %s could be measured.", plural(int64(n), "workload")))
 	}
 	for t, target := range v.Targets {
 		if target.Problem != "" {
@@ -177,26 +132,18 @@ func (v *page) notes() []string {
 	return list
 }
 
-// noiseThreshold is the noise level above which the report warns that the results are noisy. Noise is the typical
-// deviation of a round's throughput from the median, as a fraction of the median. On an otherwise idle machine,
-// rounds stay within 10% of their median.
-const noiseThreshold = 0.15
-
-// noise measures how noisy the run was. For each server and workload, it finds the round whose throughput is
-// farthest from the median. It returns the median of these relative deviations.
-func (v *page) noise() float64 {
-	var spreads []float64
+// unmeasuredWorkloads returns the number of workloads that were not measured on any server.
+func (v *page) unmeasuredWorkloads() int {
+	measured := map[int]bool{}
 	for _, c := range v.cells {
-		if s := c.rate.spread(); known(s) {
-			spreads = append(spreads, s)
-		}
+		measured[c.point] = true
 	}
-	return median(spreads)
+	return len(v.Points) - len(measured)
 }
 
 // describeKept returns a sentence that states how many measurements were completed on a server that failed.
 func (v *page) describeKept(target int) string {
-	have, of := 0, len(v.Points)*v.Settings.Rounds
+	have := 0
 	for i := range v.Samples {
 		if v.Samples[i].Target == target {
 			have++
@@ -205,5 +152,5 @@ func (v *page) describeKept(target int) string {
 	if have == 0 {
 		return "Nothing was measured."
 	}
-	return fmt.Sprintf("The report includes the %d of %d measurements that completed.", have, of)
+	return fmt.Sprintf("The report includes the %s that completed.", plural(int64(have), "measurement"))
 }

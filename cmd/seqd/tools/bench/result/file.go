@@ -85,7 +85,7 @@ func (r *Run) check() error {
 	}
 	for i, p := range r.Points {
 		if p.Cache < 1 || p.Clients < 1 || p.Depth < 1 || p.Batch < 1 || p.Protocol == "" || p.Session == "" {
-			return fmt.Errorf("workload %d is invalid: %+v", i, p)
+			return fmt.Errorf("workload %d is invalid: %#v", i, p)
 		}
 	}
 	type cell struct{ target, point, round int }

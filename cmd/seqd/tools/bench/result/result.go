@@ -30,7 +30,7 @@ type Run struct {
 // Settings records the measurement parameters.
 type Settings struct {
 	Preset         string  `json:"preset,omitempty"`
-	Rounds         int     `json:"rounds"`
+	Rounds         int     `json:"rounds"`           // number of rounds; some workloads may have been measured less often
 	SecondsPerCell float64 `json:"seconds_per_cell"` // duration of one measurement, excluding the warm-up
 	WarmupSeconds  float64 `json:"warmup_seconds"`   // duration of the warm-up before each measurement
 	// whether each measurement ended by killing the server; applies only to servers that the benchmark started

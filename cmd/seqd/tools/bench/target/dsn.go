@@ -3,6 +3,7 @@
 package target
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/seqd/tools/pginspect"
 )
 
 // DSN is a parsed target argument from the command line.
@@ -34,12 +37,17 @@ func ParseDSN(text string) (DSN, error) {
 		d.Name, dsn = name, strings.TrimSpace(rest)
 	}
 	var err error
-	if d.Config, err = pgconn.ParseConfig(dsn); err != nil {
-		shown := d.Name
+	if strings.TrimSpace(dsn) == "" {
+		err = errors.New("the string is empty")
+	} else if d.Config, err = pgconn.ParseConfig(dsn); err == nil {
+		err = pginspect.CheckDSN(dsn, d.Config)
+	}
+	if err != nil {
+		shown := pginspect.Printable(d.Name)
 		if shown == "" {
 			shown = "target"
 		}
-		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, cause(err))
+		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pginspect.Printable(cause(err)))
 	}
 	if d.Config.RuntimeParams["application_name"] == "" {
 		d.Config.RuntimeParams["application_name"] = "seqd bench"

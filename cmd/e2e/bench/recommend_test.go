@@ -1,0 +1,38 @@
+package bench
+
+import (
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/seqd/tools/bench/result"
+)
+
+// TestBenchRecommends runs the benchmark without a fixed number of rounds. The verdict depends on the machine, so
+// the test checks only that there is one, and that the saved run gives the same report.
+func TestBenchRecommends(t *testing.T) {
+	seqd := startSeqd(t, seqdserver.Options{})
+	file := filepath.Join(t.TempDir(), "run.json")
+	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long", "--duration", "10ms", "--time-limit", "2s", "--json", file)
+	if code := c.code(t); code != 0 || !regexp.MustCompile(`\nmine: (Use CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
+		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
+	}
+	r, err := result.Load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(r.Samples) != 2*r.Settings.Rounds {
+		t.Errorf("%d measurements in %d rounds", len(r.Samples), r.Settings.Rounds)
+	}
+	for _, s := range r.Samples { // Later rounds use the same sequence, but must count only their own losses.
+		checkLosses(t, r.Targets[0], r.Points[s.Point], s)
+	}
+	if n := schemas(t, seqd.DSN()); n != "0" {
+		t.Errorf("%s schemas are left", n)
+	}
+	again := newCommand(t, "--show", file)
+	if code := again.code(t); code != 0 || again.out.String() != c.out.String() {
+		t.Errorf("--show: exit code %d\n%s%s", code, &again.out, &again.errOut)
+	}
+}

@@ -1,0 +1,312 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"seqd/cmd/seqd/tools/bench/decide"
+	"seqd/cmd/seqd/tools/bench/result"
+)
+
+// rule explains the decision of package decide to the reader of a report.
+var rule = fmt.Sprintf("A CACHE is recommended if no larger CACHE is more than %.0f%% faster, and every smaller CACHE would give up a gain of more than %.0f%%. "+
+	"The error bars are %.0f%% confidence intervals, widened to allow for repeated checks and several comparisons.",
+	100*decide.MaxGain, 100*decide.MinGain, 100*decide.Confidence)
+
+// decision is the choice of a CACHE for one target and one family of workloads.
+type decision struct {
+	decide.Result
+	target int
+	points []int // indexes in Run.Points, in increasing order of CACHE
+	main   bool  // whether the family decides the target's recommendation
+}
+
+// decideAll returns the decisions for all targets and all families that compare CACHE sizes.
+func (v *page) decideAll() (list []decision) {
+	families, main := result.Families(v.Points)
+	for i, points := range families {
+		for target := range v.Targets {
+			if len(points) > 1 {
+				list = append(list, decision{decide.Cache(v.Rates(target, points)), target, points, i == main})
+			}
+		}
+	}
+	return list
+}
+
+// mainDecisions returns one decision per target, or none if the run does not compare CACHE sizes.
+func (v *page) mainDecisions() []decision {
+	return slices.DeleteFunc(slices.Clone(v.decisions), func(d decision) bool { return !d.main })
+}
+
+// recommended reports whether c has the recommended CACHE of its target and family.
+func (v *page) recommended(c *cell) bool {
+	return slices.ContainsFunc(v.decisions, func(d decision) bool {
+		return d.target == c.target && d.Choice != decide.Inconclusive && d.points[d.Choice] == c.point
+	})
+}
+
+// cache returns the name of a decision's i-th size, such as "CACHE 100".
+func (v *page) cache(d decision, i int) string { return cacheAxis.phrase(v.Points[d.points[i]]) }
+
+// workload describes a decision's workload. It omits the protocol and the batch size if they are the usual ones.
+func (v *page) workload(d decision) string {
+	p := v.Points[d.points[0]]
+	list := []axis{clientsAxis}
+	if p.Batch > 1 || v.axes.varies(batchAxis) {
+		list = append(list, batchAxis)
+	}
+	if p.Protocol != result.Prepared || v.axes.varies(protocolAxis) {
+		list = append(list, protocolAxis)
+	}
+	return describe(p, append(list, sessionAxis))
+}
+
+// mainWorkload describes the workload that decides the recommendations, or returns "" if there is none.
+func (v *page) mainWorkload() string {
+	if list := v.mainDecisions(); len(list) > 0 {
+		return v.workload(list[0])
+	}
+	return ""
+}
+
+func (v *page) adviceTitle() string {
+	if w := v.mainWorkload(); w != "" {
+		return "Recommendation for " + w + ":"
+	}
+	return "Recommendation:"
+}
+
+// advice is the recommendation for one target, in words.
+type advice struct {
+	Target, Verdict string
+	Inconclusive    bool
+	Facts           []fact
+}
+
+// advice returns the recommendation for each target.
+func (v *page) advice() []advice {
+	var list []advice
+	main := v.mainDecisions()
+	for i, t := range v.Targets {
+		a := advice{Target: t.Name, Verdict: "Inconclusive", Inconclusive: true}
+		switch {
+		case len(main) > 0 && main[i].Choice != decide.Inconclusive:
+			d := main[i]
+			a.Verdict, a.Inconclusive = "Use "+v.cache(d, d.Choice), false
+			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.costs(d), v.exceptions(d))
+		case t.Problem != "":
+			a.Facts = []fact{{"Reason", "The target could not be measured completely."}, {"Next step", "Fix the reported error, and run the benchmark again."}}
+		case len(main) == 0:
+			a.Facts = []fact{{"Reason", "The run does not compare CACHE sizes."}, {"Next step", "To get a recommendation, pass --cache 1,10,100."}}
+		default:
+			d := main[i]
+			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}, v.exceptions(d))
+		}
+		list = append(list, a)
+	}
+	return list
+}
+
+// change formats a ratio as a signed percentage, such as +12%. The function round converts to whole percent.
+func change(ratio float64, round func(float64) float64) string {
+	switch p := round(100 * (ratio - 1)); {
+	case !known(p):
+		return unmeasured
+	case p > 0:
+		return "+" + whole(p) + "%"
+	default:
+		return whole(p) + "%"
+	}
+}
+
+// span formats a confidence interval, rounded outward.
+func span(g decide.Interval) string {
+	if !g.Bounded() {
+		return unmeasured
+	}
+	return change(g.Low, math.Floor) + " to " + change(g.High, math.Ceil)
+}
+
+func withInterval(g decide.Interval) string {
+	return fmt.Sprintf("(%.0f%% confidence interval: %s)", 100*decide.Confidence, span(g))
+}
+
+func (v *page) describeGain(d decision) string {
+	most := math.Ceil(100 * (d.Headroom - 1))
+	if d.Choice == 0 {
+		bound := fmt.Sprintf("gains at most %.0f%%", most)
+		if most <= 0 {
+			bound = "gains nothing"
+		}
+		return fmt.Sprintf("A larger CACHE %s (%.0f%% confidence, measured up to %s).", bound, 100*decide.Confidence, v.cache(d, len(d.points)-1))
+	}
+	g := d.Gains[d.Choice]
+	text := fmt.Sprintf("%s throughput over %s %s. ", change(g.Ratio, math.Round), v.cache(d, 0), withInterval(g))
+	switch {
+	case d.Choice == len(d.points)-1:
+		return text + "A larger CACHE may gain more; to measure one, add it to --cache."
+	case most <= 0:
+		return text + "A larger CACHE gains nothing more."
+	}
+	return text + fmt.Sprintf("A larger CACHE gains at most another %.0f%%.", most)
+}
+
+// costs describes the values that the recommended CACHE loses and returns out of order.
+func (v *page) costs(d decision) []fact {
+	c, p := v.at(d.target, d.points[d.Choice]), v.Points[d.points[d.Choice]]
+	lost := "None when a session closes."
+	if p.Cache > 1 {
+		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
+	}
+	// Long sessions lose few values, so the loss is quoted from the workload that loses the most.
+	var worst *cell
+	for i := range v.cells {
+		o := &v.cells[i]
+		if at := v.Points[o.point]; o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 && (worst == nil || o.lost > worst.lost) {
+			worst = o
+		}
+	}
+	if worst != nil {
+		lost += fmt.Sprintf(" With %s, %s of the sequence's values were lost.", sessionPhrase(v.Points[worst.point]), percent(worst.lost/(1000+worst.lost)))
+	}
+	if known(c.perKill) {
+		lost += " A crash lost " + pluralOf(c.perKill, "value") + " on average."
+	}
+	order := "No value was returned out of order."
+	switch {
+	case c.outOfOrder > 0:
+		order = percent(c.outOfOrder) + " of the values were returned out of order."
+		if v.Points[d.points[0]].Cache == 1 && d.Choice > 0 {
+			order += " If values must be in order, use CACHE 1."
+		}
+	case p.Cache > 1:
+		order += " With several concurrent sessions, expect values out of order."
+	}
+	return []fact{{"Lost values", lost}, {"Ordering", order}}
+}
+
+// exceptions lists the other workloads that have a clear answer, if it differs from that of the main workload.
+func (v *page) exceptions(main decision) []fact {
+	var list []string
+	for _, d := range v.decisions {
+		if d.target != main.target || d.Choice == decide.Inconclusive {
+			continue
+		}
+		if main.Choice == decide.Inconclusive || v.cache(d, d.Choice) != v.cache(main, main.Choice) {
+			list = append(list, fmt.Sprintf("With %s, use %s.", v.workload(d), v.cache(d, d.Choice)))
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return []fact{{"Other loads", strings.Join(list, " ")}}
+}
+
+// describeDoubt explains an inconclusive result, and states what the measurements do show.
+func (v *page) describeDoubt(d decision) string {
+	best, rounds := 1, 0
+	for i, g := range d.Gains {
+		if i > 0 && g.Bounded() && (!d.Gains[best].Bounded() || g.Ratio > d.Gains[best].Ratio) {
+			best = i
+		}
+		if i > 0 {
+			rounds = max(rounds, g.Rounds)
+		}
+	}
+	g := d.Gains[best]
+	if !g.Bounded() {
+		return "Too few rounds for a confidence interval: " + whole(float64(rounds)) + " completed."
+	}
+	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", plural(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
+		change(g.Ratio, math.Round), withInterval(g))
+	if d.TooSmall[0] {
+		return text + v.cache(d, 0) + " is clearly slower, but the measurements are too noisy to choose among the larger sizes."
+	}
+	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile."
+}
+
+func (v *page) nextStep(d decision) string {
+	switch {
+	case v.Interrupted:
+		return "Run the benchmark again, and let it finish."
+	case d.RoundsNeeded == 0 || d.RoundsNeeded > decide.LastCheckpoint:
+		return "Stop other work on the client and server machines, or pass a longer --duration. More rounds alone will probably not help."
+	}
+	how := "Pass a longer --time-limit, or stop other work on the machine."
+	if slices.ContainsFunc(v.Command, func(arg string) bool { return strings.HasPrefix(arg, "--rounds") }) {
+		how = "Omit --rounds, so that the benchmark measures until the answer is clear."
+	}
+	return fmt.Sprintf("About %s may be enough. %s", plural(int64(d.RoundsNeeded), "round"), how)
+}
+
+// evidence returns a table of the results on which the recommendations are based.
+func (v *page) evidence() (header []string, rows [][]string) {
+	header = []string{"target", "CACHE", "values/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
+	for _, d := range v.mainDecisions() {
+		name := v.Targets[d.target].Name
+		for i, point := range d.points {
+			c := v.at(d.target, point)
+			if c == nil {
+				continue
+			}
+			gain, interval := "", ""
+			if i > 0 {
+				gain, interval = change(d.Gains[i].Ratio, math.Round), span(d.Gains[i])
+			}
+			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
+			name = ""
+		}
+	}
+	return header, rows
+}
+
+// gainSection is the ID of the section whose only figure supports the recommendations.
+const gainSection = "gain"
+
+// gainFigure returns the figure of each target's gain over the smallest CACHE. It returns no figure if there are too
+// few rounds for confidence intervals.
+func (v *page) gainFigure() []figure {
+	main := v.mainDecisions()
+	if len(main) == 0 {
+		return nil
+	}
+	fig := figure{id: gainSection, title: "Gain from a larger CACHE", subtitle: v.mainWorkload(), threshold: decide.MaxGain,
+		x: v.cacheScale(family{points: main[0].points}),
+		y: scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel}}
+	main = slices.DeleteFunc(main, func(d decision) bool { return !slices.ContainsFunc(d.Gains[1:], plottable) })
+	width := fig.x.ticks[len(fig.x.ticks)-1].at / fig.x.ticks[0].at
+	for n, d := range main {
+		s := series{target: d.target, name: v.Targets[d.target].Name}
+		// Shift the targets sideways, so that their error bars do not cover each other.
+		shift := math.Pow(width, 0.025*(float64(n)-float64(len(main)-1)/2))
+		for i, g := range d.Gains {
+			if !plottable(g) {
+				continue
+			}
+			tip := fmt.Sprintf("%s, %s: %s", s.name, v.cache(d, i), change(g.Ratio, math.Round))
+			if i > 0 {
+				tip += " (" + span(g) + ")"
+			}
+			s.marks = append(s.marks, mark{x: fig.x.ticks[i].at * shift, y: g.Ratio - 1, low: g.Low - 1, high: g.High - 1, tip: tip, chosen: i == d.Choice})
+		}
+		fig.series = append(fig.series, s)
+	}
+	if len(fig.series) == 0 {
+		return nil
+	}
+	return []figure{fig}
+}
+
+// plottable reports whether an interval is finite, and within the range that a logarithmic axis can show.
+func plottable(g decide.Interval) bool { return g.Low > 1e-9 && g.High < 1e9 }
+
+// gainLabel formats a relative change as an axis label, such as +2.5%.
+func gainLabel(f float64) string {
+	if f = math.Round(1e5*f) / 1e3; f > 0 {
+		return "+" + brief(f) + "%"
+	}
+	return brief(f) + "%"
+}

@@ -1,0 +1,139 @@
+package report
+
+import (
+	"encoding/csv"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/seqd/tools/bench/result"
+)
+
+// decidedRun returns a synthetic run that has enough rounds for recommendations.
+func decidedRun() *result.Run { return syntheticRounds(22) }
+
+func TestSummary(t *testing.T) {
+	golden(t, "summary.txt", shownBy(t, func(w io.Writer) error { return Summary(w, decidedRun(), 80) }))
+}
+
+// TestAdvice checks the recommendation for the second target, in the terminal and on the page.
+func TestAdvice(t *testing.T) {
+	scale := func(by func(p result.Point, round int) float64) func(*result.Run) {
+		return func(r *result.Run) {
+			for i := range r.Samples {
+				s := &r.Samples[i]
+				s.Values = int64(1e5 * by(r.Points[s.Point], s.Round))
+			}
+		}
+	}
+	// noise makes every CACHE above 1 alternately faster and slower by the given factor.
+	noise := func(factor float64) func(*result.Run) {
+		return scale(func(p result.Point, round int) float64 {
+			if p.Cache > 1 {
+				return []float64{factor, 1 / factor}[round%2]
+			}
+			return 1
+		})
+	}
+	keep := func(f func(result.Sample) bool) func(*result.Run) {
+		return func(r *result.Run) {
+			r.Samples = slices.DeleteFunc(r.Samples, func(s result.Sample) bool { return !f(s) })
+		}
+	}
+	for _, tt := range []struct {
+		name    string
+		change  func(*result.Run)
+		verdict string
+		want    []string
+	}{
+		{"flat", noise(1.035), "Use CACHE 1", []string{"A larger CACHE gains at most 4%", "None when a session closes"}},
+		{"larger is slower", scale(func(p result.Point, _ int) float64 { return 1 / float64(p.Cache) }), "Use CACHE 1", []string{"gains nothing"}},
+		{"keeps rising", scale(func(p result.Point, _ int) float64 { return float64(p.Cache) }), "Use CACHE 1,024",
+			[]string{"+102,300% throughput over CACHE 1", "may gain more", "Up to 1,023 each time", "were returned out of order"}},
+		{"extreme ratio", scale(func(p result.Point, _ int) float64 { return max(2e-5, 9e13*float64(2-p.Cache)) }), "Use CACHE 1", []string{"gains nothing"}},
+		{"depends on the workload", scale(func(p result.Point, _ int) float64 { return float64(min(p.Cache, int64(p.Clients))) }), "Use CACHE 16",
+			[]string{"With 1 client, DISCARD ALL every 100 statements on average, use CACHE 1."}},
+		{"noise", noise(1.12), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit"}},
+		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
+		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},
+		{"fixed rounds", func(r *result.Run) { noise(1.12)(r); r.Command = []string{"--rounds=22"} }, "Inconclusive", []string{"Omit --rounds"}},
+		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true }, "Inconclusive", []string{"let it finish"}},
+		{"one size", func(r *result.Run) {
+			keep(func(s result.Sample) bool { return s.Point == 0 })(r)
+			r.Points = r.Points[:1]
+		},
+			"Inconclusive", []string{"--cache 1,10,100"}},
+	} {
+		r := decidedRun()
+		r.Targets = r.Targets[:2]
+		keep(func(s result.Sample) bool { return s.Target < 2 })(r)
+		tt.change(r)
+		text := shownBy(t, func(w io.Writer) error { return Summary(w, r, 1000) })
+		_, last, found := strings.Cut(text, "\npostgres: "+tt.verdict+"\n")
+		for _, want := range tt.want {
+			if !found || !strings.Contains(last, want) {
+				t.Errorf("%s: want %q and %q in:\n%s", tt.name, tt.verdict, want, text)
+			}
+		}
+		top, _, _ := strings.Cut(shownBy(t, func(w io.Writer) error { return HTML(w, r) }), "<details")
+		if !strings.Contains(top, "postgres</span> "+tt.verdict+"</h2>") || strings.Count(top, "<figure") > 1 {
+			t.Errorf("%s: the page does not start with %q and at most one plot", tt.name, tt.verdict)
+		}
+	}
+}
+
+// appendToStrings appends text to every exported string in v.
+func appendToStrings(v reflect.Value, text string) {
+	switch v.Kind() {
+	case reflect.String:
+		if v.CanSet() {
+			v.SetString(v.String() + text)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			appendToStrings(v.Field(i), text)
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			appendToStrings(v.Index(i), text)
+		}
+	}
+}
+
+// TestControlCharacters checks that no text of a run reaches any report with its control characters.
+func TestControlCharacters(t *testing.T) {
+	const control = "\x1b\u009b\u202e\r"
+	r := syntheticRun()
+	appendToStrings(reflect.ValueOf(r).Elem(), control)
+	for name, write := range map[string]func(io.Writer, *result.Run) error{
+		"table":   func(w io.Writer, r *result.Run) error { return Table(w, r, 80) },
+		"summary": func(w io.Writer, r *result.Run) error { return Summary(w, r, 80) },
+		"compare": func(w io.Writer, r *result.Run) error { return Compare(w, Named{control, r}, Named{"b", r}, 80) },
+		"csv":     CSV, "benchstat": Benchstat, "html": HTML,
+	} {
+		if got := shownBy(t, func(w io.Writer) error { return write(w, r) }); strings.ContainsAny(got, control) || !strings.Contains(got, `\x1b`) {
+			t.Errorf("%s does not escape control characters", name)
+		}
+	}
+	if r.Targets[0].Name != "seqd"+control {
+		t.Errorf("a report changed the run: %q", r.Targets[0].Name)
+	}
+}
+
+func TestCSVFormulas(t *testing.T) {
+	for text, want := range map[string]string{"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@a": "'@a", " =1": "' =1", "\t=1": `\t=1`, "a=1": "a=1"} {
+		r := syntheticRounds(1)
+		r.Targets[0].Name, r.Targets[0].Kind, r.Targets[0].Version, r.Points[0].Protocol, r.Points[0].Session = text, text, text, text, text
+		rows, err := csv.NewReader(strings.NewReader(shownBy(t, func(w io.Writer) error { return CSV(w, r) }))).ReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, column := range []string{"target", "kind", "version", "protocol", "session"} {
+			if got := rows[1][slices.Index(rows[0], column)]; got != want {
+				t.Errorf("%s: got %q, want %q", column, got, want)
+			}
+		}
+	}
+}
