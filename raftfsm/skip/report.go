@@ -182,13 +182,15 @@ func qualified(db *engine.Database, schema engine.OID, name string) string {
 	return quote(name)
 }
 
-// quote returns name as an SQL identifier, with Unicode escapes for characters that are not printable.
+// quote returns name as an SQL identifier, with Unicode escapes for characters that are not printable. A name
+// that looks like a formula also gets the prefix U&, because a spreadsheet would remove the quotes and evaluate it.
 func quote(name string) string {
 	if name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "" {
 		return name
 	}
 	name = strings.ReplaceAll(strings.ToValidUTF8(name, "\uFFFD"), `"`, `""`)
-	if !strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
+	formula := strings.IndexAny(strings.TrimSpace(name), "=+-@") == 0
+	if !formula && !strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
 		return `"` + name + `"`
 	}
 	var b strings.Builder
