@@ -63,6 +63,9 @@ type Config struct {
 	Join            []string
 	BootstrapExpect int
 	NonVoter        bool // Join as a read replica that never votes or becomes leader.
+	// InitialState, if set, is called when this node creates a new cluster, and returns the state that the cluster
+	// starts with. It is not called if the node joins a cluster or already has data.
+	InitialState func(context.Context) (*State, error)
 	// Waiting is called periodically while Open has been waiting for other nodes for more than a second. Its
 	// argument describes what the node is waiting for.
 	Waiting func(what string)

@@ -139,7 +139,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	c := n.raftConfig()
 	if !n.joining && (n.storage == nil || n.storage.isFresh()) {
 		alone := raft.Configuration{Servers: []raft.Server{{ID: id, Address: address}}}
-		if err := raft.BootstrapCluster(c, logs, stable, n.snapshots, trans, alone); err != nil {
+		if err := n.createCluster(ctx, c, logs, stable, alone); err != nil {
 			return err
 		}
 	}

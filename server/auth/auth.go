@@ -50,6 +50,9 @@ type Config struct {
 	// HBAFile and IdentFile are the paths of pg_hba.conf and pg_ident.conf. If HBAFile is empty, clients may log in
 	// as any role without a password. If IdentFile is empty, there are no user name maps.
 	HBAFile, IdentFile string
+	// RequirePassword makes every TCP client give a password where it would otherwise be trusted: without a
+	// pg_hba.conf, and under a "trust" rule.
+	RequirePassword bool
 	// TLS is true if the server offers TLS. ClientCA is true if it verifies client certificates.
 	TLS, ClientCA bool
 	// MockSecret returns the secret used to derive SCRAM salts for nonexistent users. To prevent user enumeration,
@@ -95,10 +98,13 @@ type conversation struct {
 func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client) error {
 	c := &conversation{Authenticator: a, client: client, addr: server.Address(client.Conn.RemoteAddr())}
 	var err error
-	if r := a.rules.Load(); r.hba == nil {
-		err = c.withoutRules(ctx)
-	} else {
+	switch r := a.rules.Load(); {
+	case r.hba != nil:
 		err = c.run(ctx, r)
+	case a.cfg.RequirePassword:
+		err = c.passwordWithoutRules(ctx)
+	default:
+		err = c.withoutRules(ctx)
 	}
 	if err != nil {
 		client.Conn.HandOff() // writing to the audit log may block
@@ -149,6 +155,11 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 	if c.rule == nil {
 		return c.refuse(sqlstate.InvalidAuthorization, `no pg_hba.conf entry for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
+	}
+	if c.cfg.RequirePassword && c.addr.IsValid() && c.rule.Method == hba.Trust {
+		stricter := *c.rule
+		stricter.Method = hba.SCRAM
+		c.rule = &stricter
 	}
 	if c.rule.ClientCert != hba.CertOff {
 		if !c.cfg.ClientCA {
@@ -226,7 +237,7 @@ func (c *conversation) record(err error) {
 	if c.reason != "" {
 		details = append(details, slog.String("reason", c.reason))
 	}
-	if c.rule != nil {
+	if c.rule != nil && c.rule.Line > 0 {
 		details = append(details, slog.Int("hba_line", c.rule.Line))
 		if c.rule.File != c.cfg.HBAFile {
 			details = append(details, slog.String("hba_file", c.rule.File))

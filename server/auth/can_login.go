@@ -25,7 +25,11 @@ func (a *Authenticator) CanLogIn(name string) bool {
 		if !rule.ForUser(name, member) {
 			continue
 		}
-		switch rule.Method {
+		method := rule.Method
+		if a.cfg.RequirePassword && method == hba.Trust && rule.Type != hba.Local {
+			method = hba.SCRAM
+		}
+		switch method {
 		case hba.Trust, hba.Cert:
 			return true
 		case hba.SCRAM, hba.MD5, hba.Password:

@@ -34,6 +34,26 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 		WithHint("Start the server with --hba-file, and add a \"local\" rule to that file.")
 }
 
+// passwordWithoutRules authenticates a client when there is no pg_hba.conf and Config.RequirePassword is set.
+//
+// Every client needs a password, except root and the server's OS user on a Unix socket in the server's network
+// namespace. Those users can read the data directory anyway, and the exception lets them set a lost password.
+func (c *conversation) passwordWithoutRules(ctx context.Context) error {
+	c.client.Conn.HandOff()
+	conn := c.client.Conn.NetConn()
+	if _, local := conn.LocalAddr().(*net.UnixAddr); local && loopback.Trust(ctx, conn) == nil {
+		if err := loopback.SameNetwork(conn); err == nil || errors.Is(err, loopback.ErrUnknown) {
+			return nil
+		}
+	}
+	c.rule = &hba.Rule{Method: hba.SCRAM}
+	if err := c.password(ctx); err != nil {
+		return err
+	}
+	c.identified(c.client.Startup.User)
+	return nil
+}
+
 // systemUser implements peer authentication, like PostgreSQL's auth_peer. The client's OS user name must match the
 // requested role, directly or through a user name map.
 func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error {

@@ -9,7 +9,7 @@ import (
 
 // AccessFlags are the server's flags for client authentication and TLS.
 type AccessFlags struct {
-	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag, seqd requires no password, and for safety --listen accepts only loopback addresses. SIGHUP reloads the file."`
+	HBAFile              string `name:"hba-file" type:"path" placeholder:"FILE" help:"Client authentication rules, in the format of PostgreSQL's pg_hba.conf. Without this flag or a password (--password-file), seqd requires no password, and for safety --listen accepts only loopback addresses. SIGHUP reloads the file."`
 	IdentFile            string `name:"ident-file" type:"path" placeholder:"FILE" help:"User name maps for certificate and peer authentication, in the format of PostgreSQL's pg_ident.conf. Requires --hba-file."`
 	AllowUnauthenticated bool   `name:"allow-unauthenticated" help:"Allow listening on non-loopback addresses without --hba-file. Anyone who can reach the port can log in as a superuser without a password."`
 	TLSCert              string `name:"tls-cert" type:"path" placeholder:"FILE" help:"Server certificate for client connections, followed by any intermediate certificates (PEM). seqd reloads the file when it changes."`
@@ -26,7 +26,7 @@ type Cert struct {
 	Days        int      `default:"825" placeholder:"N" help:"Number of days for which the certificates are valid (default: ${default}). A new CA is valid for ten years."`
 }
 
-func (a *AccessFlags) validate(listen, host string) error {
+func (a *AccessFlags) validate(listen, host string, password bool) error {
 	switch {
 	case (a.TLSCert == "") != (a.TLSKey == ""):
 		return errors.New("--tls-cert and --tls-key must be given together")
@@ -36,7 +36,9 @@ func (a *AccessFlags) validate(listen, host string) error {
 		return errors.New("--ident-file: requires --hba-file")
 	case a.HBAFile != "" && a.AllowUnauthenticated:
 		return errors.New("--allow-unauthenticated: cannot be combined with --hba-file; to allow logins without a password, add a \"trust\" rule to that file")
-	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated:
+	case password && a.AllowUnauthenticated:
+		return errors.New("--allow-unauthenticated: cannot be combined with a password, because any password would be accepted; remove one of the two")
+	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated && !password:
 		return firstSteps(listen, host)
 	}
 	return nil
@@ -58,6 +60,7 @@ func firstSteps(listen, host string) error {
   seqd cert %s
   seqd --listen %s --hba-file ./seqd-tls/pg_hba.conf --tls-cert ./seqd-tls/server.pem --tls-key ./seqd-tls/server.key%s
 
+To require a password without TLS, set the environment variable SEQD_PASSWORD or pass --password-file.
 If you trust everyone on the network, you can instead pass --allow-unauthenticated`, listen, host, listen, names)
 }
 

@@ -38,7 +38,7 @@ func openAccess(cfg *config.Serve, logger *slog.Logger) (*access, error) {
 		}
 	}
 	a.Authenticator, err = auth.New(auth.Config{
-		Roles: a, HBAFile: cfg.HBAFile, IdentFile: cfg.IdentFile,
+		Roles: a, HBAFile: cfg.HBAFile, IdentFile: cfg.IdentFile, RequirePassword: cfg.Password != "",
 		TLS: cfg.TLSCert != "", ClientCA: cfg.TLSClientCA != "",
 		MockSecret: a.mockSecret, Audit: a.audit, Logger: logger,
 	})

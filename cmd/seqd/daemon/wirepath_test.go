@@ -47,7 +47,7 @@ func startMember(t testing.TB) (*server.Server, *session.Directory, *member) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := openMember(&cli.Serve, port, logger, make(chan error, 1), nil, nil)
+	m, err := openMember(&cli.Serve, port, logger, make(chan error, 1), nil, nodeHooks{})
 	if err != nil {
 		t.Fatal(err)
 	}

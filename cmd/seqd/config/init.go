@@ -1,0 +1,68 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"seqd/server/textfile"
+)
+
+// PasswordVariable is the environment variable that holds the superuser's password. It has no flag, because other
+// users can read a process's command line.
+const PasswordVariable = "SEQD_PASSWORD"
+
+// InitFlags are the server's flags for the initial contents of a new cluster.
+type InitFlags struct {
+	PasswordFile string   `type:"path" placeholder:"FILE" help:"File that contains the password for the superuser of a new cluster. Alternatively, put the password in the environment variable SEQD_PASSWORD. With a password, every TCP login needs one, and --listen accepts non-loopback addresses. The passwords of an existing cluster are not changed."`
+	Superuser    string   `placeholder:"NAME" help:"Name of the superuser of a new cluster (default: postgres)."`
+	Database     string   `placeholder:"NAME" help:"Database to create in a new cluster. The --init scripts run in this database (default: postgres)."`
+	Init         []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run once, when a new cluster is created, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several. If a script fails, the server exits and keeps none of the changes."`
+
+	// Password is the content of --password-file or PasswordVariable; empty if neither is set.
+	Password string `kong:"-"`
+}
+
+// Initializes reports whether a new cluster gets other contents than the default.
+func (f *InitFlags) Initializes() bool {
+	return f.Password != "" || f.Superuser != "" || f.Database != "" || len(f.Init) > 0
+}
+
+// SuperuserName returns --superuser or its default.
+func (f *InitFlags) SuperuserName() string { return cmp.Or(f.Superuser, "postgres") }
+
+// maxPassword is the maximum size of a password file, in bytes.
+const maxPassword = 4096
+
+// readPassword sets Password. It reads the file only once, because the file may be a pipe.
+func (f *InitFlags) readPassword() error {
+	if f.Password != "" {
+		return nil
+	}
+	variable := os.Getenv(PasswordVariable)
+	switch {
+	case f.PasswordFile == "":
+		f.Password = variable
+		return nil
+	case variable != "":
+		return errors.New("--password-file: cannot be combined with the environment variable " + PasswordVariable)
+	}
+	file, err := os.Open(f.PasswordFile)
+	if err != nil {
+		return fmt.Errorf("--password-file: %w", err)
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, maxPassword+1))
+	if err != nil {
+		return fmt.Errorf("--password-file: %w", err)
+	}
+	password := strings.TrimRight(string(textfile.Decode(content)), "\r\n")
+	if password == "" || len(content) > maxPassword || strings.ContainsAny(password, "\x00\n") {
+		return fmt.Errorf("--password-file %s: the file must contain the password as a single line of 1 to %d bytes", f.PasswordFile, maxPassword)
+	}
+	f.Password = password
+	return nil
+}

@@ -1,0 +1,177 @@
+// Package initdb creates the initial contents of a new cluster: the superuser's name and password, the first
+// database, and the objects of the initialization scripts. It does so with ordinary SQL. The caller provides a
+// temporary server, and discards that server if a step fails.
+package initdb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/sqlscript"
+	"seqd/protocol/scram"
+)
+
+// defaultName is the name of the superuser and of the database that every new cluster has.
+const defaultName = "postgres"
+
+// Run initializes a server. The function dial must return a new connection that needs no authentication.
+func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logger *slog.Logger) error {
+	scripts, err := findScripts(cfg.Init, logger)
+	if err != nil {
+		return err
+	}
+	i := &initializer{dial: dial, logger: logger}
+	user, database := cfg.SuperuserName(), cmp.Or(cfg.Database, defaultName)
+	if user != defaultName {
+		// A session cannot rename its own user, so a temporary role does it.
+		helper := "seqd_init"
+		if user == helper {
+			helper += "_2"
+		}
+		err := i.exec(ctx, defaultName, "CREATE ROLE "+helper+" SUPERUSER LOGIN")
+		if err == nil {
+			err = i.exec(ctx, helper, "ALTER ROLE postgres RENAME TO "+sqlscript.QuoteIdentifier(user))
+		}
+		if err == nil {
+			err = i.exec(ctx, user, "DROP ROLE "+helper)
+		}
+		if err != nil {
+			return fmt.Errorf("--superuser %q: %w", user, err)
+		}
+	}
+	if cfg.Password != "" {
+		// Send a verifier, so that the password cannot appear in an error message or in the server log.
+		sql := fmt.Sprintf("ALTER ROLE CURRENT_USER PASSWORD '%s'", scram.NewVerifier(cfg.Password))
+		if err := i.exec(ctx, user, sql); err != nil {
+			return fmt.Errorf("cannot set the password: %w", err)
+		}
+	}
+	if database != defaultName && database != "template1" {
+		if err := i.exec(ctx, user, "CREATE DATABASE "+sqlscript.QuoteIdentifier(database)); err != nil {
+			return fmt.Errorf("--database %q: %w", database, err)
+		}
+	}
+	for _, path := range scripts {
+		if err := i.runScript(ctx, user, database, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type initializer struct {
+	dial   func() net.Conn
+	logger *slog.Logger
+}
+
+// exec runs one statement in a new session, without statement logging.
+func (i *initializer) exec(ctx context.Context, user, sql string) error {
+	s := i.session(i.logger, map[string]string{"log_statement": "none", "log_min_duration_statement": "-1"})
+	if err := s.Open(ctx, user, defaultName); err != nil {
+		return err
+	}
+	defer s.Close(ctx)
+	return s.RunCommand(ctx, sql, strings.NewReader(""))
+}
+
+// runScript runs a script in a new session.
+func (i *initializer) runScript(ctx context.Context, user, database, path string) error {
+	logger := i.logger.With("file", path)
+	logger.Info("running initialization script")
+	s := i.session(logger, map[string]string{})
+	if err := s.Open(ctx, user, database); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	defer s.Close(ctx)
+	err := s.RunFile(ctx, path)
+	if err == nil && s.InTransaction() {
+		err = fmt.Errorf("%s: the script ends inside a transaction block; add COMMIT or ROLLBACK", path)
+	}
+	return err
+}
+
+// session returns an unopened session whose connections have the given parameters. The server's warnings and
+// notices go to the logger.
+func (i *initializer) session(logger *slog.Logger, parameters map[string]string) *sqlscript.Session {
+	parameters["application_name"] = "seqd init"
+	dial := func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
+		// ParseConfig also reads the PG* environment variables. The settings that matter are overridden below.
+		c, err := pgconn.ParseConfig("host=127.0.0.1 port=1 user=x password=x sslmode=disable connect_timeout=0")
+		if err != nil {
+			return nil, err
+		}
+		c.User, c.Database, c.RuntimeParams = user, database, parameters
+		c.Fallbacks, c.ValidateConnect, c.RequireAuth, c.ChannelBinding = nil, nil, "", "disable"
+		c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return i.dial(), nil }
+		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+			level := slog.LevelInfo
+			if n.SeverityUnlocalized == "WARNING" {
+				level = slog.LevelWarn
+			}
+			logger.Log(ctx, level, "message from initialization script", "message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
+		}
+		conn, err := pgconn.ConnectConfig(ctx, c)
+		if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
+			return nil, refused // Omit the placeholder address from the message.
+		}
+		return conn, err
+	}
+	return &sqlscript.Session{Dial: dial, Output: io.Discard, StopOnError: true, Failed: func(err error) {
+		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
+	}}
+}
+
+// unsupportedSuffixes identifies the files that the postgres image runs, but seqd cannot run.
+var unsupportedSuffixes = []string{".sh", ".sql.xz", ".sql.zst"}
+
+// findScripts returns the scripts that the given files and directories contain, in the order in which they run.
+func findScripts(paths []string, logger *slog.Logger) (scripts []string, err error) {
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, fmt.Errorf("--init: %w", err)
+		}
+		files := []string{path}
+		if info.IsDir() {
+			if files, err = visibleFiles(path); err != nil {
+				return nil, fmt.Errorf("--init: %w", err)
+			}
+		}
+		for _, file := range files {
+			ends := func(suffix string) bool { return strings.HasSuffix(file, suffix) }
+			switch {
+			case slices.ContainsFunc(unsupportedSuffixes, ends):
+				return nil, fmt.Errorf("%s: this type of initialization script is not supported; put its statements in a .sql or .sql.gz file", file)
+			case !info.IsDir(), ends(".sql"), ends(".sql.gz"):
+				scripts = append(scripts, file)
+			default:
+				logger.Warn("ignoring file that is not an initialization script", "file", file, "hint", "script names end in .sql or .sql.gz")
+			}
+		}
+	}
+	return scripts, nil
+}
+
+// visibleFiles returns the paths of a directory's entries, sorted by name. It omits names that start with a dot,
+// such as the links that Kubernetes creates in a ConfigMap volume.
+func visibleFiles(dir string) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files, err
+}

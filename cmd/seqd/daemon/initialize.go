@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/daemon/initdb"
+	"seqd/protocol/scram"
+	"seqd/raftfsm/node"
+	"seqd/server/session/settings"
+)
+
+// initialState returns the callback that creates the contents of a new cluster, or nil if the flags ask for none.
+// If initialization takes more than a second, the callback passes a description to slow.
+func initialState(cfg *config.Serve, slow func(what string), logger *slog.Logger) func(context.Context) (*node.State, error) {
+	if !cfg.Initializes() {
+		return nil
+	}
+	return func(ctx context.Context) (*node.State, error) {
+		defer time.AfterFunc(time.Second, func() { slow("running the initialization scripts") }).Stop()
+		state, err := initialize(ctx, cfg, logger)
+		if err != nil {
+			return nil, fmt.Errorf("initialization failed: %w\nNo changes were kept. Fix the error and start seqd again", err)
+		}
+		logger.Info("initialized a new cluster", "superuser", cfg.SuperuserName(), "scripts", strings.Join(cfg.Init, ","))
+		return state, nil
+	}
+}
+
+// initialize runs package initdb on a temporary in-memory server that has no ports, and returns that server's final
+// state. Clients and other nodes therefore never see a partly initialized cluster.
+func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*node.State, error) {
+	scratch := *cfg
+	scratch.Ephemeral, scratch.ClusterFlags, scratch.AccessFlags = true, config.ClusterFlags{}, config.AccessFlags{}
+	scratch.InitFlags = config.InitFlags{}
+	gate, err := openAccess(&scratch, logger)
+	if err != nil {
+		return nil, err
+	}
+	broken := make(chan error, 1)
+	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil, nodeHooks{})
+	if err != nil {
+		return nil, err
+	}
+	gate.member = m
+	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(m), logger)
+	err = initdb.Run(ctx, &cfg.InitFlags, func() net.Conn {
+		client, server := net.Pipe()
+		go srv.ServeConn(&inProcessConn{Conn: server, from: &net.UnixAddr{Net: "unix"}})
+		return client
+	}, logger)
+	// A clean shutdown commits the exact position of every sequence, so the cluster skips no values.
+	closing, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
+	defer cancel()
+	err = errors.Join(err, srv.Shutdown(closing), m.closeWithin(cfg.ShutdownTimeout))
+	select {
+	case fatal := <-broken:
+		err = errors.Join(err, fatal)
+	default:
+	}
+	return m.node.FinalState(), err
+}
+
+// warnIfDifferent logs a warning if the cluster lacks the password, superuser or database that the flags name. That
+// happens when the flags are added or changed after the cluster was created.
+func (a *access) warnIfDifferent(cfg *config.Serve, logger *slog.Logger) {
+	if !cfg.Initializes() || a.member.forward.AwaitInitialSync(a.member.closing) != nil {
+		return
+	}
+	catalog := a.member.backend.Catalog()
+	role, exists := a.Role(cfg.SuperuserName(), time.Now())
+	verifier, hasPassword := scram.ParseVerifier(role.Verifier)
+	switch {
+	case !exists && (cfg.Superuser != "" || cfg.Password != ""):
+		logger.Warn("the configured superuser does not exist", "role", cfg.SuperuserName(),
+			"hint", "the superuser's name and password are set only when a cluster is created")
+	case cfg.Password != "" && (!hasPassword || !verifier.Matches(cfg.Password)):
+		logger.Warn("the configured password is not the superuser's password", "role", cfg.SuperuserName(),
+			"hint", "the password is set only when a cluster is created; to change it, connect through the Unix socket and run ALTER ROLE")
+	}
+	found := cfg.Database == ""
+	for db := range catalog.Databases {
+		found = found || db.Name == cfg.Database
+	}
+	if !found {
+		logger.Warn("the configured database does not exist", "database", cfg.Database,
+			"hint", "the database is created only with a new cluster; run CREATE DATABASE")
+	}
+}
+
+// sessionDefaults returns the defaults that the flags give to session parameters.
+func sessionDefaults(cfg *config.Serve) []settings.Parameter {
+	defaults := []settings.Parameter{{Name: "seqd.max_staleness", Value: maxStaleness(cfg)}}
+	for _, assignment := range cfg.Set {
+		name, value, _ := strings.Cut(assignment, "=")
+		defaults = append(defaults, settings.Parameter{Name: name, Value: value})
+	}
+	return defaults
+}
+
+// checkSessionDefaults rejects a value of --set that would make every login fail.
+func checkSessionDefaults(cfg *config.Serve) error {
+	s := settings.New()
+	for _, p := range sessionDefaults(cfg) {
+		if settings.Misspelled(p.Name) {
+			return &config.UsageError{Err: fmt.Errorf("--set: unrecognized configuration parameter %q", p.Name)}
+		}
+		if err := s.SetServer(p.Name, p.Value); err != nil {
+			return &config.UsageError{Err: fmt.Errorf("--set %s: %w", p.Name, err)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+package sqlscript
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"regexp"
+	"strings"
+)
+
+// statement is a piece of a script: SQL text, a backslash command, or both.
+type statement struct {
+	sql  string
+	line int // Line on which the SQL text starts.
+	// command is a backslash command and the rest of its line. If it is set, sql holds any unterminated statement
+	// before the command.
+	command         string
+	copyIn, copyOut bool // The statement is COPY FROM STDIN or COPY TO STDOUT.
+}
+
+// scanner splits a script into statements as psql does. It holds one statement in memory at a time.
+type scanner struct {
+	in   *bufio.Reader
+	rest string // Unread part of the current line.
+	line int
+	// backslashes is true if ordinary string constants have backslash escapes (standard_conforming_strings = off).
+	backslashes bool
+}
+
+func newScanner(r io.Reader) *scanner { return &scanner{in: bufio.NewReaderSize(r, 64<<10)} }
+
+// readLine returns the next line with its line ending, or io.EOF.
+func (s *scanner) readLine() (string, error) {
+	line, err := s.in.ReadString('\n')
+	if line == "" || err != nil && err != io.EOF {
+		return "", err
+	}
+	if s.line++; s.line == 1 {
+		line = strings.TrimPrefix(line, "\ufeff")
+	}
+	return line, nil
+}
+
+// lexer holds the state of one statement while the scanner reads it.
+type lexer struct {
+	statement
+	text        strings.Builder
+	quote       string // Delimiter that closes the open quoted text; empty outside of quotes.
+	escapes     bool   // The open string constant has backslash escapes.
+	comments    int    // Nesting depth of /* comments.
+	parentheses int
+	blocks      int    // Nesting depth of BEGIN and CASE in the body of a function.
+	head, last  string // The first four words and the most recent word, in lower case.
+}
+
+var errNotText = errors.New("the file contains a zero byte; it must be plain SQL text, not UTF-16 or a pg_dump archive")
+
+// next returns the next statement, or io.EOF. The last statement needs no semicolon.
+func (s *scanner) next() (statement, error) {
+	var l lexer
+	for {
+		if s.rest == "" {
+			var err error
+			switch s.rest, err = s.readLine(); {
+			case err == io.EOF && l.comments > 0:
+				return statement{}, errors.New("unterminated /* comment")
+			case err == io.EOF && l.text.Len() > 0:
+				return l.result(), nil
+			case err != nil:
+				return statement{}, err
+			case strings.Contains(s.rest, "\x00"):
+				return statement{}, errNotText
+			}
+			continue
+		}
+		outside := l.quote == "" && l.comments == 0
+		if outside && s.rest[0] == '\\' {
+			l.command, s.rest = strings.TrimSpace(s.rest), ""
+			return l.result(), nil
+		}
+		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
+		n, blank := l.token(s.rest, s.backslashes)
+		if l.text.Len() == 0 {
+			l.line = s.line
+		}
+		if l.text.Len() > 0 || !blank {
+			l.text.WriteString(s.rest[:n])
+		}
+		if s.rest = s.rest[n:]; end {
+			return l.result(), nil
+		}
+	}
+}
+
+func (l *lexer) result() statement {
+	l.sql = l.text.String()
+	return l.statement
+}
+
+var dollarQuote = regexp.MustCompile(`^\$([A-Za-z_[:^ascii:]][\w[:^ascii:]]*)?\$`)
+
+// token consumes the start of rest. It returns the length of the consumed text, and reports whether that text is
+// white space or a comment.
+func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
+	switch c := rest[0]; {
+	case l.quote != "":
+		return l.quoted(rest), false
+	case strings.HasPrefix(rest, "/*"):
+		l.comments++
+		return 2, true
+	case l.comments > 0 && strings.HasPrefix(rest, "*/"):
+		l.comments--
+		return 2, true
+	case l.comments > 0, strings.IndexByte(" \t\r\n\f", c) >= 0:
+		return 1, true
+	case strings.HasPrefix(rest, "--"):
+		return len(rest), true
+	case (c == 'e' || c == 'E') && strings.HasPrefix(rest[1:], "'"):
+		l.quote, l.escapes = "'", true
+		return 2, false
+	case c == '\'' || c == '"':
+		l.quote, l.escapes = rest[:1], c == '\'' && backslashes
+	case c == '$':
+		l.quote, l.escapes = dollarQuote.FindString(rest), false
+		return max(1, len(l.quote)), false
+	case c == '(':
+		l.parentheses++
+	case c == ')':
+		l.parentheses = max(0, l.parentheses-1)
+	case isLetter(c):
+		for n < len(rest) && (isLetter(rest[n]) || rest[n] == '$' || '0' <= rest[n] && rest[n] <= '9') {
+			n++
+		}
+		if l.parentheses == 0 {
+			l.word(strings.ToLower(rest[:n]))
+		}
+		return n, false
+	}
+	return 1, false
+}
+
+func isLetter(c byte) bool { return c == '_' || c >= 0x80 || 'a' <= c|0x20 && c|0x20 <= 'z' }
+
+// quoted consumes quoted text up to its closing delimiter or the end of the line, and returns its length.
+func (l *lexer) quoted(rest string) int {
+	for i := 0; i < len(rest); i++ {
+		switch {
+		case l.escapes && (rest[i] == '\\' || strings.HasPrefix(rest[i:], "''")):
+			i++
+		case strings.HasPrefix(rest[i:], l.quote):
+			i += len(l.quote)
+			l.quote = ""
+			return i
+		}
+	}
+	return len(rest)
+}
+
+var createRoutine = regexp.MustCompile(`^create (or replace )?(function|procedure) `)
+
+// word looks for the keywords that affect how a statement is read: those of COPY, and those that delimit a function
+// body in which semicolons do not end the statement (BEGIN ATOMIC).
+func (l *lexer) word(w string) {
+	if strings.Count(l.head, " ") < 4 {
+		l.head += w + " "
+	}
+	switch {
+	case strings.HasPrefix(l.head, "copy ") && (w == "stdin" || w == "stdout"):
+		l.copyIn, l.copyOut = l.copyIn || l.last == "from", l.copyOut || l.last == "to"
+	case w == "begin" && createRoutine.MatchString(l.head), w == "case" && l.blocks > 0:
+		l.blocks++
+	case w == "end" && l.blocks > 0:
+		l.blocks--
+	}
+	l.last = w
+}
+
+// copyData reads the rows that follow COPY FROM STDIN in a script, up to the line `\.` or the end of the script.
+type copyData struct {
+	script *scanner
+	rest   string // Unread part of the current row.
+	err    error  // io.EOF after the last row.
+}
+
+// Read implements io.Reader.
+func (d *copyData) Read(p []byte) (n int, err error) {
+	for n < len(p) && d.err == nil {
+		if d.rest == "" {
+			if d.rest, d.err = d.script.readLine(); strings.TrimRight(d.rest, "\r\n") == `\.` {
+				d.rest, d.err = "", io.EOF
+			}
+		}
+		copied := copy(p[n:], d.rest)
+		n, d.rest = n+copied, d.rest[copied:]
+	}
+	if n > 0 {
+		return n, nil
+	}
+	return 0, d.err
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/raftfsm/codec"
+)
+
+// State is the replicated state of a closed node, from which a new cluster can start. See Config.InitialState.
+type State struct {
+	header  codec.Header
+	store   *engine.Store
+	largest uint64 // Size of the largest reservation, in values.
+}
+
+// FinalState returns the state of a node that has been closed. A cluster that starts from this state does not
+// advance its sequences, so the node must not have returned values to any client.
+func (n *Node) FinalState() *State {
+	h, store, c := n.fsm.State()
+	return &State{header: h, store: store, largest: c.Largest}
+}
+
+// createCluster writes the Raft state of a new cluster with the given members. If Config.InitialState is set, the
+// cluster starts from a snapshot, as after a restore, and nodes that join later receive that snapshot.
+//
+// The caller makes the data directory valid only after createCluster has succeeded. After an error or a crash, the
+// next start therefore finds a new directory again.
+func (n *Node) createCluster(ctx context.Context, c *raft.Config, logs raft.LogStore, stable raft.StableStore, members raft.Configuration) error {
+	if n.config.InitialState == nil {
+		return raft.BootstrapCluster(c, logs, stable, n.snapshots, n.trans, members)
+	}
+	s, err := n.config.InitialState(ctx)
+	if err != nil {
+		return err
+	}
+	h := codec.Header{Index: s.header.Index + 1, Term: max(1, s.header.Term), Cluster: n.identity.Cluster}
+	sink, err := n.snapshots.Create(raft.SnapshotVersionMax, h.Index, h.Term, members, h.Index, n.trans)
+	if err != nil {
+		return err
+	}
+	if err := codec.WriteSnapshot(sink, h, s.store, &codec.Cluster{Format: codec.EntryVersion, Largest: s.largest}); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	return stable.SetUint64(keyCurrentTerm, h.Term)
+}
