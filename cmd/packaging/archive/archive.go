@@ -13,13 +13,14 @@ import (
 	"time"
 )
 
-// File is a file or directory in an archive.
+// File is a file, directory or symbolic link in an archive.
 type File struct {
 	Path   string // Relative path, without a leading slash.
 	Mode   fs.FileMode
 	Body   []byte
-	Owner  int  // Numeric user and group ID.
-	Config bool // A configuration file, whose local changes survive an upgrade.
+	Link   string // Target of a symbolic link. Only tar archives and images can contain links.
+	Owner  int    // Numeric user and group ID.
+	Config bool   // A configuration file, whose local changes survive an upgrade.
 }
 
 // withDirs returns files plus all their parent directories, sorted by path.
@@ -50,6 +51,9 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 		}
 		if f.Mode.IsDir() {
 			h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"
+		}
+		if f.Link != "" {
+			h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, f.Link, 0o777
 		}
 		if f.Mode&fs.ModeSticky != 0 {
 			h.Mode |= 0o1000

@@ -38,6 +38,8 @@ type Healthcheck struct {
 	Interval    time.Duration
 	Timeout     time.Duration
 	StartPeriod time.Duration
+	// StartInterval replaces Interval during the start period. Docker supports it since version 25.
+	StartInterval time.Duration
 }
 
 // descriptor is an OCI content descriptor, which refers to a blob.

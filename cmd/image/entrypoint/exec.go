@@ -1,0 +1,83 @@
+package entrypoint
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Exec replaces this process with the command that the arguments and the environment select. It returns only if it
+// fails, with an exit status and the reason.
+func Exec(args []string, log io.Writer) (int, error) {
+	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/"), Mounts: mountPoints()}
+	for _, assignment := range os.Environ() {
+		name, value, _ := strings.Cut(assignment, "=")
+		c.Env[name] = value
+	}
+	plan, err := Translate(c)
+	if err != nil {
+		return 2, err
+	}
+	for _, note := range plan.Notes {
+		fmt.Fprintln(log, "seqd:", note)
+	}
+	if dir := plan.Env["SEQD_DATA_DIR"]; dir != "" {
+		if err := prepareDataDir(dir); err != nil {
+			return 1, err
+		}
+	}
+	if plan.DropIn {
+		// If the root file system is read-only, this fails and seqd creates its socket in the data directory.
+		_ = os.Mkdir(SocketDir, 0o755)
+	}
+	for name, value := range plan.Env {
+		if err := os.Setenv(name, value); err != nil {
+			return 2, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	program, err := exec.LookPath(plan.Args[0])
+	if err != nil {
+		return 127, err
+	}
+	return 126, syscall.Exec(program, plan.Args, os.Environ())
+}
+
+// mountPoints returns the mount points of this process, or nil if /proc is not mounted.
+func mountPoints() (points []string) {
+	table, _ := os.ReadFile("/proc/self/mounts")
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 1 {
+			points = append(points, fields[1])
+		}
+	}
+	return points
+}
+
+// prepareDataDir creates a data directory that was meant for the postgres image. That image starts as root and
+// takes ownership of the directory. This image cannot do that, so the error explains the alternatives.
+func prepareDataDir(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, "PG_VERSION")); err == nil {
+		return fmt.Errorf("data directory %s holds a PostgreSQL cluster, which seqd cannot read; use a new volume, and put the output of pg_dump in %s", dir, InitDir)
+	}
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("user %d cannot write to the data directory %s. Use a new named volume at %s, "+
+			"change the owner of the directory to %[1]d, or run the container as the directory's owner (--user)", os.Getuid(), dir, PostgresDataDir)
+	}
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", dir, err)
+	}
+	_ = os.Chmod(dir, 0o700) // This fails if another user owns the directory, as with a tmpfs mount.
+	return nil
+}

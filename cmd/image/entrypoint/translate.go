@@ -1,0 +1,271 @@
+// Package entrypoint starts seqd in its container image. It translates the environment variables and arguments of
+// the postgres image into seqd's configuration, and then replaces itself with seqd.
+package entrypoint
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Directories of the image.
+const (
+	DataDir         = "/var/lib/seqd"
+	PostgresDataDir = "/var/lib/postgresql/data"
+	InitDir         = "/docker-entrypoint-initdb.d"
+	SocketDir       = "/var/run/postgresql"
+)
+
+// Container describes how a container was started.
+type Container struct {
+	Args   []string
+	Env    map[string]string
+	Files  fs.FS    // The container's root directory.
+	Mounts []string // Mount points.
+}
+
+// Plan is the command that the entry point runs.
+type Plan struct {
+	Args   []string          // The program's name and its arguments.
+	Env    map[string]string // Environment variables to add or replace. An empty value counts as unset in seqd.
+	Notes  []string          // Messages for the container's log.
+	DropIn bool              // The container replaces a postgres container.
+}
+
+// postgresVariables lists the variables of the postgres image. Other names that start with POSTGRES_ do not count,
+// because Kubernetes sets variables such as POSTGRES_PORT in all pods if a service is named postgres.
+var postgresVariables = []string{
+	"POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE", "POSTGRES_USER", "POSTGRES_USER_FILE", "POSTGRES_DB", "POSTGRES_DB_FILE",
+	"POSTGRES_HOST_AUTH_METHOD", "POSTGRES_INITDB_ARGS", "POSTGRES_INITDB_ARGS_FILE", "POSTGRES_INITDB_WALDIR",
+}
+
+// DropIn reports whether an environment contains a variable of the postgres image.
+func DropIn(getenv func(string) string) bool {
+	return slices.ContainsFunc(postgresVariables, func(name string) bool { return getenv(name) != "" })
+}
+
+// programs lists the first arguments that select another program than the seqd server.
+var programs = []string{"sh", "psql", "pg_isready"}
+
+type translator struct {
+	Container
+	Plan
+	host, port string // The values of listen_addresses and port; empty if not given.
+	ssl        bool
+	tls        map[string]string // The variables to set if ssl is on.
+	defaults   []string          // Arguments that set session defaults.
+}
+
+// Translate returns the command to run in a container. It has no side effects.
+func Translate(c Container) (Plan, error) {
+	args := c.Args
+	if len(args) > 0 && (slices.Contains(programs, args[0]) || strings.Contains(args[0], "/")) {
+		return Plan{Args: args}, nil
+	}
+	t := &translator{Container: c, Plan: Plan{Env: map[string]string{}}, tls: map[string]string{}}
+	t.DropIn = DropIn(t.get)
+	if len(args) > 0 && args[0] == "seqd" {
+		args = args[1:]
+	}
+	t.chooseDataDir()
+	var err error
+	if serves(args) {
+		args, err = t.translateServer(args)
+	}
+	t.Plan.Args = append([]string{"seqd"}, args...)
+	return t.Plan, err
+}
+
+// serves reports whether the arguments start the server, rather than another seqd command.
+func serves(args []string) bool {
+	for len(args) > 0 && strings.HasPrefix(args[0], "--config") && !strings.HasPrefix(args[0], "--config_") {
+		if args[0] == "--config" && len(args) > 1 {
+			args = args[1:]
+		}
+		args = args[1:]
+	}
+	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || len(args) > 0 && args[len(args)-1] == "-h" {
+		return false
+	}
+	return len(args) == 0 || args[0] == "serve" || args[0] == "postgres" || strings.HasPrefix(args[0], "-")
+}
+
+// get returns a variable as seqd will see it.
+func (t *translator) get(name string) string {
+	if value, ok := t.Plan.Env[name]; ok {
+		return value
+	}
+	return t.Container.Env[name]
+}
+
+// set sets a variable for seqd.
+func (t *translator) set(name, value string) { t.Plan.Env[name] = value }
+
+// given reports whether a seqd flag is set, by an argument or by its environment variable.
+func (t *translator) given(flag string) bool {
+	return t.get("SEQD_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))) != "" ||
+		slices.ContainsFunc(t.Container.Args, func(arg string) bool { return arg == "--"+flag || strings.HasPrefix(arg, "--"+flag+"=") })
+}
+
+func (t *translator) note(format string, args ...any) {
+	t.Notes = append(t.Notes, fmt.Sprintf(format, args...))
+}
+
+func (t *translator) exists(file string) bool {
+	_, err := fs.Stat(t.Files, relative(file))
+	return err == nil
+}
+
+// relative converts a path to the form that package fs requires. The working directory is DataDir.
+func relative(file string) string {
+	if !path.IsAbs(file) {
+		file = path.Join(DataDir, file)
+	}
+	return cmp.Or(path.Clean(file)[1:], ".")
+}
+
+// chooseDataDir moves the data directory to where the user keeps a volume for the postgres image. It never abandons
+// existing data, because a new cluster would return the same values again.
+func (t *translator) chooseDataDir() {
+	if cmp.Or(t.get("SEQD_DATA_DIR"), DataDir) != DataDir {
+		return
+	}
+	dir := ""
+	switch {
+	case t.DropIn && t.get("PGDATA") != "":
+		dir = t.get("PGDATA")
+	case slices.Contains(t.Mounts, PostgresDataDir), slices.Contains(t.Mounts, path.Dir(PostgresDataDir)):
+		dir = PostgresDataDir
+	}
+	const marker = "identity.json"
+	switch {
+	case dir == "" || path.Clean(dir) == DataDir:
+	case t.exists(path.Join(DataDir, marker)) && !t.exists(path.Join(dir, marker)):
+		t.note("keeping the data in %s, which already holds a cluster; %s is not used", DataDir, dir)
+	default:
+		t.set("SEQD_DATA_DIR", dir)
+	}
+}
+
+// translateServer returns the arguments of seqd for the arguments that start a server.
+func (t *translator) translateServer(args []string) ([]string, error) {
+	args, err := t.translateOptions(args)
+	if err != nil {
+		return nil, err
+	}
+	if t.ssl {
+		if t.tls["SEQD_TLS_CERT"] == "" && !t.given("tls-cert") {
+			return nil, errors.New("ssl=on requires ssl_cert_file and ssl_key_file")
+		}
+		maps.Copy(t.Plan.Env, t.tls)
+	}
+	if t.DropIn {
+		if err := errors.Join(t.translateNames(), t.translatePassword()); err != nil {
+			return nil, err
+		}
+		t.set("SEQD_POSTGRES_READY", "true")
+	}
+	// Also pass on a directory that cannot be read, so that seqd reports the error.
+	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if t.given("init") {
+			t.note("ignoring %s, because --init is set", InitDir)
+		} else {
+			t.set("SEQD_INIT", InitDir)
+		}
+	}
+	t.chooseAddresses()
+	return append(args, t.defaults...), nil
+}
+
+// variable returns the value of a variable, or the content of the file that its _FILE variant names.
+func (t *translator) variable(name string) (string, error) {
+	file := t.get(name + "_FILE")
+	if file == "" {
+		return t.get(name), nil
+	}
+	if t.get(name) != "" {
+		return "", fmt.Errorf("both %s and %[1]s_FILE are set; remove one of them", name)
+	}
+	content, err := fs.ReadFile(t.Files, relative(file))
+	if err != nil {
+		return "", fmt.Errorf("%s_FILE: cannot read %s: %w", name, file, cmp.Or(errors.Unwrap(err), err))
+	}
+	return strings.TrimRight(string(content), "\r\n"), nil
+}
+
+// translateNames handles the variables that name the superuser and the database.
+func (t *translator) translateNames() error {
+	user, err1 := t.variable("POSTGRES_USER")
+	database, err2 := t.variable("POSTGRES_DB")
+	if user != "" && !t.given("superuser") {
+		t.set("SEQD_SUPERUSER", user)
+	}
+	if database = cmp.Or(database, user); database != "" && !t.given("database") {
+		t.set("SEQD_DATABASE", database)
+	}
+	for _, name := range postgresVariables {
+		if strings.HasPrefix(name, "POSTGRES_INITDB_") && t.get(name) != "" {
+			t.note("ignoring %s, because seqd does not run initdb", name)
+		}
+	}
+	return errors.Join(err1, err2)
+}
+
+// translatePassword handles the variables for authentication. Like the postgres image, it requires either a
+// password or an explicit request to accept clients without one.
+func (t *translator) translatePassword() error {
+	password, err := t.variable("POSTGRES_PASSWORD")
+	own := t.given("password") || t.given("password-file")
+	switch method := t.get("POSTGRES_HOST_AUTH_METHOD"); {
+	case err != nil:
+		return err
+	case password != "" && own:
+		return errors.New("both POSTGRES_PASSWORD and seqd's own password (SEQD_PASSWORD or --password-file) are set; remove one of them")
+	case method == "trust" && t.given("hba-file"):
+		t.note("POSTGRES_HOST_AUTH_METHOD is trust, so no password is set; the rules in hba_file decide who can log in")
+	case method == "trust":
+		t.set("SEQD_ALLOW_UNAUTHENTICATED", "true")
+		t.note("POSTGRES_HOST_AUTH_METHOD is trust, so no password is set; anyone who can reach the port can log in as a superuser")
+	case !slices.Contains([]string{"", "scram-sha-256", "md5", "password"}, method):
+		return fmt.Errorf("POSTGRES_HOST_AUTH_METHOD=%s is not supported; use scram-sha-256 or trust, or pass --hba-file", method)
+	case password != "":
+		t.set("SEQD_PASSWORD", password)
+	case !own && !t.given("hba-file") && !t.given("allow-unauthenticated"):
+		return errors.New("the superuser password is not specified; set POSTGRES_PASSWORD to a non-empty value, " +
+			"or set POSTGRES_HOST_AUTH_METHOD=trust to allow all connections without a password")
+	}
+	return nil
+}
+
+// chooseAddresses sets the addresses of the client port and the cluster port.
+func (t *translator) chooseAddresses() {
+	password := t.given("password") || t.given("password-file")
+	if t.DropIn && !t.given("cluster-listen") && !t.given("config") {
+		// The default depends on the client port, but the health check and seqd cluster connect to this port.
+		t.set("SEQD_CLUSTER_LISTEN", "127.0.0.1:5533")
+	}
+	if t.host == "" && t.port == "" && (t.given("listen") || !t.DropIn && t.given("config")) {
+		return
+	}
+	host, port := "127.0.0.1", "5433"
+	if t.DropIn {
+		port = cmp.Or(t.get("PGPORT"), "5432")
+	}
+	if t.DropIn || password {
+		host = "*"
+	} else if t.host == "" {
+		t.note("no client outside this container can connect, because seqd listens on 127.0.0.1 only. " +
+			"To accept clients, set POSTGRES_PASSWORD (for port 5432) or SEQD_PASSWORD (for port 5433)")
+	}
+	var addresses []string
+	for name := range strings.SplitSeq(cmp.Or(t.host, host), ",") {
+		addresses = append(addresses, net.JoinHostPort(strings.TrimSpace(name), cmp.Or(t.port, port)))
+	}
+	t.set("SEQD_LISTEN", strings.Join(addresses, ","))
+}

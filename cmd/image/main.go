@@ -1,0 +1,42 @@
+// Command image is the second program in seqd's container image. It provides the entry point and the few commands
+// that users of the postgres image expect, and selects one by the name under which it is run. See
+// docs/containers.md.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"seqd/cmd/image/client"
+	"seqd/cmd/image/entrypoint"
+	"seqd/cmd/image/shell"
+)
+
+func main() { os.Exit(run(filepath.Base(os.Args[0]), os.Args[1:])) }
+
+func run(name string, args []string) int {
+	switch name {
+	case "psql":
+		return client.Psql(interruptible(), args, os.Stdin, os.Stdout, os.Stderr)
+	case "pg_isready":
+		return client.IsReady(interruptible(), args, os.Stdout, os.Stderr)
+	case "sh":
+		return shell.Run(interruptible(), args, os.Stdin, os.Stdout, os.Stderr)
+	case "postgres":
+		args = append([]string{name}, args...)
+	}
+	code, err := entrypoint.Exec(args, os.Stderr)
+	fmt.Fprintln(os.Stderr, "seqd:", err)
+	return code
+}
+
+// interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal ends the process.
+func interruptible() context.Context {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx
+}

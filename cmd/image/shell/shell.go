@@ -1,0 +1,143 @@
+// Package shell implements /bin/sh for the container image, which needs one for CMD-SHELL health checks and for
+// the probes of Testcontainers. It adds minimal versions of the utilities that those commands use.
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"mvdan.cc/sh/v3/interp"
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// stopTimeout is how long a program can take to exit after the shell is interrupted. It is longer than seqd needs
+// for a clean shutdown.
+const stopTimeout = time.Minute
+
+// Run runs the shell with the given command-line arguments, and returns its exit status.
+func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	err := run(ctx, args, stdin, stdout, stderr)
+	if status, ok := errors.AsType[interp.ExitStatus](err); ok {
+		return int(status)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "sh:", err)
+		return 2
+	}
+	return 0
+}
+
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	var options []string
+	inline := false
+	for ; len(args) > 0 && strings.HasPrefix(args[0], "-"); args = args[1:] {
+		inline = inline || strings.Contains(args[0], "c")
+		if letters := strings.Trim(strings.ReplaceAll(args[0], "c", ""), "-"); letters != "" {
+			options = append(options, "-"+letters)
+		}
+	}
+	source, name := stdin, "sh"
+	switch {
+	case inline && len(args) == 0:
+		return errors.New("-c requires an argument")
+	case inline:
+		if source, args = strings.NewReader(args[0]), args[1:]; len(args) > 0 {
+			name, args = args[0], args[1:]
+		}
+	case len(args) > 0:
+		file, err := os.Open(args[0])
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		source, name, args = file, args[0], args[1:]
+	}
+	runner, err := interp.New(interp.StdIO(stdin, stdout, stderr), interp.ExecHandlers(utilities),
+		interp.Params(slices.Concat(options, []string{"--"}, args)...))
+	if err != nil {
+		return err
+	}
+	script, err := syntax.NewParser().Parse(source, name)
+	if err != nil {
+		return err
+	}
+	return runner.Run(ctx, script)
+}
+
+// utilities runs cat, nc and sleep in this process, and any other command as a program.
+func utilities(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+	return func(ctx context.Context, args []string) error {
+		utility := map[string]func(context.Context, []string) error{"cat": cat, "nc": probe, "sleep": sleep}[args[0]]
+		if utility == nil {
+			return interp.DefaultExecHandler(stopTimeout)(ctx, args)
+		}
+		if err := utility(ctx, args[1:]); err != nil {
+			fmt.Fprintf(interp.HandlerCtx(ctx).Stderr, "%s: %v\n", args[0], err)
+			return interp.ExitStatus(1)
+		}
+		return nil
+	}
+}
+
+// cat copies files, or standard input, to standard output.
+func cat(ctx context.Context, files []string) error {
+	h := interp.HandlerCtx(ctx)
+	if len(files) == 0 && h.Stdin != nil {
+		_, err := io.Copy(h.Stdout, h.Stdin)
+		return err
+	}
+	for _, name := range files {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(h.Dir, name)
+		}
+		file, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(h.Stdout, file)
+		if err := errors.Join(err, file.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var probeArguments = regexp.MustCompile(`^(?:-[vz]+ |-w ?(\d+) )+([^-\s]\S*) (\d+)$`)
+
+// probe implements nc -z, which checks that a TCP port accepts connections.
+func probe(ctx context.Context, args []string) error {
+	m := probeArguments.FindStringSubmatch(strings.Join(args, " "))
+	if m == nil || !strings.Contains(strings.Join(args[:len(args)-2], ""), "z") {
+		return errors.New("only this form is supported: nc -z [-v] [-w SECONDS] HOST PORT")
+	}
+	var dialer net.Dialer
+	dialer.Timeout, _ = time.ParseDuration(m[1] + "s") // Without -w, this fails and there is no timeout.
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m[2], m[3]))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// sleep waits for a number of seconds.
+func sleep(ctx context.Context, args []string) error {
+	d, err := time.ParseDuration(strings.TrimSuffix(strings.Join(args, " "), "s") + "s")
+	if err != nil {
+		return errors.New("expected a number of seconds")
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"seqd/cmd/image/entrypoint"
+	"seqd/cmd/packaging/archive"
+)
+
+// imageUser is the user and group ID that the server runs as in a container.
+const imageUser = 65532
+
+// image returns the container image, which holds seqd and the program in cmd/image.
+func (r *release) image(architecture string, program []byte) (*archive.Image, error) {
+	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
+	if err != nil {
+		return nil, err
+	}
+	files, err := imageFiles(program, tools)
+	if err != nil {
+		return nil, err
+	}
+	return &archive.Image{
+		Name: "localhost/seqd", Tag: "latest", Architecture: architecture, When: r.when, Files: files,
+		Run: archive.Run{
+			User:         fmt.Sprintf("%[1]d:%[1]d", imageUser),
+			ExposedPorts: map[string]struct{}{"5432/tcp": {}, "5433/tcp": {}, "5533/tcp": {}, "9433/tcp": {}},
+			Env:          []string{"PATH=/usr/local/bin:/usr/bin", "SEQD_DATA_DIR=" + entrypoint.DataDir},
+			Entrypoint:   []string{"/usr/local/bin/docker-entrypoint.sh"},
+			Volumes:      map[string]struct{}{entrypoint.DataDir: {}},
+			WorkingDir:   entrypoint.DataDir,
+			StopSignal:   "SIGTERM",
+			Labels: map[string]string{
+				"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
+				"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
+			},
+			Healthcheck: archive.Healthcheck{Test: []string{"CMD", "/usr/bin/seqd", "cluster", "status", "--timeout", "5s"},
+				Interval: 5 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, StartInterval: 500 * time.Millisecond},
+		},
+	}, nil
+}
+
+func imageFiles(program, tools []byte) ([]archive.File, error) {
+	own, err := os.ReadFile("LICENSE")
+	if err != nil {
+		return nil, err
+	}
+	others, err := thirdPartyLicenses(program, tools)
+	if err != nil {
+		return nil, err
+	}
+	// The name postgres is an alias of the user seqd, for "docker exec --user postgres".
+	users := fmt.Sprintf("root:x:0:0:root:/:/sbin/nologin\nseqd:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n"+
+		"postgres:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n", imageUser)
+	groups := fmt.Sprintf("root:x:0:\nseqd:x:%[1]d:\npostgres:x:%[1]d:\n", imageUser)
+	const shared = fs.ModeDir | fs.ModeSticky | 0o777
+	const toolsPath = "usr/lib/seqd/image"
+	files := []archive.File{
+		{Path: "usr/bin/seqd", Mode: 0o755, Body: program},
+		{Path: toolsPath, Mode: 0o755, Body: tools},
+		{Path: "bin", Link: "usr/bin"},
+		{Path: "usr/share/doc/seqd/copyright", Mode: 0o644, Body: own},
+		{Path: "usr/share/doc/seqd/" + thirdPartyFile, Mode: 0o644, Body: others},
+		{Path: "etc/passwd", Mode: 0o644, Body: []byte(users)},
+		{Path: "etc/group", Mode: 0o644, Body: []byte(groups)},
+		{Path: entrypoint.DataDir[1:], Mode: fs.ModeDir | 0o700, Owner: imageUser},
+		{Path: entrypoint.InitDir[1:], Mode: fs.ModeDir | 0o755},
+		// A new volume or tmpfs takes its mode from these directories, so any --user can write to it.
+		{Path: "var/lib/postgresql", Mode: shared, Owner: imageUser},
+		{Path: entrypoint.PostgresDataDir[1:], Mode: shared, Owner: imageUser},
+		{Path: "run", Mode: shared},
+		{Path: "var/run", Link: "../run"},
+		{Path: "tmp", Mode: shared},
+	}
+	for _, name := range []string{"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh"} {
+		files = append(files, archive.File{Path: "usr/" + name, Link: "/" + toolsPath})
+	}
+	return files, nil
+}
