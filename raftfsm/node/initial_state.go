@@ -29,7 +29,12 @@ func (n *Node) FinalState() *State {
 //
 // The caller makes the data directory valid only after createCluster has succeeded. After an error or a crash, the
 // next start therefore finds a new directory again.
-func (n *Node) createCluster(ctx context.Context, c *raft.Config, logs raft.LogStore, stable raft.StableStore, members raft.Configuration) error {
+func (n *Node) createCluster(ctx context.Context, c *raft.Config, logs raft.LogStore, stable raft.StableStore, members raft.Configuration) (err error) {
+	defer func() {
+		if err != nil {
+			_ = n.trans.Close() // Raft will not start, so nothing else closes the transport.
+		}
+	}()
 	if n.config.InitialState == nil {
 		return raft.BootstrapCluster(c, logs, stable, n.snapshots, n.trans, members)
 	}

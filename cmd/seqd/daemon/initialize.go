@@ -16,19 +16,27 @@ import (
 	"seqd/server/session/settings"
 )
 
-// initialState returns the callback that creates the contents of a new cluster, or nil if the flags ask for none.
-// If initialization takes more than a second, the callback passes a description to slow.
-func initialState(cfg *config.Serve, slow func(what string), logger *slog.Logger) func(context.Context) (*node.State, error) {
-	if !cfg.Initializes() {
+// initialization applies the flags that describe the contents of a new cluster.
+type initialization struct {
+	cfg    *config.Serve
+	logger *slog.Logger
+	slow   func(what string) // Called if the initialization takes more than a second.
+	done   bool              // This process has initialized the cluster.
+}
+
+// callback returns the value for node.Config.InitialState. It is nil if the flags ask for no initialization.
+func (i *initialization) callback() func(context.Context) (*node.State, error) {
+	if !i.cfg.Initializes() {
 		return nil
 	}
 	return func(ctx context.Context) (*node.State, error) {
-		defer time.AfterFunc(time.Second, func() { slow("running the initialization scripts") }).Stop()
-		state, err := initialize(ctx, cfg, logger)
+		defer time.AfterFunc(time.Second, func() { i.slow("running the initialization scripts") }).Stop()
+		state, err := initialize(ctx, i.cfg, i.logger)
 		if err != nil {
 			return nil, fmt.Errorf("initialization failed: %w\nNo changes were kept. Fix the error and start seqd again", err)
 		}
-		logger.Info("initialized a new cluster", "superuser", cfg.SuperuserName(), "scripts", strings.Join(cfg.Init, ","))
+		i.done = true
+		i.logger.Info("initialized a new cluster", "superuser", i.cfg.SuperuserName())
 		return state, nil
 	}
 }
@@ -67,10 +75,15 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 	return m.node.FinalState(), err
 }
 
-// warnIfDifferent logs a warning if the cluster lacks the password, superuser or database that the flags name. That
-// happens when the flags are added or changed after the cluster was created.
-func (a *access) warnIfDifferent(cfg *config.Serve, logger *slog.Logger) {
-	if !cfg.Initializes() || a.member.forward.AwaitInitialSync(a.member.closing) != nil {
+// reportSkipped logs that the flags had no effect, if the cluster already existed. It also logs a warning if the
+// cluster lacks the password, superuser or database that the flags name.
+func (i *initialization) reportSkipped(a *access) {
+	cfg, logger := i.cfg, i.logger
+	if i.done || !cfg.Initializes() {
+		return
+	}
+	logger.Info("skipping initialization, because the cluster already exists")
+	if a.member.forward.AwaitInitialSync(a.member.closing) != nil {
 		return
 	}
 	catalog := a.member.backend.Catalog()

@@ -1,0 +1,59 @@
+package sqlscript
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestScanner(t *testing.T) {
+	for _, c := range []struct {
+		script string
+		want   []string // Each statement as "line:SQL|command|COPY data".
+	}{
+		{"a; b", []string{"1:a;||", "1:b||"}},
+		{"-- x;\n/* y; /* z; */ ; */\n a -- ';\n;\n-- end", []string{"3:a -- ';\n;||"}},
+		{`a 'b;''c\'; "d;""" (e;f);`, []string{`1:a 'b;''c\';||`, `1:"d;""" (e;f);||`}},
+		{`e'\';''\';'; date'\'; b`, []string{`1:e'\';''\';';||`, `1:date'\';||`, "1:b||"}},
+		{"$é$ $$; \n\\q $é$; a$b$; $1;", []string{"1:$é$ $$; \n\\q $é$;||", "2:a$b$;||", "2:$1;||"}},
+		{"begin; end;", []string{"1:begin;||", "1:end;||"}},
+		{"CREATE OR REPLACE FUNCTION f() BEGIN ATOMIC select case a end; b; END; c",
+			[]string{"1:CREATE OR REPLACE FUNCTION f() BEGIN ATOMIC select case a end; b; END;||", "1:c||"}},
+		{"COPY t (a) FROM stdin;\r\n';\r\n\\N\r\n\\.\r\nb", []string{"1:COPY t (a) FROM stdin;||';\r\n\\N\r\n", "5:b||"}},
+		{"copy t from stdin; b;\n1", []string{"1:copy t from stdin;||1", "2:b;||"}},
+		{"copy (select from stdin) to stdout;\nb", []string{"1:copy (select from stdin) to stdout;||", "2:b||"}},
+		{"a \\gexec\n\\c d\n", []string{`1:a |\gexec|`, `0:|\c d|`}},
+	} {
+		var got []string
+		for s := newScanner(strings.NewReader(c.script)); ; {
+			st, err := s.next()
+			if err == io.EOF {
+				break
+			}
+			var rows []byte
+			if err == nil && st.copyIn {
+				rows, err = io.ReadAll(&copyData{script: s})
+			}
+			if err != nil {
+				t.Fatalf("%q: %v", c.script, err)
+			}
+			if st.sql == "" {
+				st.line = 0
+			}
+			got = append(got, fmt.Sprintf("%d:%s|%s|%s", st.line, st.sql, st.command, rows))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%q:\n got %q\nwant %q", c.script, got, c.want)
+		}
+	}
+}
+
+func TestScannerRejects(t *testing.T) {
+	for _, script := range []string{"/* a;", "\xff\xfea\x00;\x00"} {
+		if _, err := newScanner(strings.NewReader(script)).next(); err == nil || err == io.EOF {
+			t.Errorf("%q: got %v, want an error", script, err)
+		}
+	}
+}
