@@ -13,6 +13,10 @@ import (
 // imageUser is the user and group ID that the server runs as in a container.
 const imageUser = 65532
 
+// healthCheck succeeds if the node knows a leader, which it never does during initialization. Unlike pg_isready, it
+// attempts no login, so authentication rules cannot make it fill the audit log.
+const healthCheck = `status=$(seqd cluster status --timeout 5s) && [[ ! $status =~ leader:[[:space:]]+none[[:space:]] ]]`
+
 // image returns the container image, which holds seqd and the program in cmd/image.
 func (r *release) image(architecture string, program []byte) (*archive.Image, error) {
 	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
@@ -37,7 +41,7 @@ func (r *release) image(architecture string, program []byte) (*archive.Image, er
 				"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
 				"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
 			},
-			Healthcheck: archive.Healthcheck{Test: []string{"CMD", "/usr/bin/seqd", "cluster", "status", "--timeout", "5s"},
+			Healthcheck: archive.Healthcheck{Test: []string{"CMD", "/bin/sh", "-c", healthCheck},
 				Interval: 5 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, StartInterval: 500 * time.Millisecond},
 		},
 	}, nil

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"golang.org/x/term"
 
 	"seqd/cmd/seqd/sqlscript"
 )
@@ -62,6 +64,9 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		case action.letter == 'c':
 			status, err = psqlFailed, s.RunCommand(ctx, action.value, stdin)
 		case action.value == "-":
+			if stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())) {
+				fmt.Fprintln(stderr, `This psql has no prompt and no \d commands. End each statement with a semicolon, and type \q to quit.`)
+			}
 			status, err = psqlScriptFailed, s.Run(ctx, "<stdin>", stdin)
 		default:
 			status, err = psqlScriptFailed, s.RunFile(ctx, action.value)

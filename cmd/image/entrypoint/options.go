@@ -21,9 +21,6 @@ var shortOptions = map[string]string{
 
 // translateOptions applies the options of the postgres command, and returns the remaining arguments for seqd.
 func (t *translator) translateOptions(args []string) (rest []string, err error) {
-	if len(args) > 0 && args[0] == "postgres" {
-		args = args[1:]
-	}
 	var fromFile, given []settings.Parameter
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -118,6 +115,11 @@ func (t *translator) apply(name, value string) error {
 	}
 	if !known {
 		return err
+	}
+	if slices.Contains([]string{"lc_messages", "lc_monetary", "lc_numeric", "lc_time"}, name) {
+		// Every postgresql.conf that initdb has written sets these parameters.
+		t.note("ignoring the parameter %q, because seqd does not have the locale %q", name, value)
+		return nil
 	}
 	rows := s.All()
 	i := slices.IndexFunc(rows, func(r settings.Row) bool { return strings.EqualFold(r.Name, name) })

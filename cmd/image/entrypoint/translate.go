@@ -70,7 +70,7 @@ func Translate(c Container) (Plan, error) {
 	}
 	t := &translator{Container: c, Plan: Plan{Env: map[string]string{}}, tls: map[string]string{}}
 	t.DropIn = DropIn(t.get)
-	if len(args) > 0 && args[0] == "seqd" {
+	if len(args) > 0 && (args[0] == "seqd" || args[0] == "postgres") {
 		args = args[1:]
 	}
 	t.chooseDataDir()
@@ -93,7 +93,7 @@ func serves(args []string) bool {
 	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || len(args) > 0 && args[len(args)-1] == "-h" {
 		return false
 	}
-	return len(args) == 0 || args[0] == "serve" || args[0] == "postgres" || strings.HasPrefix(args[0], "-")
+	return len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
 }
 
 // get returns a variable as seqd will see it.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/term"
 	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
 )
@@ -44,6 +45,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		if letters := strings.Trim(strings.ReplaceAll(args[0], "c", ""), "-"); letters != "" {
 			options = append(options, "-"+letters)
 		}
+		if strings.HasSuffix(args[0], "o") && len(args) > 1 { // The name of an option follows, as in -o pipefail.
+			options, args = append(options, args[1]), args[1:]
+		}
 	}
 	source, name := stdin, "sh"
 	switch {
@@ -60,6 +64,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 		defer file.Close()
 		source, name, args = file, args[0], args[1:]
+	case stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())):
+		return errors.New("this shell is not interactive; pass a command with -c")
 	}
 	runner, err := interp.New(interp.StdIO(stdin, stdout, stderr), interp.ExecHandlers(utilities),
 		interp.Params(slices.Concat(options, []string{"--"}, args)...))

@@ -1,0 +1,187 @@
+package install
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.yaml.in/yaml/v3"
+
+	"seqd/cmd/e2e/harness/netlab"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// TestImage runs the image's entry point in namespaces, and connects to it from outside.
+func TestImage(t *testing.T) {
+	t.Parallel()
+	lab, err := netlab.New(3)
+	if err != nil {
+		testskip.Missing(t, testskip.Root, err)
+	}
+	t.Cleanup(func() { must(t, lab.Close()) })
+	i := unpackImage(t)
+	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
+	t.Run("initialization", func(t *testing.T) { testSlowInitialization(t, i) })
+	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
+	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
+	t.Run("licenses", func(t *testing.T) {
+		text, err := os.ReadFile(filepath.Join(i.root, "usr/share/doc/seqd/THIRD-PARTY-LICENSES"))
+		must(t, err)
+		for part, want := range map[string]bool{
+			"The Go standard library": true, "github.com/hashicorp/raft v": true, "Mozilla Public License": true,
+			"mvdan.cc/sh/v3 v": true, "chromedp": false,
+		} {
+			if strings.Contains(string(text), part) != want {
+				t.Errorf("the licenses contain %q: %v", part, !want)
+			}
+		}
+	})
+}
+
+// expectQuery checks that the first value of a query, or its error, contains the given text.
+func expectQuery(t *testing.T, url, sql, want string) {
+	t.Helper()
+	var results []*pgconn.Result
+	conn, err := pgconn.Connect(t.Context(), url)
+	if err == nil {
+		defer conn.Close(t.Context())
+		results, err = conn.Exec(t.Context(), sql).ReadAll()
+	}
+	got := fmt.Sprint(err)
+	if err == nil {
+		got = "value " + string(results[len(results)-1].Rows[0][0])
+	}
+	if !strings.Contains(got, want) {
+		t.Errorf("%s: %s: got %s, want %s", url, sql, got, want)
+	}
+}
+
+func initScript(t *testing.T, sql string) mount {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "1.sql")
+	must(t, os.WriteFile(file, []byte(sql), 0o644))
+	return mount{file, "/docker-entrypoint-initdb.d/1.sql"}
+}
+
+const postgresReady = "database system is ready to accept connections"
+
+func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
+	env := []string{"POSTGRES_USER=test", "POSTGRES_PASSWORD=secret", "POSTGRES_DB=ids"}
+	mounts := []mount{i.volume(t, "/var/lib/postgresql/data"), initScript(t, "create sequence orders start 1000")}
+	c := i.create(t, lab.Prefix(0), env, mounts...).start("postgres", "-c", "fsync=off", "-c", "max_connections=77")
+	c.awaitLog(postgresReady, 2).await(c.healthy)
+	url := "postgresql://test:secret@" + lab.Addr(0) + ":5432/ids"
+	expectQuery(t, url, "select nextval('orders') || current_setting('max_connections')", "value 100077")
+	expectQuery(t, strings.Replace(url, "secret", "wrong", 1), "select 1", "28P01")
+
+	// Health checks, and the probes of Testcontainers.
+	for _, script := range []string{
+		"pg_isready", `pg_isready -U "${POSTGRES_USER}" -d $POSTGRES_DB || exit 1`,
+		"PGPASSWORD=secret pg_isready --host localhost --username test --dbname ids",
+		"PGPASSWORD='secret' psql --username test --dbname ids --host 127.0.0.1 -c 'select version();'",
+		"true && (\ncat /proc/net/tcp* | awk '{print $2}' | grep -i :1538 ||\nnc -vz -w 1 localhost 5432 ||\nfalse\n)\n",
+		"while true; do ( true && (grep -i ':0*1538' /proc/net/tcp* || nc -vz -w 1 localhost 5432) ) && exit 0 || sleep 0.1; done",
+	} {
+		c.expect(0, "", "/bin/sh", "-c", script)
+	}
+	c.expect(0, "CREATE DATABASE", "psql", "-v", "ON_ERROR_STOP=1", "-U", "test", "-d", "postgres", "-c", `CREATE DATABASE "copy" WITH TEMPLATE "ids" OWNER "test"`)
+	c.expect(1, "division by zero", "psql", "ids", "-c", "select 1/0")
+	c.expect(0, " a \n---\n 1\n(1 row)\n", "psql", "ids", "-c", "select 1 as a")
+	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
+	c.expect(2, "28P01", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
+	if output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput(); !strings.Contains(string(output), "28P01") {
+		t.Errorf("another user on the Unix socket: %v\n%s", err, output)
+	}
+	c.stop()
+
+	// The same container starts again after a crash, also if a shell runs the entry point.
+	c.start().awaitLog(postgresReady, 2)
+	must(t, end(c.process, syscall.SIGKILL))
+	c.start("sh", "-c", "exec docker-entrypoint.sh postgres").awaitLog(postgresReady, 2)
+	c.expect(0, "/var/run/postgresql:5432 - accepting connections", "pg_isready")
+	must(t, end(c.process, syscall.SIGTERM))
+	c.expect(2, "no response", "pg_isready")
+
+	// A new container with the same volume continues the sequence.
+	c = i.create(t, lab.Prefix(0), env, mounts...).start().awaitLog(postgresReady, 2)
+	expectQuery(t, url, "select nextval('orders')", "value 1001")
+	c.stop()
+
+	// A bind mount that belongs to root.
+	c = i.create(t, ownNetwork, env, mount{t.TempDir(), "/var/lib/postgresql/data"})
+	c.expect(1, "user 65532 cannot write to the data directory", i.Entrypoint...)
+}
+
+func testSlowInitialization(t *testing.T, i *image) {
+	c := i.create(t, ownNetwork, []string{"POSTGRES_PASSWORD=secret"}, initScript(t, "select pg_sleep(600)"))
+	c.start().awaitLog("running initialization script", 1)
+	c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
+	if c.healthy() || strings.Contains(c.process.Tail(), "ready") {
+		t.Errorf("the container is healthy or ready during initialization:\n%s", c.process.Tail())
+	}
+	c.stop()
+}
+
+func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
+	c := i.create(t, lab.Prefix(0), nil, i.volume(t, "/var/lib/seqd"))
+	c.expect(0, "server.pem", i.Entrypoint[0], "cert")
+	c.start().awaitLog("ready:", 1).awaitLog("no client outside this container can connect", 1).stop()
+	c.start("--listen", "0.0.0.0:5433", "--allow-unauthenticated").awaitLog("socket in /var/lib/seqd, data in /var/lib/seqd", 1).await(c.healthy)
+	expectQuery(t, "postgresql://postgres@"+lab.Addr(0)+":5433", "select 1", "value 1")
+	c.expect(0, "accepting connections", "pg_isready")
+	c.stop()
+}
+
+// testCompose runs the services of the Compose file, with the addresses of namespaces in place of their names.
+func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
+	text, err := os.ReadFile(filepath.Join(repository(t), "cmd/packaging/compose/compose.yaml"))
+	must(t, err)
+	var file struct {
+		Services map[string]struct {
+			Command, Volumes []string
+			Environment      map[string]string
+		}
+	}
+	addresses := strings.NewReplacer("seqd1", lab.Addr(0), "seqd2", lab.Addr(1), "seqd3", lab.Addr(2))
+	must(t, yaml.Unmarshal([]byte(addresses.Replace(string(text))), &file))
+	volumes := map[string]string{}
+	start := func(name string, network []string) *container {
+		service := file.Services[name]
+		var mounts []mount
+		for _, v := range service.Volumes {
+			f := strings.Split(v, ":")
+			if volumes[f[0]] == "" {
+				volumes[f[0]] = i.volume(t, f[1]).from
+			}
+			mounts = append(mounts, mount{volumes[f[0]], f[1]})
+		}
+		var env []string
+		for name, value := range service.Environment {
+			env = append(env, name+"="+os.Expand(value, func(string) string { return "secret" }))
+		}
+		return i.create(t, network, env, mounts...).start(service.Command...)
+	}
+	if p := start("certificates", ownNetwork).process; p.Wait(seqdserver.StopTimeout) != nil || p.ExitCode() != 0 {
+		t.Fatal(p.Tail())
+	}
+	var nodes []*container
+	for n := range 3 {
+		nodes = append(nodes, start(lab.Addr(n), lab.Prefix(n)))
+	}
+	for _, c := range nodes {
+		c.awaitLog("ready:", 1).await(c.healthy)
+	}
+	url := fmt.Sprintf("postgresql://postgres:secret@%s:5433,%s:5433,%s:5433/ids", lab.Addr(0), lab.Addr(1), lab.Addr(2))
+	expectQuery(t, url, "create sequence orders; select nextval('orders')", "value 1")
+	nodes[0].await(func() bool {
+		status, _ := nodes[0].command(imageUser, "seqd", "cluster", "status").Output()
+		return strings.Count(string(status), " voter") == 2
+	})
+	must(t, end(nodes[0].process, syscall.SIGKILL))
+	expectQuery(t, url, "select nextval('orders') > 1", "value t")
+}
