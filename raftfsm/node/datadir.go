@@ -89,6 +89,7 @@ func (d *dataDir) inspect() error {
 		case identityFile, initFile:
 			return nil
 		case lockFile, "lost+found": // lost+found exists if the directory is a mount point.
+		case "seqd-tls": // seqd cert creates this directory here if it runs in the container image.
 		default:
 			foreign = e.Name()
 		}
