@@ -71,15 +71,13 @@ func (s *Set) readsAll() bool {
 }
 
 // SetBase assigns a value from the startup packet, which becomes the session's default.
-func (s *Set) SetBase(name, value string) error { return s.setAtStart(name, value, "client") }
-
-func (s *Set) setAtStart(name, value, source string) error {
+func (s *Set) SetBase(name, value string) error {
 	p, value, err := s.validate(name, value, atStart)
 	if err != nil {
 		return err
 	}
 	s.addPlaceholder(p)
-	s.setBase(entry{p.key, value, source})
+	s.setBase(entry{p.key, value, "client"})
 	return nil
 }
 
@@ -113,7 +111,7 @@ func (s *Set) addPlaceholder(p *parameter) {
 
 // SetServer assigns a default from the server's configuration. The client can override it.
 func (s *Set) SetServer(name, value string) error {
-	return s.setAtStart(name, value, "configuration file")
+	return s.SetStored(name, value, "configuration file")
 }
 
 // SetStored assigns a default that ALTER ROLE or ALTER DATABASE has stored. It does not check privileges, because
