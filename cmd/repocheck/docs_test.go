@@ -210,7 +210,7 @@ var (
 
 // foreignFlags are flags of other programs.
 var foreignFlags = map[string]bool{"no-security-labels": true, "inserts": true, "roles-only": true, "schema-only": true,
-	"clean": true, "create": true, "disable-triggers": true, "statistics": true}
+	"clean": true, "create": true, "disable-triggers": true, "statistics": true, "user": true, "name": true}
 
 // TestDocumentedFlagsAndTargetsExist checks the flags and make targets that the pages mention.
 func TestDocumentedFlagsAndTargetsExist(t *testing.T) {
