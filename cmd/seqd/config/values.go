@@ -62,7 +62,7 @@ var otherLevels = map[string]string{
 }
 
 // pathPlaceholders identifies the flags whose value is a path, by the placeholder that the help shows for the value.
-var pathPlaceholders = []string{"DIR", "FILE"}
+var pathPlaceholders = []string{"DIR", "FILE", "FILE|DIR"}
 
 func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	text, err := pop(ctx, "text")

@@ -42,12 +42,16 @@ func (c *CLI) Warn(command string, w io.Writer) {
 func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	own, all := flagsOf(ctx.Flags()), allFlags(ctx.Model)
 	serving := ctx.Command() == "serve"
+	settable := own.names
+	if serving {
+		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
+	}
 	var list []Warning
 	for _, variable := range seqdVariables() {
 		name := flagName(strings.TrimPrefix(variable, "SEQD_"))
-		meant := variableOf(nearest(name, own.names))
+		meant := variableOf(nearest(name, settable))
 		switch {
-		case own.variables[variable]:
+		case own.variables[variable] || variable == PasswordVariable:
 		case all.variables[variable]:
 			if serving && !forAdministration(name, os.Getenv(variable)) {
 				list = append(list, Warning{"environment variable has no effect on the server", variable, didYouMean(meant)})

@@ -24,6 +24,8 @@ func TestWarnings(t *testing.T) {
 
 		{variable: "SEQD_DATA_DIR=/srv", file: "prelog-max: 0"},
 		{variable: "SEQD_DATADIR="},
+		{variable: "SEQD_PASSWORD=secret"},
+		{variable: "SEQD_PASWORD=secret", want: "did you mean SEQD_PASSWORD?"},
 		{variable: "SEQD_NODE=127.0.0.1:5533", file: "node: 127.0.0.1:5533"},
 		{variable: "SEQD_PORT=tcp://127.0.0.1:5433"},
 		{variable: "SEQD_NODES_SERVICE_HOST=127.0.0.1"},
