@@ -1,0 +1,36 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// BundleFlags are the flags of "seqd cert" that set up packaged services.
+type BundleFlags struct {
+	Bundle  []string `sep:"none" placeholder:"HOST,..." help:"Create the bundle for one machine that runs the packaged service: a tar file with the machine's certificates and settings. Repeat the flag for each machine of a cluster. If one machine has several names or addresses, separate them with commas."`
+	Install string   `type:"path" placeholder:"FILE" help:"Install a bundle on this machine: copy its certificates to /etc/seqd/tls, and add the missing settings to /etc/seqd/seqd.yaml."`
+}
+
+func (c *Cert) validateBundles() error {
+	others := len(c.Hosts) + len(c.Client) + len(c.ClusterNode)
+	switch {
+	case c.Install != "" && others+len(c.Bundle) > 0:
+		return errors.New("--install: cannot be combined with host arguments, --bundle, --client or --cluster-node")
+	case len(c.Bundle) > 0 && others > 0:
+		return errors.New("--bundle: cannot be combined with host arguments, --client or --cluster-node; repeat the flag for each machine, as in --bundle db1 --bundle db2 --bundle db3")
+	}
+	var machines []string
+	for i, machine := range c.Bundle {
+		hosts := strings.Split(machine, ",")
+		if err := validateHosts(hosts); err != nil {
+			return fmt.Errorf("--bundle: %w", err)
+		}
+		if slices.Contains(machines, hosts[0]) {
+			return fmt.Errorf("--bundle %s: the machine is listed twice; list each machine's own name first", hosts[0])
+		}
+		machines, c.Bundle[i] = append(machines, hosts[0]), strings.Join(hosts, ",")
+	}
+	return nil
+}

@@ -1,0 +1,223 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"seqd/server/certs"
+)
+
+// AfterApply is a hook that kong calls after it has parsed the arguments. Unless --config is given, it fills in the
+// settings of administrative commands from ServiceFile. Flags and environment variables take precedence.
+func (c *CLI) AfterApply(ctx *kong.Context) error {
+	d := serviceDefaults{ctx}
+	command, node := ctx.Command(), d.anyNode()
+	var err error
+	switch {
+	case strings.HasPrefix(command, "cert"):
+		if err = c.Cert.validateBundles(); err == nil && c.Config == "" {
+			d.forCert(&c.Cert)
+		}
+	case c.Config != "":
+	case command == "cluster recover":
+		err = d.forRecover(&c.Cluster)
+	case strings.HasPrefix(command, "restore "):
+		err = d.forRestore(&c.Restore)
+	case node != nil:
+		err = d.forNode(node)
+	}
+	if err == nil && node != nil && node.ClusterCert != "" {
+		// The handshake would fail with only "bad certificate", so name the cause beforehand.
+		if problem := certs.CheckNode(node.ClusterCert, node.ClusterCA, time.Now()); problem != nil {
+			d.note("warning: %v", problem)
+		}
+	}
+	return err
+}
+
+// serviceDefaults applies ServiceFile to one parsed command line.
+type serviceDefaults struct{ ctx *kong.Context }
+
+func (d serviceDefaults) note(format string, args ...any) {
+	fmt.Fprintf(d.ctx.Stderr, "seqd: "+format+"\n", args...)
+}
+
+// given reports whether the command line or the environment sets any of the named flags.
+func (d serviceDefaults) given(names ...string) bool {
+	return slices.ContainsFunc(d.ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && slices.Contains(names, p.Flag.Name) }) ||
+		slices.ContainsFunc(d.ctx.Flags(), func(f *kong.Flag) bool { return slices.Contains(names, f.Name) && environmentSet(f) })
+}
+
+func (d serviceDefaults) certificatesGiven() bool {
+	return d.given("cluster-cert", "cluster-key", "cluster-ca")
+}
+
+// nodeFlags is promoted to every command that embeds AnyNode, so that serviceDefaults.anyNode finds them all.
+func (c *AnyNode) nodeFlags() *AnyNode { return c }
+
+// anyNode returns the connection flags of the selected command, or nil if it does not connect to a cluster port.
+func (d serviceDefaults) anyNode() *AnyNode {
+	for node := d.ctx.Selected(); node != nil && node.Parent != nil; node = node.Parent {
+		if command, ok := node.Target.Addr().Interface().(interface{ nodeFlags() *AnyNode }); ok {
+			return command.nodeFlags()
+		}
+	}
+	return nil
+}
+
+// service returns the service's configuration. It returns nil if there is no service, or if the user has no
+// permission to read the file.
+func (d serviceDefaults) service() (*Serve, error) {
+	s, err := readService()
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case errors.Is(err, fs.ErrPermission):
+		d.note("no permission to read %s; to administer the service, use sudo", ServiceFile)
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("%w\nFix the file, or pass --config /dev/null to ignore it", err)
+	}
+	return s, nil
+}
+
+// forNode sets the address and the certificates with which a command connects to the service.
+func (d serviceDefaults) forNode(n *AnyNode) error {
+	nodeGiven, certificatesGiven := d.given("node"), d.certificatesGiven()
+	host, port, err := net.SplitHostPort(n.Node)
+	if err != nil || nodeGiven && certificatesGiven {
+		return nil // AnyNode.validate reports an invalid address.
+	}
+	if s, _ := readService(); s != nil && loopback(host) && privateServer(port, s) {
+		if !nodeGiven {
+			d.note("ignoring %s, because the server at %s is not the service", ServiceFile, n.Node)
+		}
+		return nil
+	}
+	s, err := d.service()
+	if s == nil {
+		return err
+	}
+	var used []string
+	if !nodeGiven {
+		if s.ClusterAddress() == "" {
+			return fmt.Errorf("%s disables the cluster port (cluster-listen: off), which this command needs; enable the port, or pass --node", ServiceFile)
+		}
+		n.Node = s.localAddress()
+		used = append(used, "the node address "+n.Node)
+	}
+	// Another port on this machine belongs to a private server, which the service's certificates do not fit.
+	private := nodeGiven && loopback(host) && port != portOf(s.ClusterAddress())
+	if !certificatesGiven && !private && s.ClusterCert != "" {
+		n.Certificates = s.Certificates
+		used = append(used, "the certificates")
+	}
+	if len(used) > 0 {
+		d.note("using %s from %s", strings.Join(used, " and "), ServiceFile)
+	}
+	return nil
+}
+
+// localAddress returns the address at which a command on the same machine reaches the cluster port. With TLS, the
+// host must be a name in the node's certificate.
+func (s *Serve) localAddress() string {
+	address := s.ClusterAddress()
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
+	}
+	if everyAddress(host) {
+		host = "127.0.0.1"
+	}
+	if leaf, err := certs.Leaf(s.ClusterCert); err == nil && leaf.VerifyHostname(host) != nil && s.ClusterAdvertise != "" {
+		return s.ClusterAdvertise
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// forRestore selects the service's data directory only if the service is evidently waiting for a restore: its
+// directory is missing or empty, and the default directory does not exist.
+func (d serviceDefaults) forRestore(r *Restore) error {
+	s, _ := readService()
+	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
+		var err error
+		if s, err = d.service(); s == nil {
+			return err
+		}
+		if vacant(s.DataDir) {
+			r.DataDir = s.DataDir
+			d.note("using the data directory %s from %s", s.DataDir, ServiceFile)
+		} else {
+			d.note("restoring to %s and not to the service's data directory %s, which is not empty", r.DataDir, s.DataDir)
+		}
+	}
+	if s != nil && s.NodeID != "" && samePath(r.DataDir, s.DataDir) && !d.given("node-id") {
+		r.NodeID = s.NodeID
+		d.note("using the node ID %s from %s", s.NodeID, ServiceFile)
+	}
+	return nil
+}
+
+// vacant reports whether a directory is missing or empty.
+func vacant(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return errors.Is(err, fs.ErrNotExist) ||
+		err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+}
+
+// forRecover selects the service's data directory for a preview. The recovery itself replaces a cluster, so the user
+// must name the directory: running the command in the wrong working directory must not recover the service.
+func (d serviceDefaults) forRecover(c *Cluster) error {
+	s, _ := readService()
+	if !d.given("data-dir") && !exists(c.Recover.DataDir) {
+		var err error
+		if s, err = d.service(); s == nil {
+			return err
+		}
+		switch {
+		case !administersService():
+			return fmt.Errorf("%s does not exist; to recover the service, use sudo", c.Recover.DataDir)
+		case c.Recover.Yes:
+			return fmt.Errorf("%s does not exist; to recover the service, confirm its directory with --data-dir %s", c.Recover.DataDir, s.DataDir)
+		}
+		c.Recover.DataDir = s.DataDir
+		d.note("using the data directory %s from %s", s.DataDir, ServiceFile)
+	}
+	if s == nil || !samePath(c.Recover.DataDir, s.DataDir) || d.certificatesGiven() {
+		return nil
+	}
+	if config, _ := s.TLS(); config != nil { // A recovery also works without certificates, so ignore unusable ones.
+		c.Certificates = s.Certificates
+		d.note("using the certificates from %s", ServiceFile)
+	}
+	return nil
+}
+
+// forCert selects the service's certificate directory for a renewal or for client certificates. A command that
+// names hosts creates certificates for some other server, and must not replace those of the service.
+func (d serviceDefaults) forCert(c *Cert) {
+	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
+		return
+	}
+	s, err := readService()
+	if err != nil || filepath.Base(s.TLSCert) != certs.ServerCert {
+		return
+	}
+	switch dir := filepath.Dir(s.TLSCert); {
+	case !exists(filepath.Join(dir, certs.CACert)):
+	case len(c.Hosts) > 0:
+		d.note("writing to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
+	default:
+		c.Dir = dir
+		d.note("using the certificate directory %s from %s", dir, ServiceFile)
+	}
+}

@@ -1,0 +1,155 @@
+package config
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/alecthomas/kong"
+)
+
+// ServiceFile is the configuration file of the packaged service, and ServiceUser is the user who runs the service.
+// They are variables so that tests can replace them.
+var (
+	ServiceFile = "/etc/seqd/seqd.yaml"
+	ServiceUser = "seqd"
+)
+
+// serviceWorkingDir is the service's WorkingDirectory, against which it resolves relative paths.
+const serviceWorkingDir = "/var/lib/seqd"
+
+// ServiceTLSDir returns the directory that holds the service's certificates.
+func ServiceTLSDir() string { return filepath.Join(filepath.Dir(ServiceFile), "tls") }
+
+// ServiceUserFor returns ServiceUser if dir is the service's data directory or certificate directory, and otherwise
+// "". The directory need not exist.
+func ServiceUserFor(dir string) string {
+	if s, err := readService(); err == nil && (samePath(dir, s.DataDir) || samePath(dir, ServiceTLSDir())) {
+		return ServiceUser
+	}
+	return ""
+}
+
+// ReadSettings returns the settings of a configuration file as text, keyed by flag name. The elements of a list are
+// joined with commas.
+func ReadSettings(in io.Reader) (map[string]string, error) {
+	f := &file{}
+	if _, err := f.load(in); err != nil {
+		return nil, err
+	}
+	settings := map[string]string{}
+	for name := range f.values {
+		// The flag has no environment variables, because those of this process do not apply to the service.
+		value, _ := f.Resolve(nil, nil, &kong.Flag{Value: &kong.Value{Name: name}})
+		switch value := value.(type) {
+		case string:
+			settings[name] = unquote(value)
+		case []string:
+			settings[name] = strings.Join(value, ",")
+		}
+	}
+	return settings, nil
+}
+
+// readService reads the settings of ServiceFile that administrative commands need. It does not check the others, so
+// that a mistake in an unrelated setting does not prevent a backup or a recovery.
+func readService() (*Serve, error) {
+	in, err := os.Open(ServiceFile)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	set, err := ReadSettings(in)
+	if err != nil {
+		return nil, err
+	}
+	path := func(text string) string {
+		if text == "" || filepath.IsAbs(text) {
+			return text
+		}
+		return filepath.Join(serviceWorkingDir, text)
+	}
+	s := &Serve{Listen: strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","), DataDir: path(cmp.Or(set["data-dir"], "seqd-data"))}
+	s.TLSCert, s.NodeID = path(set["tls-cert"]), set["node-id"]
+	s.ClusterListen, s.ClusterAdvertise = set["cluster-listen"], set["cluster-advertise"]
+	s.Certificates = Certificates{ClusterCert: path(set["cluster-cert"]), ClusterKey: path(set["cluster-key"]), ClusterCA: path(set["cluster-ca"])}
+	if strings.EqualFold(s.ClusterListen, clusterOff) {
+		s.ClusterListen = clusterOff
+	}
+	if err := s.validateListen(); err != nil {
+		return nil, fmt.Errorf("configuration file %s: %w", ServiceFile, err)
+	}
+	return s, nil
+}
+
+// serviceUID returns the ID of the user who runs the service, or -1 if it is unknown. The argument may be nil.
+func serviceUID(s *Serve) int {
+	if u, err := user.Lookup(ServiceUser); err == nil {
+		uid, _ := strconv.Atoi(u.Uid) // User IDs are always numbers on Unix.
+		return uid
+	}
+	if s != nil {
+		if info, err := os.Stat(s.DataDir); err == nil {
+			return int(info.Sys().(*syscall.Stat_t).Uid)
+		}
+	}
+	return -1
+}
+
+// administersService reports whether this process may write to the service's directories.
+func administersService() bool { return os.Geteuid() == 0 || os.Geteuid() == serviceUID(nil) }
+
+// privateServer reports whether the current user runs a server of their own on a local port. It reads Linux's table
+// of sockets instead of connecting, because a server logs connections that do not complete the handshake.
+func privateServer(port string, service *Serve) bool {
+	number, err := strconv.Atoi(port)
+	if err != nil || os.Geteuid() == serviceUID(service) {
+		return false
+	}
+	return listening("/proc/net/tcp", number) || listening("/proc/net/tcp6", number)
+}
+
+// listening reports whether a table in /proc/net has a listening socket of the current user on a port.
+func listening(table string, port int) bool {
+	const address, state, uid, listen = 1, 3, 7, "0A" // Columns of the table, and the state TCP_LISTEN.
+	in, err := os.Open(table)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	lines := bufio.NewScanner(in)
+	for lines.Scan(); lines.Scan(); { // The first line is the header.
+		row := strings.Fields(lines.Text())
+		if len(row) <= uid || row[state] != listen {
+			break // Listening sockets come first.
+		}
+		if strings.HasSuffix(row[address], fmt.Sprintf(":%04X", port)) && row[uid] == strconv.Itoa(os.Geteuid()) {
+			return true
+		}
+	}
+	return false
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// samePath reports whether two paths name the same file, which need not exist.
+func samePath(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil && errB == nil {
+		return os.SameFile(infoA, infoB)
+	}
+	a, errA = filepath.Abs(a)
+	b, errB = filepath.Abs(b)
+	return errA == nil && errB == nil && a == b
+}

@@ -1,0 +1,159 @@
+package config
+
+import (
+	"io"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"seqd/server/certs"
+)
+
+// useService creates a service that the current user runs, and changes to an empty working directory. In the
+// settings, DIR stands for the directory that is returned.
+func useService(t *testing.T, settings string) (dir string) {
+	t.Helper()
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir = t.TempDir()
+	oldFile, oldUser := ServiceFile, ServiceUser
+	t.Cleanup(func() { ServiceFile, ServiceUser = oldFile, oldUser })
+	ServiceFile, ServiceUser = filepath.Join(dir, "seqd.yaml"), me.Username
+	if err := os.WriteFile(ServiceFile, []byte(strings.ReplaceAll(settings, "DIR", dir)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	return dir
+}
+
+// parseLine parses a command line, and also returns what was written to standard error.
+func parseLine(line string) (*CLI, string, error) {
+	var notes strings.Builder
+	cli, _, err := Parse(strings.Fields(line), io.Discard, &notes, func(int) {})
+	return cli, notes.String(), err
+}
+
+const serviceWithTLS = "cluster-listen: 0.0.0.0:7533\ncluster-advertise: 192.0.2.1:7533\n" +
+	"cluster-cert: DIR/192.0.2.1.pem\ncluster-key: DIR/192.0.2.1.key\ncluster-ca: DIR/ca.pem\n"
+
+func TestServiceAddressAndCertificates(t *testing.T) {
+	for _, c := range []struct {
+		settings, line, variable, node string
+		certificates, noted            bool
+	}{
+		{settings: "listen: [127.0.0.1:6433, 127.0.0.1:9]\nmisspelled: 1", node: "127.0.0.1:6533", noted: true},
+		{settings: "cluster_listen: '127.0.0.2:7000'", node: "127.0.0.2:7000", noted: true},
+		{settings: serviceWithTLS, node: "127.0.0.1:7533", certificates: true, noted: true},
+		{settings: serviceWithTLS, line: "--node 192.0.2.2:5533", node: "192.0.2.2:5533", certificates: true, noted: true},
+		{settings: serviceWithTLS, line: "--node localhost:7533", node: "localhost:7533", certificates: true, noted: true},
+		{settings: serviceWithTLS, line: "--node 127.0.0.1:5534", node: "127.0.0.1:5534"},
+		{settings: serviceWithTLS, variable: "127.0.0.1:5534", node: "127.0.0.1:5534"},
+		{settings: serviceWithTLS, line: "--config " + os.DevNull, node: "127.0.0.1:5533"},
+		{settings: serviceWithTLS, line: "--cluster-cert a --cluster-key b --cluster-ca c", node: "127.0.0.1:7533", noted: true},
+	} {
+		dir := useService(t, c.settings)
+		t.Setenv("SEQD_NODE", c.variable)
+		for _, command := range []string{"backup file ", "cluster status "} {
+			cli, notes, err := parseLine(command + c.line)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := cli.Cluster.AnyNode
+			if command == "backup file " {
+				got = cli.Backup.AnyNode
+			}
+			if got.Node != c.node || (got.ClusterCA == dir+"/ca.pem") != c.certificates || strings.Contains(notes, ServiceFile) != c.noted {
+				t.Errorf("%s%+v: got %+v and %q", command, c, got, notes)
+			}
+		}
+	}
+}
+
+func TestServiceWithCertificateForOneName(t *testing.T) {
+	set, err := certs.OpenSet(useService(t, serviceWithTLS), 1)
+	if err == nil {
+		_, _, _, err = set.Node([]string{"192.0.2.1"})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cli, _, err := parseLine("cluster status"); err != nil || cli.Cluster.Node != "192.0.2.1:7533" {
+		t.Errorf("%+v, %v", cli, err)
+	}
+}
+
+func TestUnusableService(t *testing.T) {
+	for settings, want := range map[string]string{"cluster-listen: off": "disables the cluster port", "listen: [": "--config /dev/null"} {
+		useService(t, settings)
+		if _, _, err := parseLine("backup file"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", settings, err)
+		}
+		if _, notes, err := parseLine("serve"); err != nil || strings.Contains(notes, ServiceFile) {
+			t.Errorf("the server read the service's file: %q, %v", notes, err)
+		}
+	}
+}
+
+func TestPrivateServerOnThePortOfTheService(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the service exists only on Linux")
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	useService(t, strings.ReplaceAll(serviceWithTLS, "7533", portOf(l.Addr().String())))
+	ServiceUser = "nobody"
+	for _, running := range []bool{true, false} {
+		if cli, _, err := parseLine("cluster status --node " + l.Addr().String()); err != nil || (cli.Cluster.ClusterCert == "") != running {
+			t.Errorf("private server running: %v; got %+v, %v", running, cli, err)
+		}
+		_ = l.Close()
+	}
+}
+
+func TestServiceDirectories(t *testing.T) {
+	for _, c := range []struct{ line, existing, want string }{
+		{"restore f", "", "DIR/data n1"},
+		{"restore f", "DIR/data/lost+found", "DIR/data n1"},
+		{"restore f", "DIR/data/snapshots", "./seqd-data "},
+		{"restore f", "seqd-data", "./seqd-data "},
+		{"restore f --data-dir ./seqd-data", "", "./seqd-data "},
+		{"restore f --data-dir DIR/data", "", "DIR/data n1"},
+		{"restore f --node-id n2", "", "DIR/data n2"},
+		{"cluster recover", "", "DIR/data"},
+		{"cluster recover --yes", "", "confirm its directory with --data-dir DIR/data"},
+		{"cluster recover --yes", "seqd-data", "./seqd-data"},
+		{"cert", "DIR/tls/ca.pem", "DIR/tls"},
+		{"cert", "", "./seqd-tls"},
+		{"cert 192.0.2.9", "DIR/tls/ca.pem", "./seqd-tls"},
+		{"cert --bundle 192.0.2.9", "DIR/tls/ca.pem", "./seqd-tls"},
+		{"cert --bundle 192.0.2.8 192.0.2.9", "", "--bundle db1 --bundle db2 --bundle db3"},
+	} {
+		expand := strings.NewReplacer("DIR", useService(t, "data-dir: DIR/data\nnode-id: n1\ntls-cert: DIR/tls/server.pem")).Replace
+		if err := os.MkdirAll(filepath.Clean(expand(c.existing)), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		cli, _, err := parseLine(expand(c.line))
+		var got string
+		switch {
+		case err != nil:
+			got = err.Error()
+		case strings.HasPrefix(c.line, "restore"):
+			got = cli.Restore.DataDir + " " + cli.Restore.NodeID
+		case strings.HasPrefix(c.line, "cert"):
+			got = cli.Cert.Dir
+		default:
+			got = cli.Cluster.Recover.DataDir
+		}
+		if want := expand(c.want); got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
