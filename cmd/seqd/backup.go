@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/owner"
 	"seqd/protocol/loopback"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node"
@@ -26,9 +27,15 @@ const stdio = "-"
 // backup implements the command "seqd backup". It fetches a backup from a node into a temporary file, which gets
 // its final name only after the whole backup has been verified.
 func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
-	file := followLinks(c.File)
-	if err := replaceable(file); err != nil {
-		return err
+	var file *owner.Target
+	if c.File != stdio {
+		var err error
+		if file, err = owner.Of(c.File, errOut); err != nil {
+			return err
+		}
+		if err := file.Do(func() error { return replaceable(file.Path) }); err != nil {
+			return err
+		}
 	}
 	t, runs, err := dialer(c.TLS())
 	if err != nil {
@@ -131,49 +138,37 @@ func replaceable(path string) error {
 	return nil
 }
 
-// followLinks resolves the symbolic links in path, even if their target does not exist yet. A backup is then
-// written to the link's target and does not replace the link.
-func followLinks(path string) string {
-	for range 40 { // Linux's limit on nested symbolic links.
-		to, err := os.Readlink(path)
-		if err != nil {
-			break
-		}
-		if !filepath.IsAbs(to) {
-			to = filepath.Join(filepath.Dir(path), to)
-		}
-		path = to
-	}
-	return path
-}
-
-func writeBackup(in io.Reader, path string) (got string, err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+// writeBackup saves a backup. The file belongs to the owner of its directory. The download runs as the original user,
+// because a node without certificates checks who connects.
+func writeBackup(in io.Reader, file *owner.Target) (got string, err error) {
+	var f *os.File
+	err = file.Do(func() (err error) {
+		f, err = os.CreateTemp(filepath.Dir(file.Path), "."+filepath.Base(file.Path)+".*")
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, f.Close(), os.Remove(f.Name()))
+	if got, err = copyBackup(in, f); err == nil {
+		err = f.Sync()
+	}
+	err = errors.Join(err, f.Close())
+	return got, file.Do(func() error {
+		if err == nil {
+			err = replaceable(file.Path) // Another file may have appeared during the download.
 		}
-	}()
-	if got, err = copyBackup(in, f); err != nil {
-		return "", err
-	}
-	if err = f.Sync(); err != nil {
-		return "", err
-	}
-	if err = replaceable(path); err != nil { // Another file may have appeared during the download.
-		return "", err
-	}
-	if err = os.Rename(f.Name(), path); err != nil {
-		return "", err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return "", err
-	}
-	return got, errors.Join(dir.Sync(), dir.Close(), f.Close())
+		if err == nil {
+			err = os.Rename(f.Name(), file.Path)
+		}
+		if err != nil {
+			return errors.Join(err, os.Remove(f.Name()))
+		}
+		dir, err := os.Open(filepath.Dir(file.Path))
+		if err != nil {
+			return err
+		}
+		return errors.Join(dir.Sync(), dir.Close())
+	})
 }
 
 // restore implements the command "seqd restore", which creates a data directory from a backup.
@@ -196,15 +191,17 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
-	founded, err := node.Restore(c.DataDir, c.NodeID, info, h, store, cluster, c.Skip)
-	if err != nil {
-		return err
-	}
-	made := time.Unix(int64(info.Created), 0)
-	if _, err := fmt.Fprintf(out, "restored the backup of cluster %s, made by node %s at %s\n", h.Cluster, info.Node, made.Format(time.RFC3339)); err != nil {
-		return err
-	}
-	return printFounded(out, founded)
+	return writeAsOwner(c.DataDir, 0o700, func() error {
+		founded, err := node.Restore(c.DataDir, c.NodeID, info, h, store, cluster, c.Skip)
+		if err != nil {
+			return err
+		}
+		made := time.Unix(int64(info.Created), 0)
+		if _, err := fmt.Fprintf(out, "restored the backup of cluster %s, made by node %s at %s\n", h.Cluster, info.Node, made.Format(time.RFC3339)); err != nil {
+			return err
+		}
+		return printFounded(out, founded)
+	})
 }
 
 // printFounded reports what a restore or a recovery did, and what the operator must check.
@@ -215,9 +212,13 @@ func printFounded(out io.Writer, f node.Founded) error {
 	} else {
 		text += fmt.Sprintf("The full checklist of sequences and tables is in %s.\n", path)
 	}
+	start := "seqd --data-dir " + shellWord(f.DataDir) + " (and its usual options)"
+	if config.ServiceUserFor(f.DataDir) != "" {
+		start = "sudo systemctl start seqd"
+	}
 	_, err := fmt.Fprintf(out, `%sMake sure that no node of the old cluster is running. Do not let clients connect until you have checked the items above.
-Start the new node with: seqd --data-dir %s (and its usual options). To add nodes, start them with --join and empty data directories.
-`, text, shellWord(f.DataDir))
+Start the new node with: %s. To add nodes, start them with --join and empty data directories.
+`, text, start)
 	return err
 }
 

@@ -7,34 +7,32 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
+	"seqd/cmd/seqd/bundle"
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )
 
-const rulesFile = "pg_hba.conf"
-
-// initialRules is the pg_hba.conf that seqd cert creates. Local connections need no password, so that the
-// administrator can set passwords. All other connections need a password and TLS.
-const initialRules = `# Client authentication rules, in PostgreSQL's format. The first matching line applies.
-# To reload this file, run SELECT pg_reload_conf() or send SIGHUP to the server.
-#
-# TYPE    DATABASE  USER  ADDRESS       METHOD
-local     all       all                 trust
-host      all       all   127.0.0.1/32  trust
-host      all       all   ::1/128       trust
-hostssl   all       all   all           scram-sha-256
-`
-
 // makeCertificates implements the command "seqd cert", which creates TLS certificates and an initial pg_hba.conf.
 func makeCertificates(cfg *config.Cert, out io.Writer) error {
-	if len(cfg.ClusterNode) > 0 {
-		return makeNodeCertificates(cfg, out)
+	if cfg.Install != "" {
+		return bundle.Install(cfg.Install, out, os.Stderr)
 	}
+	return writeAsOwner(cfg.Dir, 0o755, func() error {
+		switch {
+		case len(cfg.Bundle) > 0:
+			return bundle.Create(cfg, out)
+		case len(cfg.ClusterNode) > 0:
+			return makeNodeCertificates(cfg, out)
+		}
+		return makeServerCertificates(cfg, out)
+	})
+}
+
+// makeServerCertificates creates the files for connections from SQL clients.
+func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 	set, err := certs.OpenSet(cfg.Dir, cfg.Days)
 	if err != nil {
 		return err
@@ -48,6 +46,9 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	say(certs.CACert, authority)
 	say(certs.CAKey, "CA private key, used only by seqd cert; keep it safe, preferably not on the server")
 	hosts := serverNames(cfg.Hosts)
+	if old, err := certs.Leaf(set.Path(certs.ServerCert)); err == nil && len(cfg.Hosts) == 0 {
+		hosts = serverNames(certs.Hosts(old)) // A renewal keeps the names that clients use.
+	}
 	if _, err := os.Stat(set.Path(certs.ServerCert)); len(cfg.Client) == 0 || len(cfg.Hosts) > 0 || errors.Is(err, fs.ErrNotExist) {
 		cert, err := set.Server(hosts)
 		if err != nil {
@@ -64,18 +65,22 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 		say(user+".pem", "client certificate for user "+user+", "+until(cert)+" (sslcert)")
 		say(user+".key", "client private key (sslkey); for Java, use "+user+".pk8")
 	}
-	made, err := writeRules(set.Path(rulesFile))
+	made, err := set.Rules()
 	if err != nil {
 		return err
 	}
-	say(rulesFile, made)
+	if made {
+		say(certs.RulesFile, "authentication rules: remote clients need a password and TLS, local clients need neither")
+	} else {
+		say(certs.RulesFile, "existing authentication rules, unchanged")
+	}
 	clientCA := ""
 	if len(cfg.Client) > 0 {
 		clientCA = " --tls-client-ca " + shellWord(set.Path(certs.CACert))
 	}
 	report = append(report, "", "To start the server, run:",
 		fmt.Sprintf("  seqd --listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s%s",
-			shellWord(set.Path(rulesFile)), shellWord(set.Path(certs.ServerCert)), shellWord(set.Path(certs.ServerKey)), clientCA),
+			shellWord(set.Path(certs.RulesFile)), shellWord(set.Path(certs.ServerCert)), shellWord(set.Path(certs.ServerKey)), clientCA),
 		"To create a role for clients, run this on the server's machine:",
 		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
 		"To connect from a client that has a copy of "+certs.CACert+", run:",
@@ -132,41 +137,11 @@ func serverNames(given []string) []string {
 	if name := machineName(); name != "" {
 		all = append(all, name)
 	}
-	return withLoopback(all)
+	return certs.WithLoopback(all)
 }
 
-// withLoopback returns the given host names plus localhost and the loopback addresses, without duplicates.
-func withLoopback(given []string) (names []string) {
-	for _, name := range append(slices.Clone(given), "localhost", "127.0.0.1", "::1") {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-func names(cert *x509.Certificate) string {
-	all := append([]string(nil), cert.DNSNames...)
-	for _, ip := range cert.IPAddresses {
-		all = append(all, ip.String())
-	}
-	return strings.Join(all, ", ")
-}
+func names(cert *x509.Certificate) string { return strings.Join(certs.Hosts(cert), ", ") }
 
 func until(cert *x509.Certificate) string {
 	return "valid until " + cert.NotAfter.Format(time.DateOnly)
-}
-
-// writeRules creates the initial pg_hba.conf unless the file exists. It returns a description of the file for the
-// command's output.
-func writeRules(path string) (string, error) {
-	f, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, fs.ErrExist) {
-		return "existing authentication rules, unchanged", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	_, err = f.WriteString(initialRules)
-	return "authentication rules: remote clients need a password and TLS, local clients need neither", errors.Join(err, f.Close())
 }

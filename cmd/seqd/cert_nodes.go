@@ -11,14 +11,10 @@ import (
 	"seqd/server/certs"
 )
 
-// nodesDir is the subdirectory for the certificates of cluster nodes. Node certificates have their own CA, separate
-// from the CA for clients. This is because any node certificate gives full control of the cluster.
-const nodesDir = "cluster"
-
 // makeNodeCertificates implements the command "seqd cert --cluster-node". The certificates are also valid for the
 // loopback addresses, so that the "seqd cluster" commands can connect to the local node.
 func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
-	set, err := certs.OpenSet(filepath.Join(cfg.Dir, nodesDir), cfg.Days)
+	set, err := certs.OpenSet(filepath.Join(cfg.Dir, certs.NodesDir), cfg.Days)
 	if err != nil {
 		return err
 	}
@@ -34,7 +30,7 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	first := ""
 	for _, node := range cfg.ClusterNode {
 		hosts := strings.Split(node, ",")
-		cert, certFile, keyFile, err := set.Node(withLoopback(hosts))
+		cert, certFile, keyFile, err := set.Node(certs.WithLoopback(hosts))
 		if err != nil {
 			return err
 		}

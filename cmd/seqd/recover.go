@@ -2,16 +2,17 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/owner"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/peer"
 )
@@ -23,6 +24,19 @@ var probeTimeout = 3 * time.Second
 // recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
 // Without --yes, it only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
+	t, _, err := dialer(c.TLS()) // Load the key first, because the owner of the data directory may be unable to read it.
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	dir, err := owner.Of(c.Recover.DataDir, os.Stderr)
+	if err != nil {
+		return err
+	}
+	return dir.Do(func() error { return recoverNode(c, t, out) })
+}
+
+func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	s, err := node.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
 		return err
@@ -30,11 +44,6 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 	defer s.Close()
 	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
 		s.DataDir, s.Node, s.Cluster, s.Index, s.Term, s.Sequences)
-	t, _, err := dialer(c.TLS())
-	if err != nil {
-		return err
-	}
-	defer t.Close()
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
@@ -48,7 +57,7 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 %s
 `, s.Node, s.Preview(c.Recover.Skip).Skipped)
-		return errors.New("nothing was changed; pass --yes to perform the recovery")
+		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s", shellWord(s.DataDir))
 	}
 	founded, err := s.Recover(c.Recover.Skip)
 	if err != nil {

@@ -4,10 +4,16 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
+	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"os/user"
+	"strconv"
 	"strings"
+	"time"
 
 	"seqd/server/textfile"
 )
@@ -93,7 +99,7 @@ type pemFile struct {
 func readPEMFile(name string) (*pemFile, error) {
 	content, err := os.ReadFile(name)
 	if err != nil {
-		return nil, err
+		return nil, unreadable(name, err)
 	}
 	f := &pemFile{name: name, text: textfile.Decode(content)}
 	for block, rest := pem.Decode(f.text); block != nil; block, rest = pem.Decode(rest) {
@@ -103,6 +109,78 @@ func readPEMFile(name string) (*pemFile, error) {
 		return nil, notPEM(name, content)
 	}
 	return f, nil
+}
+
+// unreadable adds advice to the error from opening a file, if the cause is a missing permission.
+func unreadable(name string, err error) error {
+	if !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	who := strconv.Itoa(os.Geteuid())
+	if u, err := user.LookupId(who); err == nil {
+		who = u.Username
+	}
+	return fmt.Errorf("user %s cannot read %s: %w. For an administrative command, use sudo. For a server, make its user the owner of the file and its directory",
+		who, name, fs.ErrPermission)
+}
+
+// Leaf returns the first certificate in a file.
+func Leaf(file string) (*x509.Certificate, error) {
+	f, err := readPEMFile(file)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := f.certificates()
+	if err != nil {
+		return nil, err
+	}
+	return chain[0], nil
+}
+
+// Current returns an error if a certificate, which was read from the named file, is not valid at the given time.
+func Current(cert *x509.Certificate, file string, now time.Time) error {
+	switch {
+	case now.After(cert.NotAfter):
+		return fmt.Errorf("the certificate in %s expired at %s; renew it", file, cert.NotAfter.UTC().Format(time.RFC3339))
+	case now.Before(cert.NotBefore):
+		return fmt.Errorf("the certificate in %s is not valid until %s; check this machine's clock", file, cert.NotBefore.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+// CheckNode returns the reason why nodes that trust the CAs in caFile would reject the certificate in certFile. It
+// returns nil if a file cannot be loaded, because LoadPair and LoadPool report that.
+func CheckNode(certFile, caFile string, now time.Time) error {
+	f, err := readPEMFile(certFile)
+	if err != nil {
+		return nil
+	}
+	chain, err := f.certificates()
+	roots, _ := LoadPool(caFile)
+	if err != nil || roots == nil {
+		return nil
+	}
+	if err := Current(chain[0], certFile, now); err != nil {
+		return err
+	}
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	_, err = chain[0].Verify(options)
+	var invalid x509.CertificateInvalidError
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("the certificate in %s was issued by %q, which is not a CA in %s; check that both files belong to the cluster port, "+
+			"whose CA is separate from the CA for SQL clients", certFile, chain[0].Issuer, caFile)
+	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
+		return fmt.Errorf("the certificate in %s is not a node certificate, because it lacks the extended key usage clientAuth; "+
+			"create one with seqd cert --cluster-node", certFile)
+	}
+	return fmt.Errorf("the certificate in %s cannot be verified with %s: %w", certFile, caFile, err)
 }
 
 // notPEM returns the error for a file that is not in PEM format. If it recognizes the actual format, the error
@@ -125,7 +203,25 @@ func notPEM(name string, content []byte) error {
 	if _, err := asn1.Unmarshal(content, &pfx); err == nil && pfx.Version == 3 {
 		return fmt.Errorf("%s is a PKCS #12 file; convert it to PEM with: openssl pkcs12 -nodes -in %s -out NEW", name, name)
 	}
-	return fmt.Errorf("no certificate or key in %s: expected PEM format, with a line such as -----BEGIN CERTIFICATE-----", name)
+	return fmt.Errorf("no certificate or key in %s: %sexpected PEM format, with a line such as -----BEGIN CERTIFICATE-----",
+		name, damage(string(textfile.Decode(content))))
+}
+
+// damage describes how text that was meant to be PEM was damaged, in a form that can precede another clause. It
+// returns "" if the text does not resemble PEM.
+func damage(text string) string {
+	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
+	switch {
+	case strings.TrimSpace(text) == "":
+		return "the file is empty; "
+	case strings.Contains(string(decoded), "-----BEGIN"):
+		return "the file is encoded in base64, as in a Kubernetes secret (decode it with base64 -d); "
+	case !strings.Contains(text, "-----BEGIN"):
+		return ""
+	case !strings.Contains(text, "-----END"):
+		return "the file is truncated and has no -----END line; "
+	}
+	return "the text is damaged, for example by indentation or lost line breaks; "
 }
 
 // certificates returns the file's certificates in order. It returns an error if there are none.
@@ -154,6 +250,8 @@ func (f *pemFile) holdsKey() error {
 		case b.Type == encryptedKeyBlock || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED"):
 			return fmt.Errorf("%s is encrypted, and the server cannot prompt for a passphrase; "+
 				"remove the passphrase with: openssl pkey -in %s -out NEW", f.name, f.name)
+		case b.Type == "OPENSSH "+keyBlock:
+			return fmt.Errorf("%s is an SSH key, not the private key of a TLS certificate", f.name)
 		case strings.HasSuffix(b.Type, keyBlock):
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
 	"encoding/pem"
 	"log/slog"
 	"math/big"
@@ -80,6 +81,11 @@ func TestRefusedFiles(t *testing.T) {
 		{write(t, "empty.pem"), key, "empty.pem", "-----BEGIN"},
 		{cert, write(t, "locked.key", encrypted), "locked.key", "encrypted"},
 		{cert, write(t, "old.key", old), "old.key", "encrypted"},
+		{write(t, "empty.pem"), key, "empty.pem", "is empty"},
+		{write(t, "cut.pem", certText[:100]), key, "cut.pem", "truncated"},
+		{write(t, "line.pem", []byte(strings.ReplaceAll(string(certText), "\n", " "))), key, "line.pem", "lost line breaks"},
+		{write(t, "tls.crt", base64.StdEncoding.AppendEncode(nil, certText)), key, "tls.crt", "base64"},
+		{cert, write(t, "id", pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("x")})), "id", "SSH key"},
 		{key, key, "server.key", "no certificate in"},
 		{cert, cert, "server.pem", "no private key in"},
 		{write(t, "turned.pem", authorityText, certText), key, "turned.pem", "wrong order: the key in " + key + " matches certificate number 2"},
@@ -157,5 +163,40 @@ func TestSwappedFiles(t *testing.T) {
 	_, err = NewStore(Files{Cert: key, Key: cert}, "x", slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "swapped") {
 		t.Errorf("swapped files: %v", err)
+	}
+}
+
+func TestCheckNode(t *testing.T) {
+	set, now := newSet(t), time.Now()
+	_, name, _, err := set.Node([]string{"192.0.2.1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, ca := set.Path(name), set.Path(CACert)
+	if err := CheckNode(node, ca, now); err != nil {
+		t.Error(err)
+	}
+	for want, err := range map[string]error{
+		"expired at":             CheckNode(node, ca, now.AddDate(20, 0, 0)),
+		"not valid until":        CheckNode(node, ca, now.AddDate(0, 0, -1)),
+		"which is not a CA in":   CheckNode(node, newSet(t).Path(CACert), now),
+		"not a node certificate": CheckNode(set.Path(ServerCert), ca, now),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+// An expired server certificate must not prevent a start, because some clients do not verify it.
+func TestExpiredServerCertificate(t *testing.T) {
+	set := newSet(t)
+	set.Days = -1
+	if _, err := set.Server([]string{"192.0.2.1"}); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	if _, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil))); err != nil || !strings.Contains(log.String(), "expired at") {
+		t.Errorf("%v, %q", err, &log)
 	}
 }

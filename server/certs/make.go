@@ -15,7 +15,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -26,6 +28,10 @@ const (
 	ServerCert = "server.pem"
 	ServerKey  = "server.key"
 )
+
+// NodesDir is the subdirectory for the certificates of cluster nodes. Node certificates have their own CA, separate
+// from the CA for clients. This is because any node certificate gives full control of the cluster.
+const NodesDir = "cluster"
 
 // authorityYears is the validity period of a new CA certificate, in years.
 const authorityYears = 10
@@ -59,7 +65,8 @@ func OpenSet(dir string, days int) (*Set, error) {
 	case 0:
 		return s, s.create()
 	case 1:
-		return nil, fmt.Errorf("the CA needs both %s and %s, but one is missing from %s; restore the missing file, because existing clients would not trust a new CA", CACert, CAKey, dir)
+		return nil, fmt.Errorf("the CA needs both %s and %s, but one is missing from %s; restore the missing file, because existing clients would not trust a new CA. "+
+			"If the certificates came from a bundle, create new bundles on the machine that has the CA", CACert, CAKey, dir)
 	}
 	return s, s.load()
 }
@@ -77,6 +84,13 @@ func (s *Set) load() error {
 		return fmt.Errorf("the key in %s cannot be used for signing", s.Path(CAKey))
 	}
 	s.cert = pair.Leaf
+	if s.cert.BasicConstraintsValid && !s.cert.IsCA {
+		return fmt.Errorf("the certificate in %s is not a CA certificate, so it cannot sign others", s.Path(CACert))
+	}
+	if time.Now().After(s.cert.NotAfter) {
+		return fmt.Errorf("the CA in %s expired on %s; to create a new CA, choose another directory",
+			s.Path(CACert), s.cert.NotAfter.Format(time.DateOnly))
+	}
 	return nil
 }
 
@@ -110,14 +124,64 @@ func (s *Set) Server(hosts []string) (*x509.Certificate, error) {
 // Node issues a certificate for a cluster node with the given host names and IP addresses. It is valid for both
 // client and server authentication, because nodes connect to each other. The files are named after the first host.
 func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile string, err error) {
-	// Avoid colons in file names, because scp would parse the text before a colon as a host name.
-	name := strings.ReplaceAll(hosts[0], ":", "_")
+	name := FileName(hosts[0])
 	certFile, keyFile = name+".pem", name+".key"
 	if certFile == CACert {
 		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first", hosts[0], certFile)
 	}
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
 	return cert, certFile, keyFile, err
+}
+
+// FileName returns the name, without an extension, of the files that belong to a host. It avoids colons, because
+// scp would parse the text before a colon as a host name.
+func FileName(host string) string { return strings.ReplaceAll(host, ":", "_") }
+
+// Issued is a new certificate and its private key, which have not been written to files.
+type Issued struct {
+	Cert            *x509.Certificate
+	CertPEM, KeyPEM []byte
+}
+
+// Issue is like Server, or like Node if node is true, but returns the certificate and key instead of saving them.
+func (s *Set) Issue(hosts []string, node bool) (Issued, error) {
+	template := forHosts(hosts, x509.ExtKeyUsageServerAuth)
+	if node {
+		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+	}
+	cert, key, err := s.signNewKey(template)
+	if err != nil {
+		return Issued{}, err
+	}
+	return encode(cert, key)
+}
+
+func encode(cert *x509.Certificate, key *ecdsa.PrivateKey) (Issued, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return Issued{
+		Cert:    cert,
+		CertPEM: pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: cert.Raw}),
+		KeyPEM:  pem.EncodeToMemory(&pem.Block{Type: keyBlock, Bytes: der}),
+	}, err
+}
+
+// Hosts returns the host names and IP addresses for which a certificate is valid.
+func Hosts(cert *x509.Certificate) []string {
+	all := slices.Clone(cert.DNSNames)
+	for _, ip := range cert.IPAddresses {
+		all = append(all, ip.String())
+	}
+	return all
+}
+
+// WithLoopback returns the given host names plus localhost and the loopback addresses, without duplicates.
+func WithLoopback(given []string) (names []string) {
+	for _, name := range append(slices.Clone(given), "localhost", "127.0.0.1", "::1") {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func forHosts(hosts []string, usage ...x509.ExtKeyUsage) *x509.Certificate {
@@ -154,10 +218,18 @@ func (s *Set) Client(user string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cert, replace(s.Path(user+".pk8"), der, 0o600)
+	return cert, Replace(s.Path(user+".pk8"), der, 0o600)
 }
 
 func (s *Set) issue(template *x509.Certificate, certFile, keyFile string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+	cert, key, err := s.signNewKey(template)
+	if err != nil {
+		return nil, nil, err
+	}
+	return cert, key, s.write(certFile, keyFile, cert, key)
+}
+
+func (s *Set) signNewKey(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, nil, err
@@ -168,10 +240,7 @@ func (s *Set) issue(template *x509.Certificate, certFile, keyFile string) (*x509
 		template.NotAfter = s.cert.NotAfter
 	}
 	cert, err := s.sign(template, s.cert, key)
-	if err != nil {
-		return nil, nil, err
-	}
-	return cert, key, s.write(certFile, keyFile, cert, key)
+	return cert, key, err
 }
 
 // sign sets the serial number and start time of template, and signs it. The start time is backdated by an hour to
@@ -194,26 +263,31 @@ func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*
 // sees a key that does not match the certificate. It keeps its previous configuration and retries later (see
 // Store.Config).
 func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa.PrivateKey) error {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
+	issued, err := encode(cert, key)
 	if err != nil {
 		return err
 	}
-	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
-	if err := replace(s.Path(keyFile), text, 0o600); err != nil {
+	if err := Replace(s.Path(keyFile), issued.KeyPEM, 0o600); err != nil {
 		return err
 	}
-	text = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})
-	return replace(s.Path(certFile), text, 0o644)
+	return Replace(s.Path(certFile), issued.CertPEM, 0o644)
 }
 
-// replace atomically replaces the file at path by renaming a temporary file. Readers never see partial content, and
+// Replace atomically replaces the file at path by renaming a temporary file. Readers never see partial content, and
 // a key is never readable by other users, even briefly.
-func replace(path string, content []byte, mode fs.FileMode) error {
+func Replace(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // does nothing after the rename
+	if old, err := os.Lstat(path); err == nil && old.Mode().IsRegular() && os.Geteuid() == 0 {
+		// In a directory of root, a server may have access to the key as its owner or through its group.
+		stat := old.Sys().(*syscall.Stat_t)
+		if f.Chown(int(stat.Uid), int(stat.Gid)) == nil && stat.Uid == 0 && stat.Gid != 0 {
+			mode |= old.Mode() & 0o040
+		}
+	}
 	_, err = f.Write(content)
 	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
 	if err != nil {

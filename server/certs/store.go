@@ -96,6 +96,9 @@ func (s *Store) load() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--tls-cert, --tls-key: %w", err)
 	}
+	if err := Current(own.Leaf, s.files.Cert, time.Now()); err != nil { // Only warn, because some clients do not verify it.
+		s.log.Warn("clients that verify the --tls-cert certificate cannot connect", "error", err)
+	}
 	config := &tls.Config{
 		Certificates: []tls.Certificate{own},
 		MinVersion:   tls.VersionTLS12,
@@ -120,7 +123,7 @@ func (s *Store) load() (*tls.Config, error) {
 func Private(file string) error {
 	info, err := os.Stat(file)
 	if err != nil {
-		return err
+		return unreadable(file, err)
 	}
 	allowed := fs.FileMode(0o700)
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid == 0 {

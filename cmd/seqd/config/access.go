@@ -24,6 +24,8 @@ type Cert struct {
 	Client      []string `placeholder:"USER" help:"Also create client certificates for these users. An existing server certificate is replaced only if you also give a host argument."`
 	ClusterNode []string `sep:"none" placeholder:"HOST,..." help:"Create a certificate for one cluster node (for --cluster-cert), valid for these host names and addresses. Repeat the flag for each node. Node certificates have a separate CA and are written to the subdirectory \"cluster\"."`
 	Days        int      `default:"825" placeholder:"N" help:"Number of days for which the certificates are valid (default: ${default}). A new CA is valid for ten years."`
+
+	BundleFlags `embed:""`
 }
 
 func (a *AccessFlags) validate(listen, host string) error {

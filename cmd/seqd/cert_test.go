@@ -1,0 +1,54 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/config"
+	"seqd/server/certs"
+)
+
+func TestRenewalKeepsNames(t *testing.T) {
+	dir := t.TempDir()
+	for _, hosts := range [][]string{{"192.0.2.1"}, nil} {
+		if err := makeCertificates(&config.Cert{Dir: dir, Days: 1, Hosts: hosts}, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+	}
+	leaf, err := certs.Leaf(filepath.Join(dir, certs.ServerCert))
+	if err == nil {
+		err = leaf.VerifyHostname("192.0.2.1")
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// TestRenewalKeepsOwnership covers both ways to give a server its key: it owns the directory, or only the key.
+func TestRenewalKeepsOwnership(t *testing.T) {
+	if os.Geteuid() != 0 {
+		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
+	}
+	const other = 54321
+	for _, owned := range []string{".", certs.ServerKey} {
+		cfg := &config.Cert{Dir: t.TempDir(), Days: 1}
+		err := os.Chmod(filepath.Dir(cfg.Dir), 0o755)
+		if owned != "." {
+			err = errors.Join(err, makeCertificates(cfg, io.Discard))
+		}
+		err = errors.Join(err, os.Chown(filepath.Join(cfg.Dir, owned), other, other), makeCertificates(cfg, io.Discard))
+		var info fs.FileInfo
+		if err == nil {
+			info, err = os.Stat(filepath.Join(cfg.Dir, certs.ServerKey))
+		}
+		if err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
+			t.Errorf("%s: the key has another owner (%v)", owned, err)
+		}
+	}
+}
