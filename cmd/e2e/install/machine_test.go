@@ -24,6 +24,7 @@ import (
 type machine struct {
 	root   string // where it sees /
 	holder *exec.Cmd
+	init   int // Process ID of systemd if the machine was booted, and otherwise 0.
 }
 
 // mount is a folder or a file of this machine that another one sees.
@@ -91,6 +92,9 @@ func (m *machine) command(user int, args ...string) *exec.Cmd {
 	root := filepath.Join(holder, "root", m.root)
 	inside := []string{"--mount=" + holder + "ns/mnt", "--net=" + holder + "ns/net", "--pid=" + holder + "ns/pid_for_children",
 		"--root=" + root, "--wd=" + root, "--setuid", id, "--setgid", id, "--"}
+	if m.init != 0 {
+		inside = []string{"--target", strconv.Itoa(m.init), "--all", "--root", "--wd", "--setuid", id, "--setgid", id, "--"}
+	}
 	cmd := exec.Command("nsenter", append(inside, args...)...)
 	cmd.Env = environment
 	return cmd

@@ -28,3 +28,32 @@ func Section(t testing.TB, page, heading string) string {
 	below, _, _ = strings.Cut(below, "\n## ")
 	return below
 }
+
+// Block is a group of consecutive commands in a page.
+type Block struct {
+	// Where is the text after "# On " in the comment that starts the block, without the colon. It is "" if the block
+	// has no such comment.
+	Where    string
+	Commands []string
+}
+
+// Blocks returns the indented code blocks of a text. Each line is one command, and an empty line ends a block.
+func Blocks(text string) (blocks []Block) {
+	open := false
+	for line := range strings.Lines(text) {
+		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
+		if indented && !open {
+			blocks = append(blocks, Block{})
+		}
+		if open = indented; !open {
+			continue
+		}
+		last := &blocks[len(blocks)-1]
+		if where, ok := strings.CutPrefix(code, "# On "); ok {
+			last.Where = strings.TrimSuffix(where, ":")
+		} else {
+			last.Commands = append(last.Commands, code)
+		}
+	}
+	return blocks
+}

@@ -1,0 +1,182 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// TestDebianPackage runs the commands of docs/installing.md for a service and for a cluster of services.
+func TestDebianPackage(t *testing.T) {
+	t.Parallel()
+	if os.Getuid() != 0 {
+		testskip.Missing(t, testskip.Root, errors.New("only root can create the machines"))
+	}
+	for _, program := range []string{"dpkg", "ip"} {
+		if _, err := exec.LookPath(program); err != nil {
+			testskip.Missing(t, testskip.Root, err)
+		}
+	}
+	deb := pack(t, "deb", t.TempDir())
+	for name, story := range map[string]func(*site){"growth": growth, "cluster": clusterLifecycle} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			story(newSite(t, deb))
+		})
+	}
+}
+
+// growth runs a service alone, restores it, grows it to three nodes and removes the package.
+func growth(s *site) {
+	t := s.t
+	s.provide(1)
+	db1 := s.nodes[0]
+	s.follow("Running as a service")
+	s.hasSettingsOf("Running as a service")
+	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
+	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
+	c := &client{site: s}
+	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
+	s.follow("Backing up and restoring a service")
+	if c.nextvalAt(1); c.last != 524289 { // A restore advances an unused sequence by 524,288.
+		t.Errorf("the first value after the restore is %d", c.last)
+	}
+	s.provide(2)
+	s.provide(3)
+	s.follow("Growing from one node to three")
+	if c.nextvalAt(1, 2, 3); c.last != 524292 {
+		t.Errorf("growing skipped values: the last one is %d", c.last)
+	}
+	s.serviceOwnsItsFiles()
+
+	s.enter(db1, "sudo systemctl stop seqd")
+	if db1.command(0, "systemd-analyze", "--version").Run() == nil {
+		db1.run(t, "systemd-analyze", "verify", "--man=no", unit)
+		db1.run(t, "systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+	}
+	const data = "/var/lib/seqd/raft.db"
+	s.output(db1, "sudo "+dpkg+" --remove seqd")
+	db1.run(t, "ls", data, settings)
+	if out := s.output(db1, "sudo "+dpkg+" --purge seqd"); !strings.Contains(out, "rm -r /var/lib/seqd") {
+		t.Errorf("a purge does not say that the data is kept:\n%s", out)
+	}
+	db1.run(t, "ls", data)
+	db1.run(t, "test", "!", "-e", settings)
+}
+
+// clusterLifecycle forms a cluster and takes it through a failover, a renewal, a restore and a recovery. The client
+// keeps its first ca.pem throughout, and must never receive a duplicate.
+func clusterLifecycle(s *site) {
+	t := s.t
+	for n := 1; n <= 3; n++ {
+		s.provide(n)
+	}
+	db1, c := s.nodes[0], &client{site: s}
+	s.follow("Running a cluster as services")
+	s.hasSettingsOf("Running a cluster as services")
+	c.nextvalAt(1, 2, 3)
+	if out, err := db1.typed("", "seqd cluster status").CombinedOutput(); err == nil || !strings.Contains(string(out), "use sudo") {
+		t.Errorf("seqd cluster status without sudo: %v\n%s", err, out)
+	}
+
+	t.Log("Failover") // db1 is the client's first choice, so make it the leader before it fails.
+	if s.awaitCluster(db1) != db1 {
+		id := regexp.MustCompile(`(?m)^(\S+) +192\.0\.2\.1:5533`).FindStringSubmatch(s.output(db1, "sudo seqd cluster status"))
+		s.output(db1, "sudo seqd cluster transfer "+id[1])
+	}
+	s.unplug(db1, true)
+	blocks := section(t, "Running a cluster as services")
+	commands := blocks[len(blocks)-1].Commands
+	c.nextval(commands[len(commands)-1])
+	s.unplug(db1, false)
+	s.awaitCluster(db1)
+
+	const certificates = "sudo sh -c 'sha256sum /etc/seqd/tls/server.pem /etc/seqd/tls/cluster/192*.pem'"
+	before := s.output(db1, certificates)
+	s.follow("Renewing the certificates of a service")
+	for line := range strings.Lines(s.output(db1, certificates)) {
+		if strings.Contains(before, line) {
+			t.Errorf("not renewed: %s", line)
+		}
+	}
+	c.nextvalAt(1, 2, 3)
+
+	s.whileChecking = func() { s.output(db1, `psql -h 127.0.0.1 -p 6433 -U postgres -c "select last_value from orders"`) }
+	blocks = section(t, "Backing up and restoring a service")
+	s.play(blocks[:1])
+	c.nextvalAt(2) // The backup does not know this value.
+	t.Log("Restore")
+	s.play(blocks[1:])
+	s.awaitCluster(db1)
+	c.nextvalAt(1, 2, 3)
+	s.serviceOwnsItsFiles()
+
+	for n := 2; n <= 3; n++ {
+		s.unplug(s.nodes[n-1], true)
+		s.enter(s.nodes[n-1], "sudo systemctl stop seqd")
+		s.provide(n)
+	}
+	s.follow("Recovering a service from loss of quorum")
+	c.nextvalAt(1, 2, 3)
+	s.serviceOwnsItsFiles()
+}
+
+// hasSettingsOf checks that db1's configuration contains the settings that a section shows.
+func (s *site) hasSettingsOf(heading string) {
+	_, shown, _ := strings.Cut(addresses.Replace(manual.Section(s.t, "docs/installing.md", heading)), "```yaml\n")
+	shown, _, _ = strings.Cut(shown, "```")
+	if shown == "" || !strings.Contains(s.output(s.nodes[0], "cat "+settings), "\n"+shown) {
+		s.t.Errorf("%s lacks these settings:\n%s", settings, shown)
+	}
+}
+
+// serviceOwnsItsFiles checks that no node has a file of another user, or the key of a CA.
+func (s *site) serviceOwnsItsFiles() {
+	for _, h := range s.nodes {
+		if out := s.output(h, "sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls"); strings.Contains(out, "/seqd") {
+			s.t.Errorf("unexpected files on %s:\n%s", h.name, out)
+		}
+	}
+}
+
+// client calls nextval with sslmode=verify-full, and checks that the values increase.
+type client struct {
+	*site
+	last int
+}
+
+// nextvalAt calls nextval once on each of the given nodes.
+func (c *client) nextvalAt(nodes ...int) {
+	c.t.Helper()
+	for _, n := range nodes {
+		c.nextval(fmt.Sprintf(`psql "host=192.0.2.%d port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=ca.pem" -c "select nextval('orders')"`, n))
+	}
+}
+
+// nextval runs a psql command until it returns a value.
+func (c *client) nextval(psql string) {
+	c.t.Helper()
+	var value int
+	c.eventually(func() error {
+		out, err := c.client.typed("", psql+" -At").CombinedOutput()
+		if err == nil {
+			value, err = strconv.Atoi(strings.TrimSpace(string(out)))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w\n%s", psql, err, out)
+		}
+		return nil
+	})
+	if value <= c.last {
+		c.t.Errorf("nextval returned %d after %d", value, c.last)
+	}
+	c.last = value
+}
