@@ -97,7 +97,7 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 	if err != nil || nodeGiven && certificatesGiven {
 		return nil // AnyNode.validate reports an invalid address.
 	}
-	if s, _ := readService(); s != nil && loopback(host) && privateServer(port, s) {
+	if s, err := readService(); !errors.Is(err, fs.ErrNotExist) && loopback(host) && privateServer(port, s) {
 		if !nodeGiven {
 			d.note("ignoring %s, because the server at %s is not the service", ServiceFile, n.Node)
 		}
@@ -148,7 +148,7 @@ func (s *Serve) localAddress() string {
 // directory is missing or empty, and the default directory does not exist.
 func (d serviceDefaults) forRestore(r *Restore) error {
 	s, _ := readService()
-	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
+	if !d.given("data-dir") && !pathExists(r.DataDir) && administersService() {
 		var err error
 		if s, err = d.service(); s == nil {
 			return err
@@ -178,7 +178,7 @@ func vacant(dir string) bool {
 // must name the directory: running the command in the wrong working directory must not recover the service.
 func (d serviceDefaults) forRecover(c *Cluster) error {
 	s, _ := readService()
-	if !d.given("data-dir") && !exists(c.Recover.DataDir) {
+	if !d.given("data-dir") && !pathExists(c.Recover.DataDir) {
 		var err error
 		if s, err = d.service(); s == nil {
 			return err
@@ -205,7 +205,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 // forCert selects the service's certificate directory for a renewal or for client certificates. A command that
 // names hosts creates certificates for some other server, and must not replace those of the service.
 func (d serviceDefaults) forCert(c *Cert) {
-	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
+	if d.given("dir") || pathExists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
 		return
 	}
 	s, err := readService()
@@ -213,7 +213,7 @@ func (d serviceDefaults) forCert(c *Cert) {
 		return
 	}
 	switch dir := filepath.Dir(s.TLSCert); {
-	case !exists(filepath.Join(dir, certs.CACert)):
+	case !pathExists(filepath.Join(dir, certs.CACert)):
 	case len(c.Hosts) > 0:
 		d.note("writing to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
 	default:

@@ -91,14 +91,14 @@ func readService() (*Serve, error) {
 
 // serviceUID returns the ID of the user who runs the service, or -1 if it is unknown. The argument may be nil.
 func serviceUID(s *Serve) int {
-	if u, err := user.Lookup(ServiceUser); err == nil {
-		uid, _ := strconv.Atoi(u.Uid) // User IDs are always numbers on Unix.
-		return uid
-	}
 	if s != nil {
 		if info, err := os.Stat(s.DataDir); err == nil {
 			return int(info.Sys().(*syscall.Stat_t).Uid)
 		}
+	}
+	if u, err := user.Lookup(ServiceUser); err == nil {
+		uid, _ := strconv.Atoi(u.Uid) // User IDs are always numbers on Unix.
+		return uid
 	}
 	return -1
 }
@@ -137,7 +137,7 @@ func listening(table string, port int) bool {
 	return false
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }
