@@ -1,6 +1,7 @@
 package install
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -77,6 +78,7 @@ func childCgroups(t *testing.T) (created []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	name := "seqd-test-" + rand.Text() // systemd-nspawn expects the same name in every hierarchy.
 	for line := range strings.Lines(string(own)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		for _, hierarchy := range map[string][]string{"": {"", "unified"}, "name=systemd": {"systemd"}}[fields[1]] {
@@ -84,8 +86,8 @@ func childCgroups(t *testing.T) (created []string, err error) {
 			if _, err := os.Stat(filepath.Join(parent, "cgroup.procs")); err != nil {
 				continue
 			}
-			dir, err := os.MkdirTemp(parent, "seqd-test-")
-			if err != nil {
+			dir := filepath.Join(parent, name)
+			if err := os.Mkdir(dir, 0o755); err != nil {
 				return nil, err
 			}
 			t.Cleanup(func() { eventually(t, func() error { return removeCgroup(dir) }) })

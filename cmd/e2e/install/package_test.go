@@ -41,6 +41,9 @@ func growth(s *site) {
 	db1 := s.nodes[0]
 	s.follow("Running as a service")
 	s.hasSettingsOf("Running as a service")
+	if db1.init != 0 {
+		s.output(db1, "sudo systemctl reload seqd")
+	}
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}

@@ -236,7 +236,7 @@ func (s *site) foreground(h *host, line string) {
 }
 
 // voter matches the line of "seqd cluster status" for a voter that has no lag.
-var voter = regexp.MustCompile(`(?m)^\S+ +192\.0\.2\.(\d):5533 +(leader|voter) .*\b0\b`)
+var voter = regexp.MustCompile(`(?m)^\S+ +192\.0\.2\.(\d):5533 +(leader|voter) +0 `)
 
 // awaitCluster waits until all nodes are voters, and returns the leader.
 func (s *site) awaitCluster(h *host) (leader *host) {
