@@ -33,7 +33,7 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 		if file, err = owner.Of(c.File, errOut); err != nil {
 			return err
 		}
-		if err := file.Do(func() error { return replaceable(file.Path) }); err != nil {
+		if err := replaceable(file.Path); err != nil {
 			return err
 		}
 	}
@@ -152,11 +152,12 @@ func writeBackup(in io.Reader, file *owner.Target) (got string, err error) {
 	if got, err = copyBackup(in, f); err == nil {
 		err = f.Sync()
 	}
-	err = errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err == nil {
+		// Another file may have appeared during the download. The check runs as the original user, because the owner
+		// of the directory may be unable to read an earlier backup of root.
+		err = replaceable(file.Path)
+	}
 	return got, file.Do(func() error {
-		if err == nil {
-			err = replaceable(file.Path) // Another file may have appeared during the download.
-		}
 		if err == nil {
 			err = os.Rename(f.Name(), file.Path)
 		}

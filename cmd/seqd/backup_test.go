@@ -1,13 +1,20 @@
 package main
 
 import (
+	"bytes"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/owner"
 	"seqd/engine"
+	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node"
 	"seqd/raftfsm/skip"
 )
@@ -54,5 +61,28 @@ func TestBackupReplacesOnlyBackups(t *testing.T) {
 		if err := replaceable(path); (err == nil) != want {
 			t.Errorf("%s: %v", path, err)
 		}
+	}
+}
+
+// TestBackupBelongsToTheOwnerOfItsDirectory replaces an earlier backup of root, which the owner cannot read.
+func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
+	if os.Geteuid() != 0 {
+		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
+	}
+	const other = 54321
+	dir := t.TempDir()
+	path := filepath.Join(dir, "backup")
+	var content bytes.Buffer
+	err := errors.Join(codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}),
+		os.Chmod(filepath.Dir(dir), 0o755), os.Chown(dir, other, other), os.WriteFile(path, content.Bytes(), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := owner.Of(path, io.Discard)
+	if err == nil {
+		_, err = writeBackup(&content, file)
+	}
+	if info, _ := os.Stat(path); err != nil || info.Sys().(*syscall.Stat_t).Uid != other {
+		t.Errorf("the backup has another owner (%v)", err)
 	}
 }

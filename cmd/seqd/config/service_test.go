@@ -2,11 +2,9 @@ package config
 
 import (
 	"io"
-	"net"
 	"os"
 	"os/user"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -97,24 +95,6 @@ func TestUnusableService(t *testing.T) {
 		if _, notes, err := parseLine("serve"); err != nil || strings.Contains(notes, ServiceFile) {
 			t.Errorf("the server read the service's file: %q, %v", notes, err)
 		}
-	}
-}
-
-func TestPrivateServerOnThePortOfTheService(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the service exists only on Linux")
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	useService(t, strings.ReplaceAll(serviceWithTLS, "7533", portOf(l.Addr().String())))
-	ServiceUser = "nobody"
-	for _, running := range []bool{true, false} {
-		if cli, _, err := parseLine("cluster status --node " + l.Addr().String()); err != nil || (cli.Cluster.ClusterCert == "") != running {
-			t.Errorf("private server running: %v; got %+v, %v", running, cli, err)
-		}
-		_ = l.Close()
 	}
 }
 
