@@ -3,7 +3,9 @@ package node
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/user"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -70,7 +72,7 @@ func unusableFile(path string, err error) error {
 // ownershipAdvice returns advice on which user must own the data directory.
 func ownershipAdvice() string {
 	name := ""
-	if u, err := user.Current(); err == nil {
+	if u, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
 		name = fmt.Sprintf(" (%q)", u.Username)
 	}
 	return fmt.Sprintf("the data directory and everything in it must be owned by the user that seqd runs as%s. That user also needs read and write permission. To fix this, use chown -R and chmod -R u+rwX", name)

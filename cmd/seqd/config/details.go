@@ -12,7 +12,7 @@ Sizes and durations take the units of postgresql.conf, such as 64MB, 30s or 5min
 
 // Help returns the detailed description of the command.
 func (*Cluster) Help() string {
-	return `All subcommands except "recover" connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass --cluster-cert, --cluster-key and --cluster-ca, or the node's --config file.`
+	return `All subcommands except "recover" connect to the cluster port of one node, which forwards the request to the leader if necessary. If the cluster uses TLS, pass --cluster-cert, --cluster-key and --cluster-ca, or the node's --config file. On a machine that runs the packaged service, use sudo instead: without --config, the commands take the node address and the certificates from /etc/seqd/seqd.yaml.`
 }
 
 // Help returns the detailed description of the command.
