@@ -97,7 +97,7 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 	if string(servers[i].Address) != r.Addr {
 		n.config.Logger.Info("member address changed", "node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
 		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.leave); err != nil {
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %q: %w", r.ID, err)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %s to %s: %w", n.name(r.ID), r.Addr, err)
 		}
 	}
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: servers[i].Suffrage == raft.Voter}

@@ -11,15 +11,15 @@ import (
 // when it starts and once when it ends, whereas hashicorp/raft logs it several times per second. Only the
 // handleObservations goroutine uses this type.
 type events struct {
-	log    *slog.Logger
-	node   raft.ServerID
-	leader raft.ServerID
-	lost   time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
-	silent map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
+	log       *slog.Logger
+	addressOf func(id string) string // Returns the cluster address of a member.
+	leader    raft.ServerID
+	lost      time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
+	silent    map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
 }
 
-func newEvents(log *slog.Logger, node string) *events {
-	return &events{log: log, node: raft.ServerID(node), silent: map[raft.ServerID]time.Time{}}
+func newEvents(log *slog.Logger, addressOf func(id string) string) *events {
+	return &events{log: log, addressOf: addressOf, silent: map[raft.ServerID]time.Time{}}
 }
 
 // observe handles one Raft observation.
@@ -30,12 +30,12 @@ func (e *events) observe(o raft.Observation) {
 	case raft.FailedHeartbeatObservation:
 		if _, known := e.silent[x.PeerID]; !known {
 			e.silent[x.PeerID] = time.Now()
-			e.log.Warn("node is unreachable", "node", x.PeerID, "last_contact", time.Since(x.LastContact).Round(time.Millisecond))
+			e.log.Warn("node is unreachable", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "last_contact", time.Since(x.LastContact).Round(time.Millisecond))
 		}
 	case raft.ResumedHeartbeatObservation:
 		if since, known := e.silent[x.PeerID]; known {
 			delete(e.silent, x.PeerID)
-			e.log.Info("node is reachable again", "node", x.PeerID, "after", time.Since(since).Round(time.Millisecond))
+			e.log.Info("node is reachable again", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "after", time.Since(since).Round(time.Millisecond))
 		}
 	}
 }
@@ -44,10 +44,10 @@ func (e *events) leads(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()
-		e.log.Warn("leader lost", "previous_leader", e.leader)
+		e.log.Warn("leader lost", "previous_leader", e.leader, "address", e.addressOf(string(e.leader)))
 		clear(e.silent) // The next leader tracks unreachable followers from scratch.
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
-		e.log.Info("leader elected", "node", leader, "after", time.Since(e.lost).Round(time.Millisecond))
+		e.log.Info("leader elected", "node", leader, "address", e.addressOf(string(leader)), "after", time.Since(e.lost).Round(time.Millisecond))
 	}
 	if leader != "" {
 		e.lost = time.Time{}

@@ -12,7 +12,7 @@ import (
 // once when it ends.
 func TestEventsAreLoggedOnce(t *testing.T) {
 	var out logBuffer
-	e := newEvents(out.logger(), "A")
+	e := newEvents(out.logger(), func(id string) string { return "address-of-" + id })
 	lead := func(id raft.ServerID) { e.observe(raft.Observation{Data: raft.LeaderObservation{LeaderID: id}}) }
 	lead("")
 	lead("A")
@@ -26,6 +26,9 @@ func TestEventsAreLoggedOnce(t *testing.T) {
 	lead("B")
 	var reported []string
 	for line := range strings.Lines(out.String()) {
+		if !strings.Contains(line, " address=address-of-") {
+			t.Errorf("no address in %q", line)
+		}
 		_, msg, _ := strings.Cut(line, `msg="`)
 		msg, _, _ = strings.Cut(msg, `"`)
 		reported = append(reported, msg)

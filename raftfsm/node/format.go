@@ -56,13 +56,13 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		cancel()
 		switch {
 		case failed != nil:
-			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %q: %w", x.ID, failed)
+			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %s: %w", n.name(string(x.ID)), failed)
 		case status.Node != string(x.ID):
 			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to node %q, not %q", x.Address, status.Node, x.ID)
 		}
 		if version := uint64(status.Version); version < common {
 			common = version
-			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %q supports only data formats up to %d", x.ID, version)
+			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %s supports only data formats up to %d", n.name(string(x.ID)), version)
 		}
 	}
 	return common, err

@@ -92,7 +92,7 @@ func (w *healthMonitor) check() string {
 	n := w.n
 	if n.store != nil {
 		if d := n.store.busyFor(); d > unavailableAfter*n.timing.Election {
-			return fmt.Sprintf("a write to the Raft log of node %q has been blocked for %v", n.identity.Node, d.Round(time.Second))
+			return fmt.Sprintf("a write to the Raft log of node %s has been blocked for %v", n.name(n.identity.Node), d.Round(time.Second))
 		}
 	}
 	if n.raft.State() == raft.Leader {
@@ -126,7 +126,7 @@ func (w *healthMonitor) checkLeader() string {
 		n.resign(term, "log entries are not being committed")
 	}
 	if stands > unavailableAfter*n.timing.Election {
-		return fmt.Sprintf("node %q is the leader but has not committed any entry for %v", n.identity.Node, stands.Round(time.Second))
+		return fmt.Sprintf("node %s is the leader but has not committed any entry for %v", n.name(n.identity.Node), stands.Round(time.Second))
 	}
 	return ""
 }
@@ -177,7 +177,7 @@ func (n *Node) noLeaderReason() string {
 	return fmt.Sprintf("%s: %d of %d voters unreachable (%s)", problem, len(missing), voters, strings.Join(missing, ", "))
 }
 
-// unreachableVoters returns the IDs of the voters that do not respond, and the total number of voters.
+// unreachableVoters returns the IDs and addresses of the voters that do not respond, and the number of all voters.
 func (n *Node) unreachableVoters() (missing []string, voters int) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -197,7 +197,7 @@ func (n *Node) unreachableVoters() (missing []string, voters int) {
 		}()
 		answers = append(answers, func() {
 			if !<-answered {
-				missing = append(missing, string(x.ID))
+				missing = append(missing, n.name(string(x.ID)))
 			}
 		})
 	}

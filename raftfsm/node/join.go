@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/peer"
 )
 
@@ -73,6 +74,9 @@ func (n *Node) join(ctx context.Context) (bool, error) {
 			n.joining = true
 			n.publishIdentity()
 			return true, nil
+		}
+		if errors.Is(err, allocator.ErrNotServing) { // This is normal while a cluster forms, so drop the error's hint.
+			err = fmt.Errorf("the node at %s is not in a cluster with a leader yet", addr)
 		}
 		failed = errors.Join(failed, err)
 	}

@@ -31,11 +31,11 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
 	}
 	if others := len(n.servers()) - 1; others > 0 {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already belongs to a cluster of %d nodes", reply.Node, others+1).
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", n.name(reply.Node), others+1).
 			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
 	}
 	if !n.Blank() {
-		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %q cannot join: objects have been created on it, and joining would delete its data", reply.Node).
+		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s cannot join: objects have been created on it, and joining would delete its data", n.name(reply.Node)).
 			WithHint("Start the node with an empty data directory and --join. Alternatively, to keep the node's data, make the other nodes join it.")
 	}
 	anonymous, err := n.config.Peer.Anonymous()

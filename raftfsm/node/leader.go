@@ -114,8 +114,9 @@ func (n *Node) serve() {
 	}
 	n.workers.Start()
 	if n.config.Usage != nil {
-		n.config.Usage.Begin(n.identity.Cluster, n.fsm, released)
+		n.gap.Store(n.config.Usage.Begin(n.identity.Cluster, n.fsm, released))
 	}
+	n.unreleased.Store(true)
 	n.allocator.Start(term)
 	n.gate.open(term)
 	l.tasks.Go(func() { n.renewLease(l) })
@@ -123,6 +124,7 @@ func (n *Node) serve() {
 	l.tasks.Go(func() { n.sweepWorkers(l) })
 	n.markReady()
 	n.changes.notify()
+	n.logFailover(last, n.gap.Load())
 	if len(n.servers()) > 1 {
 		n.config.Logger.Info("serving as leader", "term", term, "apply_wait", applied.Sub(elected).Round(time.Millisecond),
 			"previous_lease_wait", waited.Sub(applied).Round(time.Millisecond), "own_lease_wait", time.Since(waited).Round(time.Millisecond))
@@ -275,6 +277,7 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 		e.Lease = n.endedLease(term)
 	}
 	if e.Command == nil && e.Lease == nil {
+		n.unreleased.Store(false)
 		close(done)
 		return done
 	}
@@ -282,7 +285,9 @@ func (n *Node) release(term uint64) (over <-chan struct{}) {
 		defer close(done)
 		if _, err := n.log(e, nil); err != nil {
 			n.config.Logger.Warn("could not commit the last used value of each sequence: unused reserved values will be skipped", "error", err)
+			return
 		}
+		n.unreleased.Store(false)
 	}()
 	stalled, _ := n.stall.state()
 	select {

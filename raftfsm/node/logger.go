@@ -5,8 +5,10 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger adapts slog to the logger interface of hashicorp/raft. It downgrades the library's INFO messages to
@@ -31,7 +33,8 @@ func level(l hclog.Level) slog.Level {
 
 // Log implements hclog.Logger.
 func (l *raftLogger) Log(at hclog.Level, msg string, args ...any) {
-	if onlyForDebugging[msg] {
+	// A missing log entry is normal when a node joins after compaction. The leader sends a snapshot instead.
+	if onlyForDebugging[msg] || msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
 		at = hclog.Debug
 	}
 	if l.enabled(at) {

@@ -72,6 +72,19 @@ func (n *Node) NodeAt(addr string) string {
 	return ""
 }
 
+// addressOf returns the cluster address of the member with the given ID, or "" if there is none.
+func (n *Node) addressOf(id string) string {
+	for _, s := range n.servers() {
+		if string(s.ID) == id {
+			return string(s.Address)
+		}
+	}
+	return ""
+}
+
+// name returns the ID and the cluster address of a member, for use in a message.
+func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
+
 // manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
 // have caught up, and raises the cluster's format version once all members support a newer one.
 func (n *Node) manageMembership(l *leadership) {
@@ -129,7 +142,7 @@ func (n *Node) promoteNext(l *leadership) {
 			continue
 		}
 		if err := n.promote(l, x); err != nil {
-			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "error", err)
+			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "address", x.Address, "error", err)
 		}
 		return
 	}
@@ -164,7 +177,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 	if f := n.fsm.Format(); uint64(r.Version) < f {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"node %q supports only data formats up to %d, but the cluster uses format %d", r.ID, r.Version, f).
+			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
 	if err := n.prepareJoin(ctx, r); err != nil {
@@ -178,7 +191,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
 	}, n.leave)
 	if err != nil {
-		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %q: %w", r.ID, err)
+		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
 	}
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.grants.SetDisabled(false)
@@ -193,7 +206,7 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 		case string(x.ID) == r.ID && x.Suffrage == raft.Voter:
 			// Only a node with an empty data directory asks to join, so this voter has lost its data, including the
 			// record of its votes. If it were accepted, it could vote twice in one term.
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q is already a member", r.ID).
+			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(r.ID)).
 				WithHint("If the node has lost its data directory, remove it from the cluster first: seqd cluster remove %s", r.ID)
 		case string(x.Address) == r.Addr && string(x.ID) != r.ID && x.Suffrage == raft.Voter:
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", x.ID, r.Addr).
@@ -282,7 +295,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.leave)
 		if err != nil {
 			n.grants.SetDisabled(false)
-			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %q: %w", id, err)
+			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %s: %w", n.name(id), err)
 		}
 		if n.onlyVoter() {
 			n.holder.Exempt(true)
@@ -308,7 +321,11 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", to)
 	}
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
-		return fmt.Errorf("leadership transfer to %q failed: %w", to, err)
+		target := "another node"
+		if to != "" {
+			target = n.name(to)
+		}
+		return fmt.Errorf("leadership transfer to %s failed: %w", target, err)
 	}
 	return nil
 }
@@ -381,7 +398,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 					return
 				}
 				var err error
-				if other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx); err != nil {
+				if other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx); err != nil || other.Node != x.ID {
 					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard
 					return
 				}

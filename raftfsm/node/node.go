@@ -179,6 +179,10 @@ type Node struct {
 	shuttingDown    atomic.Bool               // The node is shutting down.
 	served          atomic.Pointer[time.Time] // When this node last stopped serving.
 
+	running    *dataDir                  // The data directory, once lastRunFile says that the node is running.
+	gap        atomic.Pointer[usage.Gap] // The values that this node skipped when it last started to serve.
+	unreleased atomic.Bool               // The node has served as leader and has not given back its reserved values.
+
 	gate   gate
 	chunks chan struct{} // Semaphore that lets one large transaction be proposed at a time.
 	large  uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
@@ -228,6 +232,7 @@ func openAsIs(ctx context.Context, c Config) (*Node, error) {
 	}
 	select {
 	case <-n.ready:
+		n.reportLastRun()
 		return n, nil
 	case <-ctx.Done():
 		end, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -356,7 +361,11 @@ func (n *Node) stop(ctx context.Context) error {
 		n.stopLeading(term)
 		n.compact()
 	}
-	return n.shutdown()
+	err := n.stopRaft()
+	if n.running != nil && err == nil && (term == 0 || !n.unreleased.Load()) {
+		n.writeLastRun(n.running, lastRunStopped(n.raft.LastIndex()))
+	}
+	return errors.Join(err, n.closeStorage())
 }
 
 // awaitProposals waits until every proposal that was started while this node was serving has completed, or until
@@ -393,8 +402,8 @@ func (n *Node) compact() {
 	}
 }
 
-// shutdown stops Raft and closes the storage. It does not stop the allocator.
-func (n *Node) shutdown() error {
+// stopRaft stops Raft. It does not close the storage or stop the allocator.
+func (n *Node) stopRaft() error {
 	if n.store != nil {
 		n.store.stopWaiting()
 	}
@@ -403,8 +412,7 @@ func (n *Node) shutdown() error {
 	n.shuttingDown.Store(true)
 	end := n.raft.Shutdown()
 	n.signalDown()
-	err := end.Error()
-	return errors.Join(err, n.closeStorage())
+	return end.Error()
 }
 
 // signalDown wakes all goroutines that wait for Raft, because it is shutting down.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 
@@ -42,7 +43,7 @@ func kill(t testing.TB, n *Node) {
 		defer close(n.closed)
 		close(n.leave)
 		<-n.left
-		if err := n.shutdown(); err != nil {
+		if err := errors.Join(n.stopRaft(), n.closeStorage()); err != nil {
 			t.Error("kill:", err)
 		}
 		n.stopServing()
@@ -163,7 +164,7 @@ func TestNormalLife(t *testing.T) {
 		t.Fatalf("value %d after a crash with 134 reserved", got)
 	}
 	closeNode(t, n)
-	if log.String() != "" {
+	if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, `msg="previous shutdown was `) != 2 {
 		t.Errorf("a normal life makes noise:\n%s", log.String())
 	}
 	_, _, err = s.Next(t.Context(), me)

@@ -93,7 +93,7 @@ func (c *changes) notify() {
 // wait for a leader change. It also detects that this node was removed from the cluster while it was the leader.
 // Raft shuts itself down in that case.
 func (n *Node) handleObservations(observed, heartbeats <-chan raft.Observation) {
-	events := newEvents(n.config.Logger, n.identity.Node)
+	events := newEvents(n.config.Logger, n.addressOf)
 	for {
 		select {
 		case e := <-observed:

@@ -41,9 +41,9 @@ func (n *Node) Replicas() []Replica {
 
 // Follower is the leader's view of another node.
 type Follower struct {
-	ID      string
-	Answers bool
-	Behind  uint64 // Number of log entries that the node has not acknowledged.
+	ID, Addr string
+	Answers  bool
+	Behind   uint64 // Number of log entries that the node has not acknowledged.
 }
 
 // Followers returns all other members, including unreachable ones. It returns nil unless this node is serving as
@@ -56,7 +56,7 @@ func (n *Node) Followers() (list []Follower) {
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
 			x := n.trans.progress.progressOf(term, s.ID)
-			list = append(list, Follower{ID: string(s.ID), Answers: !x.since.IsZero(), Behind: last - min(last, x.index)})
+			list = append(list, Follower{ID: string(s.ID), Addr: string(s.Address), Answers: !x.since.IsZero(), Behind: last - min(last, x.index)})
 		}
 	}
 	return list

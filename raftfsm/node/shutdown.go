@@ -89,7 +89,7 @@ func (n *Node) requestShutdown(ctx context.Context) {
 		case <-changed:
 		case <-time.After(leaveRetry):
 		case <-ctx.Done():
-			n.config.Logger.Warn("the leader did not acknowledge this node's shutdown in time: sequences may skip unused reserved values", "leader", id)
+			n.config.Logger.Warn("the leader did not acknowledge this node's shutdown in time: sequences may skip unused reserved values", "leader", id, "address", addr)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (n *Node) approveShutdown(ctx context.Context, id raft.ServerID) error {
 		n.departures.add(id)
 		return nil
 	}
-	n.config.Logger.Info("saving the last used value of each sequence before a node shutdown causes a loss of quorum", "node", id)
+	n.config.Logger.Info("saving the last used value of each sequence before a node shutdown causes a loss of quorum", "node", id, "address", n.addressOf(string(id)))
 	term = n.stopServing()
 	n.awaitProposals(ctx)
 	over := n.release(term)

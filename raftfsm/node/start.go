@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -164,7 +165,11 @@ func (n *Node) startRaft(ctx context.Context) error {
 	if n.config.Peer == nil && !n.onlyVoter() {
 		n.signalDown()
 		_ = r.Shutdown().Error()
-		return fmt.Errorf("data directory %s belongs to a cluster with the members %v, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, n.servers())
+		var members []string
+		for _, s := range n.servers() {
+			members = append(members, n.name(string(s.ID)))
+		}
+		return fmt.Errorf("data directory %s belongs to a cluster with the members %s, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, strings.Join(members, ", "))
 	}
 	n.observeRaft()
 	n.boundLog()

@@ -50,7 +50,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 func (n *Node) successor(term uint64, to string) (s raft.Server, err error) {
 	err = errors.New("no other voter is reachable")
 	if to != "" {
-		err = fmt.Errorf("node %q is unreachable", to)
+		err = fmt.Errorf("node %s is unreachable", n.name(to))
 	}
 	farthest := uint64(0)
 	for _, x := range n.servers() {
@@ -89,7 +89,7 @@ const transferPoll = time.Millisecond
 func (n *Node) awaitLog(term uint64, id raft.ServerID) error {
 	for end := time.Now().Add(2 * n.timing.Election); n.trans.progress.progressOf(term, id).index < n.raft.LastIndex(); {
 		if !n.leads(term) || time.Now().After(end) {
-			return fmt.Errorf("node %q has not caught up with the leader's Raft log", id)
+			return fmt.Errorf("node %s has not caught up with the leader's Raft log", n.name(string(id)))
 		}
 		time.Sleep(transferPoll)
 	}
@@ -115,7 +115,7 @@ func (n *Node) electOther(term uint64, s raft.Server) error {
 			return raft.ErrRaftShutdown
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("node %q was not elected leader in time", s.ID)
+			return fmt.Errorf("node %s was not elected leader in time", n.name(string(s.ID)))
 		}
 	}
 	return nil

@@ -29,10 +29,10 @@ func (n *Node) transferOnDiskFull() {
 		if to == "" {
 			continue
 		}
-		n.config.Logger.Warn("disk is almost full: transferring leadership", "node", to)
+		n.config.Logger.Warn("disk is almost full: transferring leadership", "node", to, "address", n.addressOf(to))
 		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
 		if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
-			n.config.Logger.Warn("leadership transfer failed", "to", to, "error", err)
+			n.config.Logger.Warn("leadership transfer failed", "to", to, "address", n.addressOf(to), "error", err)
 		}
 		cancel()
 	}

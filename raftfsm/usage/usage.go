@@ -84,11 +84,28 @@ type Source interface {
 	Sequence(engine.SequenceID) (*engine.Sequence, engine.Position, bool)
 }
 
+// Gap estimates the reserved values that a new leader skips. It counts the values that the previous leader allocated
+// after its last update of the statistics as skipped, and omits sequences that have no statistics.
+type Gap struct {
+	Sequences int               // number of sequences that skip values
+	Values    int64             // total number of skipped values
+	Largest   engine.SequenceID // the sequence that skips the most values
+	most      int64
+}
+
+func (g *Gap) add(id engine.SequenceID, n int64) {
+	g.Sequences, g.Values = g.Sequences+1, engine.AddCounts(g.Values, n)
+	if n > g.most {
+		g.Largest, g.most = id, n
+	}
+}
+
 // Begin must be called when this node becomes the leader, before it allocates any values. Each sequence resumes
 // from its position in the Raft log, which can be ahead of its position in the statistics. Begin counts the values
 // in between as allocated or skipped (see Table.reconcile). The last argument is true if the previous leader gave
-// back its unused reserved values before it stepped down.
-func (t *Table) Begin(cluster string, state Source, released bool) {
+// back its unused reserved values before it stepped down. The result summarizes the skipped values.
+func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
+	gap := &Gap{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cluster != "" && t.cluster != cluster {
@@ -109,12 +126,13 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 			delete(t.rows, id)
 			continue
 		}
-		if t.reconcile(r, seq, pos, released) {
+		if t.reconcile(r, seq, pos, released, gap) {
 			t.changed(e)
 		}
 		r.Position, r.owner, r.stored = pos, 0, false
 		t.inherit(r)
 	}
+	return gap
 }
 
 // reconcile compares a sequence's position in the statistics (r) with its position in the Raft log (pos), and
@@ -123,7 +141,7 @@ func (t *Table) Begin(cluster string, state Source, released bool) {
 // If the previous leader gave back its unused reserved values, the values between the two positions count as
 // allocated. Otherwise they count as skipped. This is an estimate, because that leader may have allocated some of
 // them in its last second.
-func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool) bool {
+func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, released bool, gap *Gap) bool {
 	known := r.Position
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
 		return false
@@ -139,6 +157,7 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 			reason = engine.SkippedByCrash
 		}
 		r.addSkipped(reason, n)
+		gap.add(r.ID, int64(min(n, math.MaxInt64)))
 		now := t.date().UnixMilli()
 		t.queueSkipped(r.ID, engine.AllocationRecord{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
 			From: now, Until: now})

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"seqd/raftfsm/usage"
+)
+
+func TestLastRunIsLogged(t *testing.T) {
+	dir := t.TempDir()
+	statistics := usage.New()
+	start := func(want string) *Node {
+		t.Helper()
+		var log logBuffer
+		n := open(t, Config{DataDir: dir, PrelogMax: DefaultPrelogMax, Logger: log.logger(), Usage: statistics})
+		if text := log.String(); !strings.Contains(text, want) || want == "" && text != "" {
+			t.Errorf("the log has %q, want %q", text, want)
+		}
+		return n
+	}
+	n := start("")
+	id := create(t, n, "s", nil)
+	closeNode(t, n)
+
+	marker := filepath.Join(dir, lastRunFile)
+	outdated, err := os.ReadFile(marker)
+	must(t, err)
+	n = start(`level=INFO msg="previous shutdown was clean"`)
+	next(t, n.Sequence(id))
+	kill(t, n)
+
+	kill(t, start("estimated_skipped=32 sequences=1 largest_gap=postgres.public.s"))
+	closeNode(t, start(`level=WARN msg="previous shutdown was not clean"`))
+
+	// An earlier release has used the directory, and has left the file as it was.
+	must(t, os.WriteFile(marker, outdated, 0o600))
+	closeNode(t, start("previous shutdown was not recorded"))
+	must(t, os.Remove(marker))
+	closeNode(t, start("previous shutdown was not recorded"))
+}
+
+// TestFailoverIsLogged checks that a leader's crash is logged as a failover, and that a follower's crash and a
+// leadership transfer are not.
+func TestFailoverIsLogged(t *testing.T) {
+	t.Parallel()
+	var log logBuffer
+	timing := stableTiming
+	timing.Lease = time.Second
+	x := newTestCluster(t, Config{Logger: log.logger(), Timing: timing}).start(3)
+	x.nodes[2].stop(false)
+	x.nodes[2].start()
+	x.handOver()
+	leader := x.leader()
+	if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
+		t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
+	}
+	leader.stop(false)
+	eventually(t, "a failover in the log", func() bool {
+		return strings.Contains(log.String(), `msg="failover completed" previous_leader=`+leader.name+" address="+leader.addr)
+	})
+}
+
+// TestJoinAfterCompactionLogsNoError covers a new node that needs a snapshot, because the log no longer starts at 1.
+func TestJoinAfterCompactionLogsNoError(t *testing.T) {
+	t.Parallel()
+	var log logBuffer
+	x := newTestCluster(t, Config{Logger: log.logger(), TrailingLogs: 1}).start(1)
+	first := x.nodes[0]
+	for _, name := range []string{"a", "b", "c"} {
+		create(t, first.node.Load(), name, nil)
+	}
+	must(t, first.node.Load().snapshot())
+	second := x.add()
+	second.config.Join = []string{first.addr}
+	second.start()
+	if strings.Contains(log.String(), "ERROR") {
+		t.Error(log.String())
+	}
+}
+
+// TestBootstrapWaitLogsNoError covers nodes that wait for the rest of a new cluster.
+func TestBootstrapWaitLogsNoError(t *testing.T) {
+	t.Parallel()
+	var log logBuffer
+	x := newTestCluster(t, Config{Logger: log.logger(), BootstrapExpect: 3})
+	a, b := x.add(), x.add()
+	for _, m := range x.nodes {
+		m.config.Join = []string{a.addr, b.addr}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			_, _ = Open(t.Context(), m.config) // It fails when the test ends.
+		}()
+		t.Cleanup(func() { <-done; _ = m.port.Close() })
+	}
+	eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
+	if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {
+		t.Error(text)
+	}
+}

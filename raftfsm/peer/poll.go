@@ -1,0 +1,45 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// Name returns a node's ID and cluster address for use in a message. It omits an unknown address. A node without a
+// cluster port has its ID in place of an address.
+func Name(id, addr string) string {
+	if addr == "" || addr == id {
+		return fmt.Sprintf("%q", id)
+	}
+	return fmt.Sprintf("%q at %s", id, addr)
+}
+
+// AddressOf returns the cluster address of the member with the given ID, or "" if there is none.
+func (s *Status) AddressOf(id string) string {
+	for _, n := range s.Nodes {
+		if n.ID == id {
+			return n.Addr
+		}
+	}
+	return ""
+}
+
+// PollNodes completes a Status that did not come from the leader, by asking each member for its own status. Only
+// the leader knows the replication lag, so Lag is set to 0 for every member that responds before ctx is done.
+func (t *Transport) PollNodes(ctx context.Context, s *Status) {
+	var all sync.WaitGroup
+	for i := range s.Nodes {
+		all.Go(func() {
+			n, here := &s.Nodes[i], *s
+			if n.ID != s.Node {
+				var err error
+				if here, err = t.Admin(n.Addr).StatusHere(ctx); err != nil || here.Node != n.ID || here.ClusterID != s.ClusterID {
+					return
+				}
+			}
+			n.Lag, n.Version, n.DiskFull, n.Release, n.Started = new(int64), here.Version, here.DiskFull, here.Release, here.Started
+		})
+	}
+	all.Wait()
+}
