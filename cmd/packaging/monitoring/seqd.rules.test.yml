@@ -105,6 +105,7 @@ tests:
       - {series: 'seqd_raft_leader{job="seqd", instance="b"}', values: '0x80'}
       - {series: 'seqd_follower_answers{job="seqd", instance="a", node="b"}', values: '1x80'}
       - {series: 'seqd_follower_behind_entries{job="seqd", instance="a", node="b"}', values: '20000x80'}
+      - {series: 'seqd_follower_info{job="seqd", instance="a", node="b", address="10.0.0.2:5533"}', values: '1x80'}
       - {series: 'seqd_log_stalled{job="seqd", instance="a"}', values: '1x80'}
       - {series: 'seqd_disk_free_bytes{job="seqd", instance="a"}', values: '1073741824x80'}
       - {series: 'seqd_disk_size_bytes{job="seqd", instance="a"}', values: '1e11x80'}
@@ -130,7 +131,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a, node: b}
             exp_annotations:
-              summary: 'seqd: b is 20k entries behind'
+              summary: 'seqd: b at 10.0.0.2:5533 is 20k entries behind'
               description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
               runbook: docs/operations.md#replication-lag
       - eval_time: 15m

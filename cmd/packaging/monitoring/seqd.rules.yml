@@ -22,7 +22,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
+          summary: "{{ $labels.job }}: {{ with $labels.node }}{{ . }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is unreachable from the leader{{ else }}{{ $labels.instance }} is down{{ end }}"
           description: The cluster stays available as long as a majority of its voters is up.
           runbook: docs/operations.md#node-down
 
@@ -31,7 +31,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.node }} is {{ $value | humanize }} entries behind"
+          summary: "{{ $labels.job }}: {{ $labels.node }}{{ range printf `seqd_follower_info{instance=%q,node=%q}` $labels.instance $labels.node | query }} at {{ .Labels.address }}{{ end }} is {{ $value | humanize }} entries behind"
           description: The node is catching up or cannot keep up. It does not help to commit new entries until it has caught up.
           runbook: docs/operations.md#replication-lag
 

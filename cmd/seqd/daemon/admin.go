@@ -15,6 +15,7 @@ import (
 	"seqd/raftfsm/node"
 	"seqd/server"
 	"seqd/server/session"
+	"seqd/server/session/latency"
 )
 
 // adminServer connects the admin port to the running server. A nil *adminServer means that the port is disabled.
@@ -56,7 +57,7 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, ring *console
 	}
 	w := &adminServer{version: cfg.Version, ring: ring}
 	w.server = admin.New(admin.Config{
-		Version: cfg.Version, State: w.state, TurnedAway: refused.at("admin"), Logger: logger,
+		Version: cfg.Version, State: w.state, NextvalLatency: latency.Nextval.Read, TurnedAway: refused.at("admin"), Logger: logger,
 		Console: &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
 	})
 	go func() {
@@ -121,7 +122,7 @@ func (w *adminServer) state() (s admin.State) {
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
 	s.Sequences = x.exhaustion.metrics
 	for _, f := range x.node.Followers() {
-		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Answers: f.Answers, Behind: f.Behind})
+		s.Followers = append(s.Followers, admin.Follower{Node: f.ID, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
 	}
 	if c := x.access.certificates; c != nil {
 		s.Certificates = append(s.Certificates, admin.Certificate{For: "clients", Ends: expiry(c.Config())})

@@ -65,6 +65,7 @@ type State struct {
 // Follower is the leader's view of another node.
 type Follower struct {
 	Node    string
+	Address string // The cluster address.
 	Answers bool
 	Behind  uint64 // Replication lag in Raft log entries.
 }
@@ -90,6 +91,9 @@ type Sequence struct {
 type Config struct {
 	Version string
 	State   func() State
+	// NextvalLatency returns the histogram of nextval's duration: the number of calls, their total duration, and the
+	// cumulative count for each upper bound. Durations are in seconds. The field may be nil.
+	NextvalLatency func() (count uint64, seconds float64, buckets map[float64]uint64)
 	// TurnedAway is called when a request for a pprof profile or the web console is refused because it comes from
 	// neither root nor the OS user who runs the server.
 	TurnedAway func(from string, why error)

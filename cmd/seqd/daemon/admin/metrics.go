@@ -79,6 +79,8 @@ var (
 	rateDesc    = sequenceDesc("values_per_second", "Values allocated from the sequence per second, averaged over about one minute.")
 	lastsDesc   = sequenceDesc("lasts_seconds", "Estimated seconds until the sequence is exhausted, at its average rate over about one day.")
 	endingDesc  = sequenceDesc("ending", "1 if the sequence's usage has reached the --warn-used percentage, or if the sequence will be exhausted within the --warn-ending time; otherwise 0.")
+	latencyDesc = prometheus.NewDesc("seqd_nextval_seconds", "Time that nextval took to allocate a value on this node, including waits for the leader, the Raft log and locks. Under load, the counts are estimated from a sample.", nil, nil)
+	addressDesc = prometheus.NewDesc("seqd_follower_info", "Always 1. The labels give the ID and the cluster address of a follower. Reported by the leader.", []string{"node", "address"}, nil)
 	infoDesc    = prometheus.NewDesc("seqd_info", "Always 1. The labels give the seqd version and the leader known to this node.", []string{"version", "leader"}, nil)
 )
 
@@ -94,7 +96,7 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, infoDesc} {
+	for _, d := range []*prometheus.Desc{errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
 }
@@ -116,12 +118,17 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for class, n := range s.Errors {
 		to <- prometheus.MustNewConstMetric(errorsDesc, prometheus.CounterValue, float64(n), class)
 	}
+	if c.NextvalLatency != nil {
+		count, seconds, buckets := c.NextvalLatency()
+		to <- prometheus.MustNewConstHistogram(latencyDesc, count, seconds, buckets)
+	}
 	emit := func(d *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	for _, f := range s.Followers {
 		emit(answersDesc, boolValue(f.Answers), f.Node)
 		emit(behindDesc, float64(f.Behind), f.Node)
+		emit(addressDesc, 1, f.Node, f.Address)
 	}
 	if s.DiskSize > 0 {
 		emit(freeDesc, float64(s.DiskFree))
