@@ -33,6 +33,16 @@ type Data struct {
 	Events []Event
 }
 
+// name returns the ID of a node, followed by its cluster address if that is known.
+func (d *Data) name(id string) string {
+	for _, n := range d.Nodes {
+		if n.ID == id && n.Address != "" && n.Address != id {
+			return id + " (" + n.Address + ")"
+		}
+	}
+	return id
+}
+
 // Certificate describes one of the node's TLS certificates.
 type Certificate struct {
 	For  string // "clients" or "cluster".

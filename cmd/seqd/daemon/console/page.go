@@ -21,8 +21,8 @@ type page struct {
 	Unanswered         string
 	Sequences          []sequenceRow
 	Waits              []waitRow
-	// WaitsElsewhere is the leader's node ID if this node is a follower. Only the leader knows all lock waits, so
-	// the page tells the user to look for them on the leader.
+	// WaitsElsewhere names the leader if this node is a follower. Only the leader knows all lock waits, so the
+	// page tells the user to look for them on the leader.
 	WaitsElsewhere string
 	Events         []eventRow
 	Psql           string
@@ -80,7 +80,7 @@ func newPage(d *Data, r rates) *page {
 		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
 	if d.Leader != "" && d.Leader != d.Node {
-		v.WaitsElsewhere = d.Leader
+		v.WaitsElsewhere = d.name(d.Leader)
 	}
 	v.Figures = []figure{
 		{"Values", rate(r.values), "per second"},
@@ -144,9 +144,7 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 		order[i] = &all[i]
 	}
 	urgent := func(a, b *Sequence) int {
-		first, _ := a.lasts(now)
-		second, _ := b.lasts(now)
-		return cmp.Or(b.concern(now)-a.concern(now), cmp.Compare(first, second), cmp.Compare(b.Used, a.Used),
+		return cmp.Or(b.concern()-a.concern(), cmp.Compare(a.horizon(now), b.horizon(now)), cmp.Compare(b.Used, a.Used),
 			cmp.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
 	}
 	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
@@ -173,13 +171,25 @@ func (s *Sequence) state(now time.Time) string {
 	return good
 }
 
-// concern returns the sequence's urgency for sorting; a higher number means closer to exhaustion. A sequence with
-// CYCLE gets the lowest number.
-func (s *Sequence) concern(now time.Time) int {
-	if s.Cycle {
+// concern returns the sequence's group for sorting. Sequences with a warning get the highest number, and sequences
+// with CYCLE get the lowest.
+func (s *Sequence) concern() int {
+	switch {
+	case s.Cycle:
 		return -1
+	case s.Ending || s.exhausted():
+		return 1
 	}
-	return severity(s.state(now))
+	return 0
+}
+
+// horizon returns the number of seconds until the sequence is exhausted, for sorting. A sequence without a
+// prediction, as in its first hour, is assumed to continue at its current rate, but at least at one value per hour.
+func (s *Sequence) horizon(now time.Time) float64 {
+	if seconds, _ := s.lasts(now); s.Cycle || !math.IsInf(seconds, 1) {
+		return seconds
+	}
+	return s.Left / max(s.PerSecond, 1/time.Hour.Seconds())
 }
 
 // exhausted reports whether the sequence has no values left and does not cycle.

@@ -50,7 +50,7 @@ func (v *page) summarize(d *Data) {
 	switch {
 	case d.Leader == "":
 	case len(d.Nodes) > 1:
-		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.", d.Leader, len(d.Nodes)))
+		v.Details = append(v.Details, fmt.Sprintf("%s is the leader of a %d-node cluster.", d.name(d.Leader), len(d.Nodes)))
 	default:
 		v.Details = append(v.Details, "This server is running as a single node.")
 	}
@@ -88,7 +88,7 @@ func problems(d *Data, v *page) (all []problem) {
 	}
 	for _, n := range v.Nodes {
 		if n.State != good {
-			add(n.State, n.ID+" "+n.Says, "")
+			add(n.State, d.name(n.ID)+" "+n.Says, "")
 		}
 	}
 	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
