@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
-	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/cmd/seqd/tools/status"
 	"seqd/protocol/loopback"
 	"seqd/raftfsm/peer"
 )
@@ -26,18 +25,22 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 	node := t.Admin(c.Node)
 	switch command {
 	case "cluster status":
-		status, err := node.Status(ctx)
-		if err != nil {
+		view, err := status.Collect(ctx, t, c.Node)
+		switch {
+		case err != nil:
 			return err
+		case c.Status.JSON:
+			return view.PrintJSON(out, view.Health(ctx, t))
 		}
-		return printStatus(out, status)
+		return view.Print(out)
 	case "cluster snapshot":
 		if err = node.Snapshot(ctx); err == nil {
 			_, err = fmt.Fprintln(out, "snapshot written")
 		}
 	case "cluster remove <id>":
+		before, _ := node.StatusHere(ctx) // Only for the address. If the node is unreachable, Remove reports that.
 		if err = node.Remove(ctx, c.Remove.ID); err == nil {
-			_, err = fmt.Fprintf(out, "node %s removed\n", c.Remove.ID)
+			_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", c.Remove.ID, or(before.AddressOf(c.Remove.ID), "unknown"))
 		}
 	case "cluster transfer", "cluster transfer <to>":
 		if err = node.Transfer(ctx, c.Transfer.To); err == nil {
@@ -57,6 +60,21 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		return fmt.Errorf("%w; check the outcome with `seqd cluster status`", err)
 	}
 	return err
+}
+
+// checkHealth runs "seqd health" and returns its exit status.
+func checkHealth(c *config.Health, out, errOut io.Writer) int {
+	t, _, err := dialer(c.TLS())
+	if err != nil {
+		fmt.Fprintf(errOut, "seqd: %v\n", err)
+		return exitUsage // The status exitFailed would mean "degraded".
+	}
+	defer t.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
+	defer cancel()
+	health := status.Check(ctx, t, c.Node)
+	fmt.Fprintln(out, health)
+	return int(health.Level)
 }
 
 // printSkipped prints the result of "seqd cluster skip": how far the sequences were advanced, and which sequences
@@ -92,44 +110,6 @@ func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopb
 		OnOtherUser: func(u loopback.User) { *runs = u },
 	})
 	return t, runs, err
-}
-
-// printStatus prints the output of "seqd cluster status".
-func printStatus(out io.Writer, s peer.Status) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	lease := "none"
-	if s.LeaseHolder != "" {
-		lease = fmt.Sprintf("%s, %s left", s.LeaseHolder, s.LeaseLeft.Round(10*time.Millisecond))
-	}
-	for _, row := range [][2]string{
-		{"cluster", or(s.ClusterID, "none yet")}, {"leader", or(s.Leader, "none")}, {"term", fmt.Sprint(s.Term)},
-		{"committed", fmt.Sprint(s.Commit)}, {"applied", fmt.Sprint(s.Applied)}, {"lease", lease},
-		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, s.Format), s.Version)}, {"as seen by", s.Node},
-	} {
-		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
-	}
-	if err := w.Flush(); err != nil || len(s.Nodes) == 0 {
-		return err
-	}
-	fmt.Fprint(w, "\nNODE\tADDRESS\tROLE\tLAG\tVERSION\n")
-	for _, n := range s.Nodes {
-		role := "voter"
-		switch {
-		case n.ID == s.Leader:
-			role = "leader"
-		case !n.Voter:
-			role = "non-voter"
-		}
-		if n.DiskFull {
-			role += ", DISK FULL"
-		}
-		lag := "unknown"
-		if n.Lag != nil {
-			lag = fmt.Sprint(*n.Lag)
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\n", n.ID, n.Addr, role, lag, n.Version)
-	}
-	return w.Flush()
 }
 
 func or(s, otherwise string) string {

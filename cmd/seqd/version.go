@@ -10,14 +10,14 @@ import (
 // commands "make build" and "make packages" set it with a linker flag.
 var commit string
 
-// versionLine returns the output of "seqd version". It includes the Git commit, because many builds share one
-// version number and only the commit identifies a release.
-func versionLine() string {
+// fullVersion returns the version that "seqd version" and SHOW seqd.version print. It includes the Git commit,
+// because many builds share one version number and only the commit identifies a release.
+func fullVersion() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
 		settings = info.Settings
 	}
-	return fmt.Sprintf("seqd %s (commit %s)", version, cmp.Or(commit, stampedCommit(settings), "unknown"))
+	return fmt.Sprintf("%s (commit %s)", version, cmp.Or(commit, stampedCommit(settings), "unknown"))
 }
 
 // stampedCommit returns the abbreviated Git commit that a plain "go build" records in the binary, with the suffix

@@ -8,7 +8,7 @@ import (
 func TestVersionLine(t *testing.T) {
 	defer func(linked string) { commit = linked }(commit)
 	commit = "cb233cb"
-	if got, want := versionLine(), "seqd "+version+" (commit cb233cb)"; got != want {
+	if got, want := fullVersion(), version+" (commit cb233cb)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -33,7 +33,7 @@ type Certificates struct {
 // AnyNode holds the flags of commands that connect to the cluster port of a running node.
 type AnyNode struct {
 	Node    string        `default:"127.0.0.1:5533" placeholder:"HOST:PORT" help:"Cluster port of the node to connect to (default: ${default})."`
-	Timeout time.Duration `default:"15s" placeholder:"TIME" help:"Maximum time to wait for a response (default: ${default})."`
+	Timeout time.Duration `default:"${timeout=15s}" placeholder:"TIME" help:"Maximum time to wait for a response (default: ${default})."`
 	Certificates
 }
 
@@ -41,13 +41,24 @@ type AnyNode struct {
 type Cluster struct {
 	AnyNode `embed:""`
 
-	Status   struct{} `cmd:"" help:"Show the leader, and the role and replication lag of each node."`
+	Status   Status   `cmd:"" help:"Show the leader, and the role, replication lag, release and state of each node."`
 	Join     Join     `cmd:"" help:"Add the node at --node to another cluster. The node must be running alone, and must be unused: the command fails if any object was ever created on it."`
 	Remove   Remove   `cmd:"" help:"Permanently remove a node from the cluster. Its data directory cannot be used again."`
 	Transfer Transfer `cmd:"" help:"Transfer leadership to another node. No values are skipped."`
 	Skip     Skip     `cmd:"" help:"Advance every sequence, to skip values that clients may already have received."`
 	Recover  Recover  `cmd:"" help:"Create a new cluster from one node's data after quorum is permanently lost."`
 	Snapshot struct{} `cmd:"" help:"Make the node at --node write a snapshot and compact its Raft log."`
+}
+
+// Status holds the flags of the command "seqd cluster status".
+type Status struct {
+	JSON bool `name:"json" help:"Print the status as JSON, including the result of seqd health."`
+}
+
+// Health holds the flags of the command "seqd health". Its timeout is shorter than that of the other commands,
+// because probes must finish quickly.
+type Health struct {
+	AnyNode `embed:"" set:"timeout=5s"`
 }
 
 // Remove holds the arguments of the command "seqd cluster remove".

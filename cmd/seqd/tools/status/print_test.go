@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"strings"
@@ -8,7 +8,7 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-func TestPrintStatus(t *testing.T) {
+func TestPrint(t *testing.T) {
 	none, some := int64(0), int64(12345)
 	for _, c := range []struct {
 		status peer.Status
@@ -28,7 +28,7 @@ as seen by:  n3
 			ClusterID: "abc", Node: "n1", Leader: "n1", LeaderAddr: "h1:5533", Term: 7, Commit: 12, Applied: 11,
 			LeaseHolder: "n1", LeaseLeft: 1234567 * time.Microsecond, Format: 2, Version: 3,
 			Nodes: []peer.NodeStatus{
-				{ID: "n1", Addr: "h1:5533", Voter: true, Lag: &none, Version: 1},
+				{ID: "n1", Addr: "h1:5533", Voter: true, Lag: &none, Version: 1, Release: "0.3.0"},
 				{ID: "node-2", Addr: "h2:5533", Voter: true, Lag: &some, Version: 1},
 				{ID: "n3", Addr: "h3:5533", Version: 2, DiskFull: true},
 			},
@@ -42,14 +42,14 @@ lease:       n1, 1.23s left
 format:      2 (this node supports up to 3)
 as seen by:  n1
 
-NODE    ADDRESS  ROLE                  LAG      VERSION
-n1      h1:5533  leader                0        1
-node-2  h2:5533  voter                 12345    1
-n3      h3:5533  non-voter, DISK FULL  unknown  2
+NODE    ADDRESS  ROLE                  LAG      FORMAT  RELEASE  STATE
+n1      h1:5533  leader                0        1       0.3.0    up
+node-2  h2:5533  voter                 12345    1       unknown  up
+n3      h3:5533  non-voter, DISK FULL  unknown  2       unknown  down
 `},
 	} {
 		var b strings.Builder
-		if err := printStatus(&b, c.status); err != nil || b.String() != c.want[1:] {
+		if err := (&View{Status: c.status}).Print(&b); err != nil || b.String() != c.want[1:] {
 			t.Errorf("got\n%s\nwant%s(%v)", b.String(), c.want, err)
 		}
 	}

@@ -1,0 +1,60 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// awaitHealth runs "seqd health" until it exits with the given status and prints one line that contains the text.
+func awaitHealth(t *testing.T, addr string, status int, text string) {
+	t.Helper()
+	var out string
+	var err error
+	for range seqdserver.Attempts() {
+		out, err = seqdserver.Run("health", "--node", addr)
+		exit := new(exec.ExitError)
+		if (err == nil && status == 0 || errors.As(err, &exit) && exit.ExitCode() == status) &&
+			strings.Contains(out, text) && strings.Count(out, "\n") == 1 {
+			return
+		}
+	}
+	t.Fatalf("got %q (%v), want exit status %d and %q", out, err, status, text)
+}
+
+func TestHealth(t *testing.T) {
+	t.Parallel()
+	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 3})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	must(t, c.AwaitVoters())
+	awaitHealth(t, c.Peer(1), 0, "healthy: all 3 nodes are up")
+
+	must(t, c.Pause(0))
+	awaitHealth(t, c.Peer(1), 1, `degraded: node "node1" at `+c.Peer(0)+" is down")
+	awaitHealth(t, c.Peer(0), 2, "did not respond in time")
+
+	must(t, errors.Join(c.Kill9(0), c.Kill9(2)))
+	awaitHealth(t, c.Peer(1), 2, "unavailable: no quorum: 1 of 3 voters are up")
+	awaitHealth(t, c.Peer(2), 2, "--cluster-listen off")
+
+	out, err := c.Command(1, "status")
+	if rows := regexp.MustCompile(`(?m)^node1 .* down\nnode2 .* up\nnode3 .* down$`); err != nil || !rows.MatchString(out) {
+		t.Errorf("cluster status: %v\n%s", err, out)
+	}
+	out, err = c.Command(1, "status", "--json")
+	must(t, err)
+	var status struct {
+		Health string
+		Nodes  []struct{ Address, State, Release string }
+	}
+	must(t, json.Unmarshal([]byte(out), &status))
+	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release == "" {
+		t.Errorf("cluster status --json:\n%s", out)
+	}
+}

@@ -1,0 +1,33 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUnknownCommand(t *testing.T) {
+	for typed, want := range map[string]string{
+		"status":             `"seqd cluster status"`,
+		"start --data-dir d": `"seqd serve"`,
+		"stop":               "SIGTERM",
+		"helth":              `"seqd health"?`,
+		"bakcup f":           `"seqd backup"?`,
+		"Serve":              `"seqd serve"?`,
+		"stauts":             `"seqd cluster status"?`,
+		"cluster stauts":     `"seqd cluster status"?`,
+		"cluster health":     `"seqd health"?`,
+		"transfer n2":        `"seqd cluster transfer"?`,
+	} {
+		if err := UnknownCommand(strings.Fields(typed)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("seqd %s: got %v, want %s", typed, err, want)
+		}
+	}
+	if err := UnknownCommand([]string{"frobnicate"}); err == nil || err.Error() != `unknown command "frobnicate"` {
+		t.Errorf("seqd frobnicate: got %v", err)
+	}
+	for _, typed := range []string{"", "--listen x", "serve status", "cluster", "cluster --node x", "cluster remove", "backup status extra"} {
+		if err := UnknownCommand(strings.Fields(typed)); err != nil {
+			t.Errorf("seqd %s: got %v, want the parser's own error", typed, err)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+
+	"seqd/raftfsm/peer"
+)
+
+// Level is the result of a health check. Its value is the exit status of "seqd health".
+type Level int
+
+// The levels, from best to worst.
+const (
+	Healthy     Level = iota
+	Degraded          // The node serves clients, but the cluster needs attention.
+	Unavailable       // The node cannot serve clients.
+)
+
+// String returns the word that scripts see.
+func (l Level) String() string { return [...]string{"healthy", "degraded", "unavailable"}[l] }
+
+// Health is a Level with its reasons.
+type Health struct {
+	Level   Level
+	Reasons []string // The problems found, worst first; empty if the cluster is healthy.
+	summary string   // Description of a healthy cluster.
+}
+
+// String returns the single line that "seqd health" prints.
+func (h Health) String() string {
+	text := h.summary
+	if len(h.Reasons) > 0 {
+		text = strings.Join(h.Reasons, "; ")
+	}
+	return h.Level.String() + ": " + strings.Join(strings.Fields(text), " ")
+}
+
+func (h *Health) add(level Level, format string, args ...any) {
+	h.Level = max(h.Level, level)
+	h.Reasons = append(h.Reasons, fmt.Sprintf(format, args...))
+}
+
+// maxLag is the replication lag, in Raft log entries, above which the cluster is degraded. The web console uses the
+// same limit.
+const maxLag = 1000
+
+// Check returns the health of the node at addr and of its cluster.
+func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
+	v, err := Collect(ctx, t, addr)
+	switch {
+	case err == nil:
+		return v.Health(ctx, t)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		h.add(Unavailable, "nothing listens on the cluster port %s. If seqd is running, pass its cluster port with --node. "+
+			"To check a server that runs with --cluster-listen off, use pg_isready, or /readyz of --admin-listen", addr)
+	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
+		h.add(Unavailable, "the node at %s accepts connections but did not respond in time", addr)
+	default:
+		h.add(Unavailable, "could not get the status of the node at %s: %v", addr, err)
+	}
+	return h
+}
+
+// Health asks the contacted node whether it can serve clients, has the leader confirm that it still has a quorum,
+// and evaluates the view.
+func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	// Ignore the error, because the earliest releases do not support this request.
+	reason, _ := t.Admin(v.Address).UnavailableReason(ctx)
+	var confirmation error
+	if reason == "" && v.fromLeader() && v.hasQuorum() {
+		addr := v.LeaderAddr
+		if v.Leader == v.Contacted {
+			addr = v.Address
+		}
+		_, confirmation = t.Admin(addr).Index(ctx)
+	}
+	return v.evaluate(reason, confirmation)
+}
+
+// voters returns the number of voters that respond, and the number of all voters.
+func (v *View) voters() (up, all int) {
+	for _, n := range v.Nodes {
+		if n.Voter {
+			all++
+			if n.Lag != nil {
+				up++
+			}
+		}
+	}
+	return up, all
+}
+
+func (v *View) hasQuorum() bool {
+	up, all := v.voters()
+	return up > all/2
+}
+
+// evaluate computes the health. The reason is the contacted node's own explanation of why it cannot serve clients,
+// and confirmation is the error from the leader's check of its quorum.
+func (v *View) evaluate(reason string, confirmation error) (h Health) {
+	up, all := v.voters()
+	switch {
+	case v.ClusterID == "" || len(v.Nodes) == 0:
+		h.add(Unavailable, "node %s is starting, or is waiting to join a cluster", v.name(v.Contacted))
+	// Without the leader's view, the other nodes may be unreachable only from this machine. A node that has a leader
+	// is therefore not reported as unavailable.
+	case !v.hasQuorum() && (v.Leader == "" || v.fromLeader()):
+		h.add(Unavailable, "no quorum: %d of %d voters are up", up, all)
+	case v.Leader == "":
+		h.add(Unavailable, "node %s has no leader", v.name(v.Contacted))
+	case reason != "":
+		h.add(Unavailable, "%s", reason)
+	case confirmation != nil:
+		h.add(Unavailable, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
+	}
+	for _, n := range v.Nodes {
+		// A node that has been cut off from the leader, or that cannot write its Raft log, cannot serve its clients.
+		level := Degraded
+		if n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull {
+			level = Unavailable
+		}
+		switch name := v.name(n.ID); {
+		case n.Lag == nil && n.ID == v.Contacted:
+			h.add(level, "node %s is unreachable from the leader", name)
+		case n.Lag == nil:
+			h.add(level, "node %s is down", name)
+		case n.DiskFull:
+			h.add(level, "node %s has a full disk", name)
+		case *n.Lag > maxLag:
+			h.add(Degraded, "node %s is %d entries behind", name, *n.Lag)
+		}
+	}
+	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))
+	if len(v.Nodes) == 1 {
+		h.summary = fmt.Sprintf("node %s is running as a single node", v.name(v.Leader))
+	}
+	return h
+}

@@ -1,0 +1,112 @@
+package status
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"seqd/raftfsm/peer"
+)
+
+// Print writes the output of "seqd cluster status". Scripts parse it, so add new columns only at the end.
+func (v *View) Print(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	lease := "none"
+	if v.LeaseHolder != "" {
+		lease = fmt.Sprintf("%s, %s left", v.LeaseHolder, v.LeaseLeft.Round(10*time.Millisecond))
+	}
+	for _, row := range [][2]string{
+		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(v.Leader, "none")}, {"term", fmt.Sprint(v.Term)},
+		{"committed", fmt.Sprint(v.Commit)}, {"applied", fmt.Sprint(v.Applied)}, {"lease", lease},
+		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, v.Format), v.Version)}, {"as seen by", v.Node},
+	} {
+		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
+	}
+	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
+		return err
+	}
+	fmt.Fprint(w, "\nNODE\tADDRESS\tROLE\tLAG\tFORMAT\tRELEASE\tSTATE\n")
+	for _, member := range v.Nodes {
+		n, lag := v.describe(member), "unknown"
+		if n.DiskFull {
+			n.Role += ", DISK FULL"
+		}
+		if n.Lag != nil {
+			lag = fmt.Sprint(*n.Lag)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, n.Address, n.Role, lag, n.MaxFormat, cmp.Or(member.Release, "unknown"), n.State)
+	}
+	return w.Flush()
+}
+
+// report is the output of "seqd cluster status --json". The field names are a stable format.
+type report struct {
+	Health        string   `json:"health"`
+	Reasons       []string `json:"reasons"`
+	Cluster       *string  `json:"cluster"`
+	Leader        *string  `json:"leader"`
+	LeaderAddress *string  `json:"leader_address"`
+	Term          uint64   `json:"term"`
+	Committed     uint64   `json:"committed"`
+	Applied       uint64   `json:"applied"`
+	Format        int      `json:"format"`
+	SeenBy        string   `json:"seen_by"`
+	Nodes         []node   `json:"nodes"`
+}
+
+// node describes a member. A nil field means that the value is unknown.
+type node struct {
+	ID          string     `json:"id"`
+	Address     string     `json:"address"`
+	Role        string     `json:"role"`
+	State       string     `json:"state"`
+	Lag         *int64     `json:"lag"`
+	DiskFull    bool       `json:"disk_full"`
+	Release     *string    `json:"release"`
+	MaxFormat   int        `json:"max_format"`
+	Started     *time.Time `json:"started"`
+	LastContact *time.Time `json:"last_contact"`
+}
+
+func (v *View) describe(member peer.NodeStatus) node {
+	n := node{ID: member.ID, Address: member.Addr, Role: "voter", State: "up", DiskFull: member.DiskFull,
+		Release: nullIfZero(member.Release), MaxFormat: member.Version,
+		Started: nullIfZero(member.Started.UTC()), LastContact: nullIfZero(member.Heard.UTC())}
+	switch {
+	case member.ID == v.Leader:
+		n.Role = "leader"
+	case !member.Voter:
+		n.Role = "non-voter"
+	}
+	if member.Lag == nil {
+		n.State = "down"
+	}
+	if v.fromLeader() {
+		n.Lag = member.Lag
+	}
+	return n
+}
+
+func nullIfZero[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
+// PrintJSON writes the output of "seqd cluster status --json".
+func (v *View) PrintJSON(out io.Writer, h Health) error {
+	r := report{Health: h.Level.String(), Reasons: append([]string{}, h.Reasons...), Cluster: nullIfZero(v.ClusterID),
+		Leader: nullIfZero(v.Leader), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
+		Format: max(1, v.Format), SeenBy: v.Node, Nodes: []node{}}
+	for _, member := range v.Nodes {
+		r.Nodes = append(r.Nodes, v.describe(member))
+	}
+	e := json.NewEncoder(out)
+	e.SetIndent("", "  ")
+	return e.Encode(r)
+}

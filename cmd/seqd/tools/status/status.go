@@ -1,0 +1,69 @@
+// Package status implements the commands "seqd cluster status" and "seqd health". It uses only requests that all
+// releases support, and tolerates the absence of newer ones.
+package status
+
+import (
+	"context"
+	"time"
+
+	"seqd/raftfsm/peer"
+)
+
+// These timeouts keep a node that hangs from delaying the result. The leader waits up to one second for the other
+// nodes before it responds.
+const (
+	leaderTimeout = 2 * time.Second
+	nodeTimeout   = time.Second
+)
+
+// View is the state of a cluster, as seen through one of its nodes.
+type View struct {
+	// Status comes from the leader if the leader responds, and otherwise from the contacted node. In both cases, the
+	// Lag of a member is nil if the member is down.
+	peer.Status
+	// Contacted and Address are the ID of the contacted node and the address at which it was reached.
+	Contacted, Address string
+}
+
+// fromLeader reports whether the leader supplied the status. Only then is the replication lag known.
+func (v *View) fromLeader() bool { return v.Leader != "" && v.Leader == v.Node }
+
+// Collect returns the state of the cluster that the node at addr belongs to. It fails only if that node does not
+// respond.
+func Collect(ctx context.Context, t *peer.Transport, addr string) (*View, error) {
+	own, err := t.Admin(addr).StatusHere(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := &View{Status: own, Contacted: own.Node, Address: addr}
+	for tried := ""; !v.fromLeader() && v.LeaderAddr != "" && v.LeaderAddr != tried && ctx.Err() == nil; {
+		tried = v.LeaderAddr
+		s, err := statusOf(ctx, t, tried)
+		if err == nil && s.ClusterID == v.ClusterID && s.Leader == s.Node {
+			v.Status = s
+		} else if s, err = statusOf(ctx, t, addr); err == nil { // Another leader may have been elected meanwhile.
+			v.Status = s
+		}
+	}
+	if !v.fromLeader() {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		t.PollNodes(ctx, &v.Status)
+	}
+	return v, nil
+}
+
+func statusOf(ctx context.Context, t *peer.Transport, addr string) (peer.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	return t.Admin(addr).StatusHere(ctx)
+}
+
+// name returns the ID and the address of a member, for use in a message.
+func (v *View) name(id string) string {
+	addr := v.AddressOf(id)
+	if addr == "" && id == v.Contacted {
+		addr = v.Address
+	}
+	return peer.Name(id, addr)
+}
