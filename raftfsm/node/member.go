@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -84,6 +85,15 @@ func (n *Node) addressOf(id string) string {
 
 // name returns the ID and the cluster address of a member, for use in a message.
 func (n *Node) name(id string) string { return peer.Name(id, n.addressOf(id)) }
+
+// memberNames lists the IDs and cluster addresses of all members, for use in a message.
+func (n *Node) memberNames() string {
+	var names []string
+	for _, s := range n.servers() {
+		names = append(names, peer.Name(string(s.ID), string(s.Address)))
+	}
+	return strings.Join(names, ", ")
+}
 
 // manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
 // have caught up, and raises the cluster's format version once all members support a newer one.

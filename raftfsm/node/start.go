@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -165,11 +164,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	if n.config.Peer == nil && !n.onlyVoter() {
 		n.signalDown()
 		_ = r.Shutdown().Error()
-		var members []string
-		for _, s := range n.servers() {
-			members = append(members, n.name(string(s.ID)))
-		}
-		return fmt.Errorf("data directory %s belongs to a cluster with the members %s, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, strings.Join(members, ", "))
+		return fmt.Errorf("data directory %s belongs to a cluster with the members %s, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, n.memberNames())
 	}
 	n.observeRaft()
 	n.boundLog()
