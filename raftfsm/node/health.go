@@ -197,7 +197,7 @@ func (n *Node) unreachableVoters() (missing []string, voters int) {
 		}()
 		answers = append(answers, func() {
 			if !<-answered {
-				missing = append(missing, n.name(string(x.ID)))
+				missing = append(missing, fmt.Sprintf("%s at %s", x.ID, x.Address))
 			}
 		})
 	}
