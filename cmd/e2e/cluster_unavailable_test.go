@@ -45,7 +45,7 @@ func TestTheLastNodeSaysWhy(t *testing.T) {
 	}
 	must(t, c.Kill9(1))
 	must(t, c.Kill9(2))
-	why := regexp.MustCompile(`no quorum: 2 of 3 voters unreachable \((node2, node3|node3, node2)\)`) // as they have joined
+	why := regexp.MustCompile(`no quorum: 2 of 3 voters unreachable \(node[23] at \S+, node[23] at \S+\)`)
 	var code int
 	var text string
 	for range seqdserver.Attempts() {
