@@ -164,7 +164,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 	if n.config.Peer == nil && !n.onlyVoter() {
 		n.signalDown()
 		_ = r.Shutdown().Error()
-		return fmt.Errorf("data directory %s belongs to a cluster with the members %v, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, n.servers())
+		return fmt.Errorf("data directory %s belongs to a cluster with the members %s, so the node needs a cluster port (--cluster-listen)", n.config.DataDir, n.memberNames())
 	}
 	n.observeRaft()
 	n.boundLog()
