@@ -64,6 +64,8 @@ type Database struct {
 	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. DROP ROLE uses
 	// the counts. Built-in roles cannot be dropped, so they are not counted.
 	mentions table[OID, int]
+
+	depends dependIndex
 }
 
 // pairs is a sorted set of pairs of OIDs.
@@ -106,6 +108,7 @@ func (d *Database) fork() *Database {
 		references:    d.references.fork(),
 		viewed:        d.viewed.fork(),
 		mentions:      d.mentions.fork(),
+		depends:       d.depends.fork(),
 	}
 }
 

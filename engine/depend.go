@@ -224,12 +224,9 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 			return true
 		})
 		if _, ok := d.SequenceByOID(r.OID); ok {
-			d.Types(func(t *Type) bool {
-				if t.Domain != nil && slices.Contains(SequencesIn(t.Domain.Default), r.OID) {
-					add(Ref{Class: ClassType, OID: t.OID}, false)
-				}
-				return true
-			})
+			for _, t := range d.DomainsUsing(r.OID) {
+				add(Ref{Class: ClassType, OID: t.OID}, false)
+			}
 		}
 	}
 	return list
@@ -237,13 +234,11 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 
 // dependentsOfType returns the domains, columns and expressions that use a type.
 func (d *Database) dependentsOfType(r Ref) (list []dependent) {
-	d.Types(func(t *Type) bool {
-		if t.Domain != nil {
-			list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
-		}
-		return true
-	})
-	d.Tables(func(t *Table) bool {
+	for _, t := range d.DomainsUsing(r.OID) {
+		list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
+	}
+	for _, t := range d.TablesUsing(r.OID) {
+		first := len(list)
 		for i := range t.Columns {
 			// Skip the columns of views. A view that uses the type is dropped as a whole, because the view itself
 			// records a dependency on the type.
@@ -252,12 +247,11 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 			}
 		}
 		for _, x := range d.refsNamingType(t, r.OID) {
-			if !slices.ContainsFunc(list, func(known dependent) bool { return known.Ref == x }) {
+			if !slices.ContainsFunc(list[first:], func(known dependent) bool { return known.Ref == x }) {
 				list = append(list, dependent{Ref: x})
 			}
 		}
-		return true
-	})
+	}
 	return list
 }
 

@@ -126,6 +126,7 @@ func (v *draft) notes(k Key) *notes {
 // link adds an object to the lookup indexes. The object must already be stored, because the name index reads names
 // from the stored relations.
 func (v *draft) link(o Object) {
+	v.d.depends.update(o, +1)
 	switch o := o.(type) {
 	case *Schema:
 		v.d.schemaNames.put(o.Name, o.OID)
@@ -180,6 +181,7 @@ func (v *draft) unlink(o Object) {
 	case *Type:
 		v.d.typeNames.delete(relationName(o.Schema, o.Name))
 	}
+	v.d.depends.update(o, -1)
 }
 
 // The method "uses" reports the objects that the table depends on. It calls inDefault() for each sequence in a

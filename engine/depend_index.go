@@ -1,0 +1,172 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// dependIndex lets DDL find the users of a type, role or constraint name without scanning a database. Like the other
+// lookup indexes of a Database, it is not stored in snapshots.
+type dependIndex struct {
+	// users holds the pairs (type or role, table, index or type that refers to it), and the pairs (sequence, domain
+	// whose default uses it).
+	users pairs
+	// constraintNames counts the table constraints with each name. It is keyed by relationName(schema, name).
+	constraintNames table[string, int]
+}
+
+func (x *dependIndex) fork() dependIndex {
+	return dependIndex{users: x.users.fork(), constraintNames: x.constraintNames.fork()}
+}
+
+// update adds an object to the index if by is +1, and removes it if by is -1.
+func (x *dependIndex) update(o Object, by int) {
+	note := func(used OID) {
+		if by > 0 {
+			x.users.add(used, o.Key().OID)
+		} else {
+			x.users.remove(used, o.Key().OID)
+		}
+	}
+	switch o := o.(type) {
+	case *Table:
+		o.eachType(note)
+		for i := range o.Constraints {
+			key := relationName(o.Schema, o.Constraints[i].Name)
+			if n, _ := x.constraintNames.get(key); n+by == 0 {
+				x.constraintNames.delete(key)
+			} else {
+				x.constraintNames.put(key, n+by)
+			}
+		}
+	case *Index:
+		eachTypeIn(o.Predicate, note)
+		for _, c := range o.Columns {
+			eachTypeIn(c.Expression, note)
+		}
+	case *Type:
+		if o.Domain != nil {
+			o.Domain.eachUse(note)
+		}
+	default:
+		return
+	}
+	for _, role := range rolesOf(o) {
+		note(role)
+	}
+}
+
+// eachType calls visit for the types in a table's columns and expressions that can be dropped.
+func (t *Table) eachType(visit func(OID)) {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		eachDroppable(visit, c.Type, c.Domain)
+		if c.Default != nil {
+			for _, text := range c.Default.Pieces {
+				eachTypeIn(text, visit)
+			}
+		}
+	}
+	for i := range t.Constraints {
+		eachTypeIn(t.Constraints[i].Check, visit)
+	}
+}
+
+// eachUse calls visit for the types that a domain uses and that can be dropped, and for the sequences in its default.
+func (d *Domain) eachUse(visit func(OID)) {
+	eachDroppable(visit, d.Type, d.Over)
+	eachTypeIn(d.Default, visit)
+	for i := range d.Checks {
+		eachTypeIn(d.Checks[i].Check, visit)
+	}
+	for _, sequence := range SequencesIn(d.Default) {
+		visit(sequence)
+	}
+}
+
+func eachDroppable(visit func(OID), types ...OID) {
+	for _, typ := range types {
+		if IsDefinedType(typ) || IsExtensionType(typ) {
+			visit(typ &^ ArrayTypes)
+		}
+	}
+}
+
+// eachTypeIn calls visit for each type for which namesType is true.
+func eachTypeIn(text string, visit func(OID)) {
+	if !strings.Contains(text, "\x03") {
+		return
+	}
+	for part := range strings.SplitSeq(text, "\x03") {
+		if oid, err := strconv.ParseUint(part, 10, 32); err == nil {
+			visit(OID(oid))
+		}
+	}
+}
+
+// HasConstraint reports whether a table in the schema has a constraint with the given name.
+func (d *Database) HasConstraint(schema OID, name string) bool {
+	_, ok := d.depends.constraintNames.get(relationName(schema, name))
+	return ok
+}
+
+// TablesUsing returns the tables and views that use one of the types in a column, an expression or an index. The
+// result is in OID order.
+func (d *Database) TablesUsing(types ...OID) (list []*Table) {
+	for _, typ := range types {
+		d.depends.users.of(typ, func(user OID) bool {
+			if i, ok := d.indexes.get(user); ok {
+				user = i.Table
+			}
+			if t, ok := d.tables.get(user); ok {
+				list = append(list, t)
+			}
+			return true
+		})
+	}
+	slices.SortFunc(list, func(a, b *Table) int { return cmp.Compare(a.OID, b.OID) })
+	return slices.Compact(list)
+}
+
+// DomainsUsing returns the domains that use a type or a sequence directly, in OID order.
+func (d *Database) DomainsUsing(oid OID) (list []*Type) {
+	d.depends.users.of(oid, func(user OID) bool {
+		if t, ok := d.types.get(user); ok && t.Domain != nil {
+			list = append(list, t)
+		}
+		return true
+	})
+	return list
+}
+
+// ObjectsOf returns the objects that a role owns, or in whose ACLs it appears. The role must not be built in.
+func (d *Database) ObjectsOf(role OID) (list []Object) {
+	missing := d.Mentions(role)
+	add := func(o Object) bool {
+		before := missing
+		for _, r := range rolesOf(o) {
+			if r == role {
+				missing--
+			}
+		}
+		if missing < before {
+			list = append(list, o)
+		}
+		return missing > 0
+	}
+	d.depends.users.of(role, func(user OID) bool {
+		if t, ok := d.tables.get(user); ok {
+			add(t)
+		} else if t, ok := d.types.get(user); ok {
+			add(t)
+		}
+		return true
+	})
+	// The other kinds have no index, which keeps sequences small. The scans stop at the last reference.
+	d.Schemas(func(o *Schema) bool { return add(o) })
+	d.DefaultACLs(func(o *DefaultACL) bool { return add(o) })
+	d.Sequences(func(o *Sequence) bool { return add(o) })
+	return list
+}
