@@ -251,6 +251,9 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 	rows, _ := a.tx.Rows(a.guard.rel.t.OID)
 	seen := map[string]bool{}
 	for row := range rows.All {
+		if err := a.execution.tick(); err != nil {
+			return err
+		}
 		if err := a.guard.rel.decode(row, f.row); err != nil {
 			return err
 		}
@@ -281,6 +284,9 @@ func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) erro
 		return err
 	}
 	for row := range x.rows().All {
+		if err := c.tick(); err != nil {
+			return err
+		}
 		for _, k := range x.out {
 			if !slices.Contains(constraints, k.OID) {
 				continue

@@ -184,6 +184,9 @@ func (c *changes) finish(p *Plan) error {
 		}
 	}
 	for i := 0; i < len(c.unique); i++ {
+		if err := c.tick(); err != nil {
+			return err
+		}
 		d := c.unique[i]
 		constraint := d.t.rel.t.ConstraintOf(d.k.index.OID)
 		if c.live.Deferred(constraint) {
@@ -204,6 +207,9 @@ func (c *changes) finish(p *Plan) error {
 func later(s Session, check func(*changes) error) error {
 	c := &changes{execution: newExecution(s), live: s}
 	defer c.memory.Close()
+	if err := c.tick(); err != nil {
+		return err
+	}
 	return check(c)
 }
 

@@ -131,11 +131,15 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 		}
 		k.exprs, k.types = append(k.exprs, e), append(k.types, e.typ())
 	}
-	var err error
 	if i.Predicate != "" {
-		k.where, err = a.ofRow(rel, i.Predicate)
+		var err error
+		if k.where, err = a.ofRow(rel, i.Predicate); err != nil {
+			return nil, err
+		}
 	}
-	return k, err
+	// Writes compute the keys of unique indexes, and reject a row for which that fails.
+	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || k.where != nil && mayFail(k.where))
+	return k, nil
 }
 
 // check computes the generated columns of a row, and refuses one that the table can't have

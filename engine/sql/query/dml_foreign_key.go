@@ -15,6 +15,9 @@ import (
 type foreignKey struct {
 	*engine.Constraint
 	child, parent *engine.Table
+	// childKey and parentKey cache the results of the method side for one version of the database.
+	database            *engine.Database
+	childKey, parentKey *indexKey
 }
 
 // foreignKeys returns the foreign keys of a table, and those that refer to it.
@@ -28,11 +31,13 @@ func foreignKeys(d *engine.Database, t *engine.Table) (out, in []*foreignKey) {
 			}
 		}
 	}
-	each(t, func(c *engine.Constraint, parent *engine.Table) { out = append(out, &foreignKey{c, t, parent}) })
+	each(t, func(c *engine.Constraint, parent *engine.Table) {
+		out = append(out, &foreignKey{Constraint: c, child: t, parent: parent})
+	})
 	d.Referencing(t.OID, func(child *engine.Table) bool {
 		each(child, func(c *engine.Constraint, parent *engine.Table) {
 			if parent.OID == t.OID {
-				in = append(in, &foreignKey{c, child, parent})
+				in = append(in, &foreignKey{Constraint: c, child: child, parent: parent})
 			}
 		})
 		return true
@@ -101,6 +106,9 @@ func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 // followKeys does what foreign keys ask for, and what follows from that.
 func (c *changes) followKeys() error {
 	for i := 0; i < len(c.events); i++ {
+		if err := c.tick(); err != nil {
+			return err
+		}
 		e := c.events[i]
 		acts := e.old != nil && e.action() != 'a'
 		if !acts && c.live.Deferred(e.key.Constraint) {
@@ -172,6 +180,16 @@ func (k *foreignKey) values(rel *heapRelation, numbers []int16, row []value) (va
 
 // side returns the columns of one side as a key. The other side has its values in these types.
 func (k *foreignKey) side(d *engine.Database, referenced bool) *indexKey {
+	if k.database != d {
+		k.database, k.childKey, k.parentKey = d, k.newSide(d, false), k.newSide(d, true)
+	}
+	if referenced {
+		return k.parentKey
+	}
+	return k.childKey
+}
+
+func (k *foreignKey) newSide(d *engine.Database, referenced bool) *indexKey {
 	t, numbers := k.child, k.Columns
 	if referenced {
 		t, numbers = k.parent, k.ReferencedColumns
@@ -205,7 +223,7 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 				return key, nil
 			}
 		}
-		text = appendIndexKey(text, key.types[i], v)
+		text = key.appendColumn(text, i, v)
 	}
 	return key, text
 }
@@ -228,6 +246,9 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 		}
 		list, waited = nil, false
 		for _, number := range found {
+			if err := c.tick(); err != nil {
+				return nil, err
+			}
 			row, _ := now.Rows.Get(number)
 			if list = append(list, row); locked[row.ID()] {
 				continue

@@ -29,7 +29,7 @@ func (c *changer) meets() (bool, error) {
 		if key == nil {
 			continue
 		}
-		row, taken, err := c.claim(k, key, c.conflictLock())
+		row, taken, err := c.claim(c.t, k, key, c.conflictLock())
 		if err != nil {
 			return false, err
 		}

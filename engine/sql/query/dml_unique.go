@@ -52,7 +52,7 @@ func (c *changes) admit(t *changedTable, k *indexKey, replaced engine.Row, old [
 	kept := bytes.Equal(key, had) // then the lock on the row keeps others from the key
 	if t.deferrable(k) {
 		if !kept {
-			if err := c.lockKey(k, key); err != nil {
+			if err := c.lockKey(t, k); err != nil {
 				return false, err
 			}
 		}
@@ -64,14 +64,23 @@ func (c *changes) admit(t *changedTable, k *indexKey, replaced engine.Row, old [
 	if kept {
 		return false, nil
 	}
-	_, taken, err := c.claim(k, key, engine.AwaitingWriter)
+	_, taken, err := c.claim(t, k, key, engine.AwaitingWriter)
 	if taken {
 		err = c.violated(t, k, key)
 	}
 	return false, err
 }
 
-func (c *changes) lockKey(k *indexKey, key []byte) error {
+// lockKey locks the key that the row in the table's frame has in a unique index.
+func (c *changes) lockKey(t *changedTable, k *indexKey) error {
+	var key []byte
+	for i, e := range k.exprs {
+		v, err := e.eval(t.f)
+		if err != nil {
+			return err
+		}
+		key = appendLockKey(key, k.types[i], v)
+	}
 	h := fnv.New64a() // all nodes must compute the same
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
 	h.Write(key)
@@ -89,9 +98,9 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 	return now, found, err
 }
 
-// claim locks a key for a new row. If another row has the key, it returns that row instead, which it has
-// locked in some modes.
-func (c *changes) claim(k *indexKey, key []byte, modes engine.LockModes) (row engine.Row, taken bool, err error) {
+// claim locks the key of the row in the table's frame. If another row has the key, claim locks that row in the given
+// modes instead, and returns it.
+func (c *changes) claim(t *changedTable, k *indexKey, key []byte, modes engine.LockModes) (row engine.Row, taken bool, err error) {
 	before := c.LockCount()
 	hasKey, hasRow := false, uint64(0) // what is locked
 	for {
@@ -101,7 +110,7 @@ func (c *changes) claim(k *indexKey, key []byte, modes engine.LockModes) (row en
 		}
 		if len(found) == 0 {
 			c.UnlockTo(before)
-			hasKey, hasRow, err = true, 0, c.lockKey(k, key)
+			hasKey, hasRow, err = true, 0, c.lockKey(t, k)
 		} else {
 			if row, _ = now.Rows.Get(found[0]); row.ID() == hasRow || !now.Committed.Has(row) {
 				return row, true, nil

@@ -61,7 +61,7 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	arr, err := e.arr.eval(f)
+	arr, set, err := e.array(f)
 	if err != nil || arr.IsNull() {
 		return value{}, err
 	}
@@ -71,6 +71,11 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	}
 	if x.IsNull() {
 		return value{}, nil
+	}
+	if set != nil {
+		if v, ok, err := set.search(f, e, x); ok || err != nil {
+			return v, err
+		}
 	}
 	return quantify(e.all, len(a.Elems), func(i int) (value, error) {
 		if err := f.tick(); err != nil {

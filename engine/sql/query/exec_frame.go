@@ -22,6 +22,8 @@ type execution struct {
 	kept map[int]*keptResult
 	// hashed are the tables that subqueries search again and again.
 	hashed map[*hashedSource]*hashedRows
+	// sets are the long arrays that ANY and ALL search.
+	sets map[*arrayOpExpr]*arraySet
 	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.
 	memory    *budget.Account
 	timeSlice *budget.TimeSlice

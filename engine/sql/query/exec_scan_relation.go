@@ -15,7 +15,7 @@ type relationSource struct {
 
 	// key is the value that an indexed column must have. It is nil if all rows are read.
 	key   *lookupKey
-	order *indexOrder // nil: any
+	index *indexAccess // Tables use this field instead of key.
 	// filter has the conditions that a row must satisfy, all of them.
 	filter []expr
 	// used are the columns that anybody reads, all if it is nil.
@@ -42,17 +42,16 @@ type relationIterator struct {
 }
 
 func (src *relationSource) open(f *frame) (tableIterator, error) {
+	if src.index != nil {
+		return src.index.open(src, f)
+	}
 	it := &relationIterator{src: src, f: f}
 	if src.used != nil {
 		it.whole = make([]value, src.width)
 	}
 	if src.key == nil {
 		var err error
-		scan := src.rel.Scan
-		if src.order != nil {
-			scan = src.order.scan
-		}
-		if it.scan, err = scan(f.Session); err != nil {
+		if it.scan, err = src.rel.Scan(f.Session); err != nil {
 			return nil, err
 		}
 		return it, nil

@@ -18,9 +18,10 @@ func (p *planner) query(q *query) {
 	if q.from != nil && q.op == parser.SetOpNone {
 		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
 		var rest []expr
+		p.analyzeJoinedIndexes(q.from)
 		q.from, rest = p.place(q.from, conjuncts(q.where), nil)
 		q.where = conjunction(rest)
-		q.orderByIndex()
+		p.useIndexes(q.from, q)
 	}
 	p.inside(q)
 	if q.from != nil {
@@ -133,6 +134,9 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 		}
 		n.key, k.cond, best = k, c, i
 	}
+	if _, table := n.rel.(*heapRelation); table {
+		best = -1 // The key of a table is only an estimate, so useIndexes needs all conditions.
+	}
 	for i, c := range conds {
 		if i != best {
 			n.filter = append(n.filter, c)
@@ -143,6 +147,9 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 // keyOf reads a condition as an indexed column's equality with something that does
 // not come from the relation itself.
 func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
+	if rel, ok := src.rel.(*heapRelation); ok {
+		return src.tableKeyOf(rel, c, own)
+	}
 	switch n := c.(type) {
 	case *callExpr:
 		if name := nameInPattern(n); name != nil {
@@ -299,8 +306,9 @@ func (p *planner) prune(q *query) {
 			visit(&n.left)
 			visit(&n.right)
 		case *relationSource:
-			n.mark(&used)
-			*src = hashed(n)
+			if n.mark(&used); n.index == nil {
+				*src = hashed(n)
+			}
 		case *subquerySource:
 			for _, c := range n.pushed { // recheck reads them
 				exprSlots(c, 0, used.add)

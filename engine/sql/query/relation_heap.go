@@ -10,11 +10,14 @@ import (
 
 // heapRelation is a declared table with its rows.
 type heapRelation struct {
-	t       *engine.Table
-	columns []RelationColumn
-	types   []pgtypes.OID // by the columns' numbers, dropped ones too: 0
-	// keys has, for columns that have an index to themselves, that index.
-	keys map[int]*indexKey
+	unindexed // The planner reads a table's indexes through indexAccess instead of Lookup.
+	t         *engine.Table
+	columns   []RelationColumn
+	types     []pgtypes.OID // by the columns' numbers, dropped ones too: 0
+	// indexes are the indexes that queries can search. unanalyzed are those with an expression or a predicate,
+	// until analyzeIndexes needs them.
+	indexes    []*indexKey
+	unanalyzed []*engine.Index
 	// keyColumns are the columns of unique indexes that a foreign key could refer to.
 	keyColumns []int16
 	// enums has the enums among the columns' types, by the index in types. Rows hold the OIDs of their
@@ -32,13 +35,11 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 	}
 	d.IndexesOf(t.OID, func(i *engine.Index) bool {
 		// An index may be on a column that ALTER TABLE adds, and that this definition does not have yet.
-		if at := r.place(i.Columns[0].Number); len(i.Columns) == 1 && at >= 0 && i.Predicate == "" {
-			if r.keys == nil {
-				r.keys = map[int]*indexKey{}
-			}
-			r.keys[at] = r.plainKey(i)
+		if i.Predicate != "" || slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
+			r.unanalyzed = append(r.unanalyzed, i)
+			return true
 		}
-		if i.Unique && i.Predicate == "" && !slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
+		if r.addIndex(r.plainKey(i)); i.Unique {
 			for _, c := range i.Columns {
 				r.keyColumns = append(r.keyColumns, c.Number)
 			}
@@ -46,6 +47,29 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 		return true
 	})
 	return r
+}
+
+// addIndex makes an index available to queries, unless it omits rows because their values cannot be compared.
+func (r *heapRelation) addIndex(k *indexKey) {
+	if !slices.ContainsFunc(k.types, func(t pgtypes.OID) bool {
+		return pgtypes.OpaqueIn(t) != 0 || t == pgtypes.Record || pgtypes.ElemOf(t) == pgtypes.Record
+	}) {
+		r.indexes = append(r.indexes, k)
+	}
+}
+
+// analyzeIndexes adds the expression indexes and partial indexes to r.indexes. It skips an index with an expression
+// that seqd does not support, which a restored dump can contain.
+func (r *heapRelation) analyzeIndexes(s Session) {
+	for _, i := range r.unanalyzed {
+		a := &analyzer{s: s}
+		var k *indexKey
+		if a.asCatalog(func() (err error) { k, err = a.keyOf(r, i); return err }) == nil {
+			k.cells = a.cells
+			r.addIndex(k)
+		}
+	}
+	r.unanalyzed = nil
 }
 
 // place returns the index in columns of the column with a number.
@@ -67,36 +91,14 @@ func (r *heapRelation) Schema() engine.OID { return r.t.Schema }
 // Columns implements Relation.
 func (r *heapRelation) Columns() []RelationColumn { return r.columns }
 
-// RowType implements Relation.
-func (r *heapRelation) RowType() pgtypes.OID { return 0 }
-
 // Size implements Relation.
 func (r *heapRelation) Size(s Session) int { return s.Rows(r.t.OID).Len() }
-
-// Indexed implements Relation.
-func (r *heapRelation) Indexed(column int) bool { return r.keys[column] != nil }
 
 // Scan implements Relation.
 func (r *heapRelation) Scan(s Session) (Scan, error) {
 	_, reads := s.Repeatable()
 	reads.note(r.t.OID, nil, nil)
 	return &heapScan{r: r, rows: s.Rows(r.t.OID)}, nil
-}
-
-// Lookup implements Relation.
-func (r *heapRelation) Lookup(s Session, column int, v pgtypes.Value) (Scan, error) {
-	rows := s.Rows(r.t.OID)
-	k := r.keys[column]
-	key := appendIndexKey(nil, k.types[0], v)
-	_, reads := s.Repeatable()
-	reads.note(r.t.OID, k, key)
-	found, err := s.Indexes().find(s, k, rows, key)
-	return &heapScan{r: r, rows: rows, found: func() (number uint32, ok bool) {
-		if ok = len(found) > 0; ok {
-			number, found = found[0], found[1:]
-		}
-		return number, ok
-	}}, err
 }
 
 // decode reads a row. into has a place for each of the relation's columns.
@@ -138,19 +140,15 @@ type heapScan struct {
 	rows   *engine.Rows
 	batch  []engine.Row
 	next   uint32
-	found  func() (uint32, bool) // the number of the next row; nil: no index is used
-	number uint32                // of the last row
+	number uint32 // of the last row
+	// indexed is set if an index scan chooses the rows. It sets number before each call of Next.
+	indexed bool
 }
 
 // Next implements Scan.
 func (sc *heapScan) Next(row []value) (bool, error) {
-	if sc.found != nil {
-		number, ok := sc.found()
-		if !ok {
-			return false, nil
-		}
-		x, _ := sc.rows.Get(number)
-		sc.number = number
+	if sc.indexed {
+		x, _ := sc.rows.Get(sc.number)
 		return true, sc.r.decode(x, row)
 	}
 	if len(sc.batch) == 0 {

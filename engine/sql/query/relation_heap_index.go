@@ -5,11 +5,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/tidwall/btree"
 
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
+	"seqd/protocol/sqlstate"
 )
 
 // indexKey is what an index has of each row.
@@ -22,6 +24,23 @@ type indexKey struct {
 	cells int
 	// referenced tells that the columns are those that a foreign key refers to, see indexID.
 	referenced bool
+	// mayFail is set if the table can have rows whose key cannot be computed.
+	mayFail bool
+}
+
+// mayFail reports whether an expression does more than compare columns and constants.
+func mayFail(e expr) bool {
+	return anyExpr(e, func(e expr) bool {
+		switch n := e.(type) {
+		case *columnExpr, *constExpr, *cellExpr, *relabelExpr, *boolExpr, *notExpr, *nullTestExpr, *booleanTestExpr:
+			return false
+		case *callExpr:
+			return comparisonFamily(n) == 0
+		case *arrayOpExpr:
+			return comparisonFamily(n.call) == 0
+		}
+		return true
+	})
 }
 
 // plainKey returns the key of an index on columns alone.
@@ -57,7 +76,7 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			continue
 		}
 		null = null || v.IsNull()
-		key = appendIndexKey(key, k.types[i], v)
+		key = k.appendColumn(key, i, v)
 	}
 	return key, null && !k.index.NullsNotDistinct, out, nil
 }
@@ -87,9 +106,9 @@ type Indexes struct {
 	level  indexLevel
 	mu     sync.Mutex
 	list   map[indexID]*tableIndex
-	// making is held while a large part of an index is built, so that other sessions that need the index wait
-	// instead of building a copy.
-	making sync.Mutex
+	// making is a semaphore that is held while a large part of an index is built, so that other sessions that need
+	// the index wait instead of building a copy. Only the server's cache has one.
+	making chan struct{}
 	added  int64 // Bytes of rows that were added to new indexes since the last sweep.
 }
 
@@ -114,7 +133,9 @@ type indexID struct {
 var mostIndexes = [...]int{ofServer: 10000, ofSession: 100, ofTransaction: 1000, ofStatement: 1000}
 
 // NewIndexes returns the indexes that all sessions of a server share.
-func NewIndexes() *Indexes { return &Indexes{list: map[indexID]*tableIndex{}} }
+func NewIndexes() *Indexes {
+	return &Indexes{list: map[indexID]*tableIndex{}, making: make(chan struct{}, 1)}
+}
 
 func (x *Indexes) below(level indexLevel) *Indexes {
 	return &Indexes{parent: x, level: level, list: map[indexID]*tableIndex{}}
@@ -205,8 +226,10 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 	have := x.known(id, k)
 	if x.level == ofServer && have.farBehind(rows) {
 		s.TimeSlice().Leave() // The session that is building an index may need this slot.
-		x.making.Lock()
-		defer x.making.Unlock()
+		if err := x.awaitTurn(s); err != nil {
+			return nil, err
+		}
+		defer func() { <-x.making }()
 		have = x.known(id, k)
 	}
 	if have == nil {
@@ -214,8 +237,9 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 		if have, err = x.above(s, k, rows); err != nil {
 			return nil, err
 		}
-		if repeatable, _ := s.Repeatable(); repeatable && have != nil && x.level == ofTransaction {
-			x.keep(id, have) // or the server's would go back to the snapshot for each statement
+		// Keep the index of a snapshot. Otherwise the parent would switch between the snapshot and the newest rows.
+		if repeatable, _ := s.Repeatable(); have != nil && (x.level == ofStatement || repeatable && x.level == ofTransaction) {
+			x.keep(id, have)
 		}
 	}
 	if have == nil {
@@ -234,6 +258,20 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 	return next, err
 }
 
+// awaitTurn acquires the semaphore x.making, unless the statement is canceled first.
+func (x *Indexes) awaitTurn(s Session) error {
+	for {
+		select {
+		case x.making <- struct{}{}:
+			return nil
+		case <-time.After(10 * time.Millisecond):
+			if err := s.Interrupted(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
 // follow returns the index as it is for other rows of the table.
 func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	tree := t.tree // Copy would write to what others may read
@@ -250,8 +288,8 @@ func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIn
 			if failed = k.rel.decode(row, f.row); failed != nil {
 				return
 			}
-			key, null, out, err := k.of(f)
-			if failed = err; err == nil && !null && !out {
+			var key []byte
+			if key, failed = k.stored(f); key != nil {
 				change(entryOf(key, row.Number))
 			}
 			if failed == nil {
@@ -261,6 +299,34 @@ func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIn
 	}
 	t.rows.Changes(rows, each(next.tree.Delete), each(next.tree.Insert))
 	return next, failed
+}
+
+// stored returns the key under which the index stores the row in f, or nil if it omits the row.
+func (k *indexKey) stored(f *frame) (key []byte, err error) {
+	var out bool
+	compute := func() error { key, _, out, err = k.of(f); return err }
+	if !k.mayFail {
+		err = compute()
+	} else if err = catchOpaque(compute); err != nil && !dependsOnLoad(err) {
+		return []byte(tagFailed), nil
+	}
+	if out || err != nil {
+		return nil, err
+	}
+	return key, nil
+}
+
+// dependsOnLoad reports whether an error is a lack of resources or a cancellation, and so might not happen again.
+func dependsOnLoad(err error) bool {
+	class := sqlstate.CodeOf(err)[:2]
+	return class == "53" || class == "57" || class == "08"
+}
+
+// incomplete reports whether the key of some row could not be computed, for example because of a division by zero.
+// Queries must then scan the table.
+func (t *tableIndex) incomplete() bool {
+	last, _ := t.tree.Max()
+	return last >= tagFailed
 }
 
 func entryOf(key []byte, number uint32) string {

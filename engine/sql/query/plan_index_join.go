@@ -1,0 +1,116 @@
+package query
+
+import (
+	"slices"
+
+	"seqd/engine/sql/parser"
+)
+
+// tableKeyOf returns a key if a condition is likely to select few rows of a table through an index. Join ordering uses
+// it as an estimate, and useIndexes later chooses the index from all conditions together.
+func (src *relationSource) tableKeyOf(rel *heapRelation, c expr, own slotSet) *lookupKey {
+	if len(rel.indexes) == 0 {
+		return nil
+	}
+	for _, t := range termsOf(nil, own, c) {
+		for _, k := range rel.indexes {
+			if t.op == "=" && k.where == nil && src.isColumn(k, 0, t.key) && (len(k.exprs) == 1 || t.varies()) {
+				return &lookupKey{column: -1, e: t.value, any: t.list, cond: c}
+			}
+		}
+	}
+	return nil
+}
+
+// analyzeJoinedIndexes makes the expression indexes of joined tables available to join ordering.
+func (p *planner) analyzeJoinedIndexes(src source) {
+	j, ok := src.(*joinSource)
+	if !ok {
+		return
+	}
+	for _, side := range [...]source{j.left, j.right} {
+		if n, ok := side.(*relationSource); ok {
+			if rel, ok := n.rel.(*heapRelation); ok {
+				rel.analyzeIndexes(p.s)
+			}
+		}
+		p.analyzeJoinedIndexes(side)
+	}
+}
+
+// fewProbes is the number of left rows up to which repeating an unselective index scan is as cheap as a hash join.
+const fewProbes = 8
+
+// joinThroughIndex decides whether a join searches an index of its right table for each left row. Join ordering
+// looks at one equality at a time, whereas this method also considers ranges and keys of several columns.
+func (p *planner) joinThroughIndex(j *joinSource) {
+	if j.kind != parser.JoinInner && j.kind != parser.JoinLeft || j.on != nil && isVolatile(j.on) {
+		return
+	}
+	sc, conds := p.probe(j, j.right, j.left)
+	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && !j.lateral && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
+		if sc, conds = p.probe(j, j.left, j.right); sc != nil {
+			j.left, j.right = j.right, j.left
+		}
+	}
+	right, ok := j.right.(*relationSource)
+	if !ok || conds == nil {
+		return
+	}
+	left, rows := ownSlots(j.left), p.sizeOf(j.left)
+	// A hash table is better than the scan if it evaluates an equality that the scan does not.
+	unused := slices.ContainsFunc(conds, func(c expr) bool {
+		return (sc == nil || !sc.uses(c)) && p.hashKey(&joinSource{left: j.left, right: right}, c)
+	})
+	switch {
+	case j.lateral:
+		if unused && rows > fewProbes && (sc == nil || !sc.complete()) {
+			p.hashInstead(j, right, left)
+		}
+	case sc == nil:
+	case len(j.keys) == 0, (!unused || sc.unique() || rows <= fewProbes) && lookupPays(right, p.sizeOf(right), rows):
+		j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
+		right.filter, j.keys, j.origin, j.lateral = conds, nil, nil, true
+	}
+}
+
+// probe returns all conditions of a join on its side inner, or nil unless that side is a table with an index. It
+// also returns the best scan, provided that the scan searches for values from the side outer.
+func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr) {
+	src, ok := inner.(*relationSource)
+	if !ok {
+		return nil, nil
+	}
+	own, other := ownSlots(src), ownSlots(outer)
+	conds := slices.Concat(src.filter, j.origin, slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return !slotsOf(c).meets(own) }))
+	c := newIndexChooser(p.s, src, conds)
+	if c == nil {
+		return nil, nil
+	}
+	joins := func(t *indexTerm) bool { return t.value != nil && slotsOf(t.value).meets(other) }
+	sc := c.best(nil, nil)
+	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || slices.ContainsFunc(sc.bounds, joins)) {
+		return sc, conds
+	}
+	if sc != nil && sc.unique() {
+		return nil, nil
+	}
+	if scans := c.union(); len(scans) > 0 && len(j.keys) == 0 && slices.ContainsFunc(scans[0].equal, joins) {
+		return scans[0], conds
+	}
+	return nil, conds
+}
+
+// hashInstead turns a join that scans its right table for each left row into a hash join.
+func (p *planner) hashInstead(j *joinSource, right *relationSource, left slotSet) {
+	on := conjuncts(j.on)
+	right.key, j.lateral = nil, false
+	right.filter = slices.DeleteFunc(right.filter, func(c expr) bool {
+		joins := slotsOf(c).meets(left)
+		if joins && !p.hashKey(j, c) {
+			on = append(on, c)
+		}
+		return joins
+	})
+	j.on = conjunction(on)
+}

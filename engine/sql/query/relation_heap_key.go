@@ -1,0 +1,151 @@
+package query
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"strings"
+
+	"github.com/cockroachdb/apd/v3"
+
+	"seqd/engine/sql/pgtypes"
+)
+
+// An index key is the concatenation of its columns, encoded so that bytewise order is the order of the index. No
+// encoded column is a prefix of another. Keys exist only in memory, so the encoding can change between releases.
+
+// The first byte of an encoded column.
+const (
+	tagNullFirst = "\x00"
+	tagValue     = "\x01"
+	tagNullLast  = "\x02"
+	tagFailed    = "\x03" // The key could not be computed (see tableIndex.incomplete).
+)
+
+// afterPrefix, appended to some key columns, sorts after all index entries that start with those columns.
+const afterPrefix = "\xff\xff\xff\xff\xff"
+
+// keyFamily returns the type that represents a group of types whose values have the same keys, like a B-tree
+// operator family in PostgreSQL. It returns 0 if indexes and hashed lists do not support the type.
+func keyFamily(t pgtypes.OID) pgtypes.OID {
+	switch t {
+	case pgtypes.Int2, pgtypes.Int4, pgtypes.Int8:
+		return pgtypes.Int8
+	case pgtypes.Text, pgtypes.Varchar, pgtypes.Name:
+		return pgtypes.Text
+	case pgtypes.Float4, pgtypes.Float8:
+		return pgtypes.Float8
+	case pgtypes.Bool, pgtypes.Oid, pgtypes.Date, pgtypes.Time, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Numeric,
+		pgtypes.BPChar, pgtypes.Bytea, pgtypes.UUID, pgtypes.Char, pgtypes.Interval, pgtypes.Inet, pgtypes.JSONB:
+		return t
+	}
+	switch {
+	case pgtypes.IsReg(t):
+		return pgtypes.Oid
+	case pgtypes.IsCitext(t), pgtypes.IsEnum(t):
+		return t
+	}
+	return 0
+}
+
+// keepsOrder reports whether the keys of a family sort like its values. Other keys support only equality.
+func keepsOrder(family pgtypes.OID) bool {
+	switch family {
+	case 0, pgtypes.Char, pgtypes.Interval, pgtypes.Inet, pgtypes.JSONB:
+		return false
+	}
+	return !pgtypes.IsEnum(family)
+}
+
+// appendColumn appends the value of the index's column i to a key.
+func (k *indexKey) appendColumn(key []byte, i int, v value) []byte {
+	c := &k.index.Columns[i]
+	switch {
+	case v.IsNull() && c.NullsFirst:
+		return append(key, tagNullFirst...)
+	case v.IsNull():
+		return append(key, tagNullLast...)
+	}
+	start := len(key) + len(tagValue)
+	key = appendKeyValue(append(key, tagValue...), k.types[i], v)
+	if c.Desc {
+		invert(key[start:])
+	}
+	return key
+}
+
+func invert(b []byte) {
+	for i := range b {
+		b[i] = ^b[i]
+	}
+}
+
+// appendKeyValue encodes a value that is not NULL. Two encodings are equal if and only if the values are equal.
+func appendKeyValue(key []byte, t pgtypes.OID, v value) []byte {
+	switch family := keyFamily(t); family {
+	case pgtypes.Int8, pgtypes.Bool, pgtypes.Oid, pgtypes.Date, pgtypes.Time, pgtypes.Timestamp, pgtypes.Timestamptz:
+		return appendIntKey(key, v.Int())
+	case pgtypes.Text, pgtypes.Bytea, pgtypes.UUID:
+		return appendStringKey(key, v.Text())
+	case pgtypes.BPChar:
+		return appendStringKey(key, strings.TrimRight(v.Text(), " "))
+	case pgtypes.Citext, pgtypes.CitextUnicode:
+		return appendStringKey(key, pgtypes.FoldCitext(family, v.Text()))
+	case pgtypes.Float8:
+		return appendFloatKey(key, v.Float())
+	case pgtypes.Numeric:
+		return appendNumericKey(key, v.Numeric())
+	}
+	return pgtypes.AppendKey(key, t, v)
+}
+
+func appendIntKey(key []byte, n int64) []byte {
+	return binary.BigEndian.AppendUint64(key, uint64(n)^1<<63)
+}
+
+// appendStringKey terminates s with two zero bytes, and escapes the zero bytes in s.
+func appendStringKey(key []byte, s string) []byte {
+	return append(append(key, strings.ReplaceAll(s, "\x00", "\x00\x01")...), 0, 0)
+}
+
+func appendFloatKey(key []byte, f float64) []byte {
+	switch {
+	case math.IsNaN(f):
+		return appendIntKey(key, math.MaxInt64)
+	case f < 0:
+		return appendIntKey(key, -int64(math.Float64bits(-f)))
+	}
+	return appendIntKey(key, int64(math.Float64bits(math.Abs(f)))) // -0 equals 0.
+}
+
+// appendNumericKey encodes the sign, the position of the decimal point and the significant digits.
+func appendNumericKey(key []byte, d *apd.Decimal) []byte {
+	const minusInfinity, negative, zero, positive, infinity, nan = 0, 1, 2, 3, 4, 5
+	switch {
+	case d.Form == apd.NaN:
+		return append(key, nan)
+	case d.Form == apd.Infinite && d.Negative:
+		return append(key, minusInfinity)
+	case d.Form == apd.Infinite:
+		return append(key, infinity)
+	case d.IsZero():
+		return append(key, zero)
+	}
+	start, digits := len(key), d.Coeff.Append(nil, 10)
+	key = binary.BigEndian.AppendUint32(append(key, positive), uint32(int32(len(digits))+d.Exponent)^1<<31)
+	key = append(append(key, bytes.TrimRight(digits, "0")...), 0)
+	if d.Negative {
+		invert(key[start:])
+		key[start] = negative
+	}
+	return key
+}
+
+// appendLockKey encodes a value for the lock on a unique key. Nodes of different releases must lock the same key for
+// the same value, so this encoding must never change.
+func appendLockKey(key []byte, t pgtypes.OID, v value) []byte {
+	if !v.IsNull() && (isInteger(t) || t == pgtypes.Timestamp || t == pgtypes.Timestamptz) {
+		return binary.BigEndian.AppendUint64(append(key, 1), uint64(v.Int())^1<<63)
+	}
+	return pgtypes.AppendKey(key, t, v)
+}
