@@ -8,15 +8,15 @@ import (
 
 // Comparing citext values folds their case, which allocates. Allocations therefore count the comparisons.
 func TestLongListsAreHashed(t *testing.T) {
-	conn := connect(t)
-	run(t, conn, "CREATE EXTENSION citext")
+	conn := connectInProcess(t)
+	runSQL(t, conn, "CREATE EXTENSION citext")
 	for _, test := range []string{"NOT IN (%s)", "IN (%s)", "<> ALL (ARRAY[%s]::citext[])", "= ANY (ARRAY(SELECT unnest(ARRAY[%s]::citext[])))"} {
 		work := func(n int) float64 {
 			list := make([]string, n)
 			for i := range list {
 				list[i] = fmt.Sprintf("'X%d'", i)
 			}
-			return allocations(t, conn, fmt.Sprintf("SELECT count(*) FROM generate_series(1, %d) g WHERE ('X' || g)::citext "+test,
+			return allocationsOf(t, conn, fmt.Sprintf("SELECT count(*) FROM generate_series(1, %d) g WHERE ('X' || g)::citext "+test,
 				n, strings.Join(list, ",")))
 		}
 		if a, b := work(200), work(800); b > 6*a {

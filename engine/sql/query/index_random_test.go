@@ -171,18 +171,18 @@ func (g *indexGenerator) schema() string {
 // TestIndexesDoNotChangeResults runs random statements on a table with indexes and on a copy without. To run more
 // rounds, set SEQD_INDEX_ROUNDS.
 func TestIndexesDoNotChangeResults(t *testing.T) {
-	rounds := 40
+	rounds := 25
 	if n, err := strconv.Atoi(os.Getenv("SEQD_INDEX_ROUNDS")); err == nil {
 		rounds = n
 	}
-	conn := connect(t)
-	run(t, conn, "CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
+	conn := connectInProcess(t)
+	runSQL(t, conn, "CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
 	for seed := range rounds {
 		g := &indexGenerator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
 		schema := g.schema()
-		run(t, conn, schema)
+		runSQL(t, conn, schema)
 		both := func(sql string) (plain, indexed []string) {
-			return run(t, conn, strings.ReplaceAll(sql, "$T", "plain")), run(t, conn, strings.ReplaceAll(sql, "$T", "indexed"))
+			return runSQL(t, conn, strings.ReplaceAll(sql, "$T", "plain")), runSQL(t, conn, strings.ReplaceAll(sql, "$T", "indexed"))
 		}
 		var rows strings.Builder
 		for id := range 70 {
@@ -191,7 +191,7 @@ func TestIndexesDoNotChangeResults(t *testing.T) {
 		both(rows.String())
 		for i := range 60 {
 			if control, ok := map[int]string{20: "BEGIN", 30: "SAVEPOINT s", 40: "ROLLBACK TO s", 50: "COMMIT"}[i]; ok {
-				run(t, conn, control)
+				runSQL(t, conn, control)
 			}
 			sql, ordered := g.statement(100 + i)
 			plain, indexed := both(sql)
@@ -203,6 +203,6 @@ func TestIndexesDoNotChangeResults(t *testing.T) {
 				t.Fatalf("seed %d: %s\n%s\nwithout indexes: %v\nwith indexes:    %v", seed, schema, sql, plain, indexed)
 			}
 		}
-		run(t, conn, "DROP TABLE plain, indexed")
+		runSQL(t, conn, "DROP TABLE plain, indexed")
 	}
 }

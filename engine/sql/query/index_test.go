@@ -13,8 +13,8 @@ import (
 	"seqd/server/session/sessiontest"
 )
 
-// connect starts an in-process server and returns a connection to it.
-func connect(t *testing.T) *pgconn.PgConn {
+// connectInProcess starts an in-process server and returns a connection to it.
+func connectInProcess(t *testing.T) *pgconn.PgConn {
 	t.Helper()
 	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -29,8 +29,8 @@ func connect(t *testing.T) *pgconn.PgConn {
 	return conn
 }
 
-// run executes statements and returns one line for each of their rows.
-func run(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
+// runSQL executes statements and returns one line for each of their rows.
+func runSQL(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
 	t.Helper()
 	results, err := conn.Exec(t.Context(), sql).ReadAll()
 	if err != nil {
@@ -49,15 +49,15 @@ func run(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
 	return lines
 }
 
-// allocations counts the heap allocations of statements, in a transaction that is rolled back. Reading a row of the
+// allocationsOf counts the heap allocations of statements, in a transaction that is rolled back. Reading a row of the
 // test table allocates its strings, so the count grows with the number of rows visited.
-func allocations(t *testing.T, conn *pgconn.PgConn, sql string) float64 {
+func allocationsOf(t *testing.T, conn *pgconn.PgConn, sql string) float64 {
 	t.Helper()
 	sql = "BEGIN; " + sql + "; ROLLBACK"
-	run(t, conn, sql) // The first run builds the indexes.
+	runSQL(t, conn, sql) // The first run builds the indexes.
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	run(t, conn, sql)
+	runSQL(t, conn, sql)
 	runtime.ReadMemStats(&after)
 	return float64(after.Mallocs - before.Mallocs)
 }
@@ -105,6 +105,7 @@ var linearWork = []string{
 	"SELECT count(*) FROM a x JOIN a y ON y.id BETWEEN x.id AND x.id + 2 AND y.v || x.v <> ''",
 	"SELECT count(*) FROM a y JOIN a x ON y.id BETWEEN x.j AND x.j + 2 AND y.v || x.v <> ''",
 	"SELECT count(*) FROM a x JOIN a y ON y.k = x.k AND y.w = x.w",
+	"SELECT count(*) FROM a x JOIN a y ON y.v || x.v <> '' AND y.k = x.k AND y.j BETWEEN x.j AND x.j + 2",
 	"UPDATE child SET id = -child.id FROM a WHERE child.id = a.j",
 }
 
@@ -112,12 +113,12 @@ func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 	const small, factor = 200, 4
 	var conns []*pgconn.PgConn
 	for _, rows := range []int{small, factor * small} {
-		conns = append(conns, connect(t))
-		run(t, conns[len(conns)-1], strings.ReplaceAll(growthSchema, "$N", strconv.Itoa(rows)))
+		conns = append(conns, connectInProcess(t))
+		runSQL(t, conns[len(conns)-1], strings.ReplaceAll(growthSchema, "$N", strconv.Itoa(rows)))
 	}
 	check := func(list []string, limit float64) {
 		for _, sql := range list {
-			if a, b := allocations(t, conns[0], sql), allocations(t, conns[1], sql); b > limit*a {
+			if a, b := allocationsOf(t, conns[0], sql), allocationsOf(t, conns[1], sql); b > limit*a {
 				t.Errorf("%s: %.0f allocations for %d rows, but %.0f for %d", sql, a, small, b, factor*small)
 			}
 		}
@@ -125,3 +126,45 @@ func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 	check(constantWork, 1.5)
 	check(linearWork, 1.5*factor)
 }
+
+// Writes do not compute the keys of an index that is not unique, so a table can have a row whose key fails.
+func TestFailingIndexKeyFallsBackToScan(t *testing.T) {
+	conn := connectInProcess(t)
+	runSQL(t, conn, "CREATE TABLE t (x int); CREATE INDEX ON t ((12 / x)); INSERT INTO t VALUES (3), (0), (6), (2)")
+	for _, test := range [][2]string{
+		{"SELECT x FROM t WHERE x <> 0 AND 12 / x = 4", "3"},
+		{"SELECT x FROM t WHERE x <> 0 ORDER BY 12 / x LIMIT 2", "6 3"},
+		{"SELECT max(12 / x) FROM t WHERE x <> 0", "6"},
+		{"DELETE FROM t WHERE x = 0; SELECT x FROM t ORDER BY 12 / x DESC LIMIT 1", "2"},
+	} {
+		if got := strings.Join(runSQL(t, conn, test[0]), " "); got != test[1] {
+			t.Errorf("%s: got %s, want %s", test[0], got, test[1])
+		}
+	}
+}
+
+// A scan of the catalog in any of these statements allocates memory for each table.
+func TestDDLDoesNotScanTheCatalog(t *testing.T) {
+	conn := connectInProcess(t)
+	runSQL(t, conn, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE uses (x e DEFAULT 'a'); CREATE ROLE r; GRANT SELECT ON uses TO r")
+	tables := 0
+	work := func(size int) (counts []float64) {
+		var sql strings.Builder
+		for ; tables < size; tables++ {
+			sql.WriteString("CREATE TABLE t" + strconv.Itoa(tables) + " (x int DEFAULT 1 CHECK (x > 0));")
+		}
+		runSQL(t, conn, sql.String())
+		for _, sql := range catalogStatements {
+			counts = append(counts, allocationsOf(t, conn, sql))
+		}
+		return counts
+	}
+	small, large := work(100), work(800)
+	for i, sql := range catalogStatements {
+		if large[i] > 1.5*small[i] {
+			t.Errorf("%s: %.0f allocations with 100 tables, but %.0f with 800", sql, small[i], large[i])
+		}
+	}
+}
+
+var catalogStatements = []string{"DROP OWNED BY r; DROP ROLE r", "ALTER TYPE e RENAME VALUE 'a' TO 'b'", "DROP TYPE e CASCADE"}

@@ -68,7 +68,8 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 			p.hashInstead(j, right, left)
 		}
 	case sc == nil:
-	case len(j.keys) == 0, (!unused || sc.unique() || rows <= fewProbes) && lookupPays(right, p.sizeOf(right), rows):
+	case len(j.keys) == 0, !unused && slices.ContainsFunc(sc.bounds, (*indexTerm).varies),
+		(!unused || sc.unique() || rows <= fewProbes) && lookupPays(right, p.sizeOf(right), rows):
 		j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
 		right.filter, j.keys, j.origin, j.lateral = conds, nil, nil, true
 	}

@@ -108,7 +108,7 @@ func termsOf(s Session, own slotSet, conds ...expr) []*indexTerm {
 func (f *termFinder) add(c expr) {
 	switch n := c.(type) {
 	case *callExpr:
-		if prefix := patternPrefix(n); prefix != "" {
+		if prefix := constantLikePrefix(n); prefix != "" {
 			text := func(s string) expr { return &constExpr{info: typed(pgtypes.Text, 0), v: pgtypes.NewText(s)} }
 			f.keep(f.term(n.args[0], ">=", text(prefix), pgtypes.Text))
 			f.keep(f.term(n.args[0], "<", text(prefix+"\xff"), pgtypes.Text)) // UTF-8 has no byte 0xff.
@@ -230,8 +230,8 @@ func (f *termFinder) rowComparison(n *rowCompareExpr) {
 	}
 }
 
-// patternPrefix returns the text with which all values start that match a call of LIKE or starts_with.
-func patternPrefix(c *callExpr) string {
+// constantLikePrefix returns the text with which all values start that match a call of LIKE or starts_with.
+func constantLikePrefix(c *callExpr) string {
 	if c.Fn.Source != "textlike" && c.Fn.Source != "text_starts_with" || c.Fn.Args[0] != pgtypes.Text {
 		return ""
 	}

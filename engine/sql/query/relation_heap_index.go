@@ -161,11 +161,14 @@ func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex,
 }
 
 // tableIndex is an index at one moment. tree has the keys of the rows, each with the row's number
-// behind it. A published tree is never changed.
+// behind it. Unless it is private, a tree is never changed.
 type tableIndex struct {
 	key  *indexKey
 	rows *engine.Rows
 	tree btree.Set[string]
+	// private is set while only a transaction's cache refers to the index. Constraint checks, which follow every
+	// written row, can then update the tree in place instead of copying nodes.
+	private bool
 }
 
 // manyRows are so many that an index takes a millisecond to follow them.
@@ -220,8 +223,18 @@ func (x *Indexes) sweep(c *engine.Catalog, bytes int64) {
 	})
 }
 
-// of returns an index of rows. It begins with the last state that is known, be it of a branch.
+// of returns an index of rows that never changes.
 func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
+	t, err := x.borrow(s, k, rows)
+	if err == nil && t.private {
+		t.private = false
+	}
+	return t, err
+}
+
+// borrow returns an index of rows that is valid until the next use of x. It starts from the last known state of the
+// index, which may belong to a branch.
+func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
 	have := x.known(id, k)
 	if x.level == ofServer && have.farBehind(rows) {
@@ -252,10 +265,15 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 		return have, nil
 	}
 	next, err := have.follow(s, k, rows)
-	if err == nil {
-		x.keep(id, next)
+	if err != nil {
+		if have.private {
+			x.keep(id, nil) // The tree is only partly updated.
+		}
+		return nil, err
 	}
-	return next, err
+	next.private = x.level == ofTransaction
+	x.keep(id, next)
+	return next, nil
 }
 
 // awaitTurn acquires the semaphore x.making, unless the statement is canceled first.
@@ -274,8 +292,10 @@ func (x *Indexes) awaitTurn(s Session) error {
 
 // follow returns the index as it is for other rows of the table.
 func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	tree := t.tree // Copy would write to what others may read
-	next := &tableIndex{key: k, rows: rows, tree: *tree.Copy()}
+	next := &tableIndex{key: k, rows: rows, tree: t.tree}
+	if !t.private {
+		next.tree = *next.tree.Copy() // Copy writes to its receiver, so it must not be called on t.tree.
+	}
 	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
 	f := &frame{execution: r, row: make([]value, len(k.rel.columns))}
@@ -349,7 +369,7 @@ func (t *tableIndex) find(key []byte) (numbers []uint32) {
 }
 
 func (x *Indexes) find(s Session, k *indexKey, rows *engine.Rows, key []byte) ([]uint32, error) {
-	t, err := x.of(s, k, rows)
+	t, err := x.borrow(s, k, rows)
 	if err != nil {
 		return nil, err
 	}
