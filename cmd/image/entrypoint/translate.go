@@ -73,7 +73,9 @@ func Translate(c Container) (Plan, error) {
 	if len(args) > 0 && (args[0] == "seqd" || args[0] == "postgres") {
 		args = args[1:]
 	}
-	t.chooseDataDir()
+	if serves(args) || slices.Contains(args, "restore") || slices.Contains(args, "recover") {
+		t.chooseDataDir()
+	}
 	var err error
 	if serves(args) {
 		args, err = t.translateServer(args)
@@ -109,8 +111,12 @@ func (t *translator) set(name, value string) { t.Plan.Env[name] = value }
 
 // given reports whether a seqd flag is set, by an argument or by its environment variable.
 func (t *translator) given(flag string) bool {
-	return t.get("SEQD_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))) != "" ||
-		slices.ContainsFunc(t.Container.Args, func(arg string) bool { return arg == "--"+flag || strings.HasPrefix(arg, "--"+flag+"=") })
+	return t.get("SEQD_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))) != "" || t.hasArgument(flag)
+}
+
+// hasArgument reports whether an argument sets a seqd flag.
+func (t *translator) hasArgument(flag string) bool {
+	return slices.ContainsFunc(t.Container.Args, func(arg string) bool { return arg == "--"+flag || strings.HasPrefix(arg, "--"+flag+"=") })
 }
 
 func (t *translator) note(format string, args ...any) {
@@ -133,23 +139,32 @@ func relative(file string) string {
 // chooseDataDir moves the data directory to where the user keeps a volume for the postgres image. It never abandons
 // existing data, because a new cluster would return the same values again.
 func (t *translator) chooseDataDir() {
-	if cmp.Or(t.get("SEQD_DATA_DIR"), DataDir) != DataDir {
+	if cmp.Or(t.get("SEQD_DATA_DIR"), DataDir) != DataDir || t.hasArgument("data-dir") {
 		return
 	}
-	dir := ""
+	dir := DataDir
 	switch {
 	case t.DropIn && t.get("PGDATA") != "":
-		dir = t.get("PGDATA")
+		dir = "/" + relative(t.get("PGDATA"))
 	case slices.Contains(t.Mounts, PostgresDataDir), slices.Contains(t.Mounts, path.Dir(PostgresDataDir)):
 		dir = PostgresDataDir
 	}
-	const marker = "identity.json"
-	switch {
-	case dir == "" || path.Clean(dir) == DataDir:
-	case t.exists(path.Join(DataDir, marker)) && !t.exists(path.Join(dir, marker)):
-		t.note("keeping the data in %s, which already holds a cluster; %s is not used", DataDir, dir)
-	default:
-		t.set("SEQD_DATA_DIR", dir)
+	for _, used := range []string{dir, DataDir, PostgresDataDir} {
+		if t.exists(path.Join(used, "identity.json")) {
+			if used != dir {
+				t.note("keeping the data in %s, which already holds a cluster; %s is not used", used, dir)
+			}
+			dir = used
+			break
+		}
+	}
+	if dir == DataDir {
+		return
+	}
+	t.set("SEQD_DATA_DIR", dir)
+	// Unlike the postgres image, this image declares no volume at PostgresDataDir.
+	if len(t.Mounts) > 0 && !slices.ContainsFunc(t.Mounts, func(m string) bool { return path.IsAbs(m) && strings.HasPrefix(dir+"/", m+"/") }) {
+		t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
 	}
 }
 
@@ -250,7 +265,11 @@ func (t *translator) chooseAddresses() {
 		// The default depends on the client port, but the health check and seqd cluster connect to this port.
 		t.set("SEQD_CLUSTER_LISTEN", "127.0.0.1:5533")
 	}
-	if t.host == "" && t.port == "" && (t.given("listen") || !t.DropIn && t.given("config")) {
+	parameters := t.host != "" || t.port != ""
+	if parameters && t.given("listen") {
+		t.note("ignoring listen_addresses and port, because --listen or SEQD_LISTEN is set")
+	}
+	if t.given("listen") || !parameters && !t.DropIn && t.given("config") {
 		return
 	}
 	host, port := "127.0.0.1", "5433"

@@ -69,7 +69,13 @@ func TestTranslate(t *testing.T) {
 		// Data directory.
 		{args: "restore f", mount: PostgresDataDir, want: "DATA_DIR=" + PostgresDataDir + " seqd restore f"},
 		{args: "restore f", mount: "/var/lib/postgresql", want: "DATA_DIR=" + PostgresDataDir + " seqd restore f"},
-		{env: p + " PGDATA=/d", args: "restore f", mount: PostgresDataDir, want: "DATA_DIR=/d seqd restore f"},
+		{env: p + " PGDATA=/d/e", args: "restore f", mount: "/d", want: "DATA_DIR=/d/e seqd restore f"},
+		{env: p + " PGDATA=/data", args: "restore f", mount: "/d", want: "DATA_DIR=/data seqd restore f", note: "is not on a volume"},
+		{env: p + " PGDATA=" + PostgresDataDir + "/new", args: "restore f", mount: PostgresDataDir, files: map[string]string{PostgresDataDir + "/identity.json": ""},
+			want: "DATA_DIR=" + PostgresDataDir + " seqd restore f", note: "already holds a cluster"},
+		{args: "restore f --data-dir /e", mount: PostgresDataDir, want: "seqd restore f --data-dir /e"},
+		{args: "doctor", mount: PostgresDataDir, want: "seqd doctor"},
+		{args: "cluster recover", mount: PostgresDataDir, want: "DATA_DIR=" + PostgresDataDir + " seqd cluster recover"},
 		{env: p + " PGDATA=/d SEQD_DATA_DIR=/e", want: dropIn + " seqd"},
 		{env: p + " PGDATA=/d", files: map[string]string{DataDir + "/identity.json": ""}, want: dropIn + " seqd", note: "already holds a cluster"},
 		// Options of the postgres command.
@@ -78,6 +84,7 @@ func TestTranslate(t *testing.T) {
 			want: dropIn + " seqd --ephemeral --set=timezone=UTC --set=log_statement=all --set=my.x=1"},
 		{env: p, args: "-c lc_time=en_US.utf8", want: dropIn + " seqd", note: "does not have the locale"},
 		{args: "postgres -N 9 -p 1 -h localhost,::1", want: "LISTEN=localhost:1,[::1]:1 MAX_CONNECTIONS=9 seqd"},
+		{env: p + " SEQD_LISTEN=127.0.0.1:1", args: "-p 2", want: strings.Replace(dropIn, " LISTEN=*:5432", "", 1) + " seqd", note: "ignoring listen_addresses and port"},
 		{env: p, args: "-c ssl=1 -c ssl_cert_file=/c -c ssl_key_file=/k", want: dropIn + " TLS_CERT=/c TLS_KEY=/k seqd"},
 		{env: p, args: "-c ssl_cert_file=/c", want: dropIn + " seqd"},
 		{args: "-p 2 -c config_file=/c", want: "LISTEN=*:2 seqd --set=application_name=a'#b",
