@@ -148,9 +148,12 @@ func (s *Serve) localAddress() string {
 // directory is missing or empty, and the default directory does not exist.
 func (d serviceDefaults) forRestore(r *Restore) error {
 	s, _ := readService()
-	if !d.given("data-dir") && !pathExists(r.DataDir) && administersService() {
+	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
 		var err error
 		if s, err = d.service(); s == nil {
+			return err
+		}
+		if err := checkServiceDataDir(s); err != nil {
 			return err
 		}
 		if vacant(s.DataDir) {
@@ -178,12 +181,14 @@ func vacant(dir string) bool {
 // must name the directory: running the command in the wrong working directory must not recover the service.
 func (d serviceDefaults) forRecover(c *Cluster) error {
 	s, _ := readService()
-	if !d.given("data-dir") && !pathExists(c.Recover.DataDir) {
+	if !d.given("data-dir") && !exists(c.Recover.DataDir) {
 		var err error
 		if s, err = d.service(); s == nil {
 			return err
 		}
-		switch {
+		switch err := checkServiceDataDir(s); {
+		case err != nil:
+			return err
 		case !administersService():
 			return fmt.Errorf("%s does not exist; to recover the service, use sudo", c.Recover.DataDir)
 		case c.Recover.Yes:
@@ -205,7 +210,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 // forCert selects the service's certificate directory for a renewal or for client certificates. A command that
 // names hosts creates certificates for some other server, and must not replace those of the service.
 func (d serviceDefaults) forCert(c *Cert) {
-	if d.given("dir") || pathExists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
+	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
 		return
 	}
 	s, err := readService()
@@ -213,7 +218,7 @@ func (d serviceDefaults) forCert(c *Cert) {
 		return
 	}
 	switch dir := filepath.Dir(s.TLSCert); {
-	case !pathExists(filepath.Join(dir, certs.CACert)):
+	case !exists(filepath.Join(dir, certs.CACert)):
 	case len(c.Hosts) > 0:
 		d.note("writing to %s; to replace the service's certificate instead, pass --dir %s", c.Dir, dir)
 	default:

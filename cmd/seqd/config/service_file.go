@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -44,6 +45,12 @@ func ReadSettings(in io.Reader) (map[string]string, error) {
 	if _, err := f.load(in); err != nil {
 		return nil, err
 	}
+	return f.settings(), nil
+}
+
+// settings implements ReadSettings for a file that has been loaded.
+func (f file) settings() map[string]string {
+	f.used = map[string]bool{} // Resolve must not mark the keys as used in the caller's copy.
 	settings := map[string]string{}
 	for name := range f.values {
 		// The flag has no environment variables, because those of this process do not apply to the service.
@@ -55,7 +62,7 @@ func ReadSettings(in io.Reader) (map[string]string, error) {
 			settings[name] = strings.Join(value, ",")
 		}
 	}
-	return settings, nil
+	return settings
 }
 
 // readService reads the settings of ServiceFile that administrative commands need. It does not check the others, so
@@ -70,6 +77,16 @@ func readService() (*Serve, error) {
 	if err != nil {
 		return nil, err
 	}
+	s, err := serverOf(set)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file %s: %w", ServiceFile, err)
+	}
+	return s, nil
+}
+
+// serverOf returns the addresses and paths of a server with the given settings. Relative paths are resolved as the
+// service would resolve them.
+func serverOf(set map[string]string) (*Serve, error) {
 	path := func(text string) string {
 		if text == "" || filepath.IsAbs(text) {
 			return text
@@ -80,13 +97,20 @@ func readService() (*Serve, error) {
 	s.TLSCert, s.NodeID = path(set["tls-cert"]), set["node-id"]
 	s.ClusterListen, s.ClusterAdvertise = set["cluster-listen"], set["cluster-advertise"]
 	s.Certificates = Certificates{ClusterCert: path(set["cluster-cert"]), ClusterKey: path(set["cluster-key"]), ClusterCA: path(set["cluster-ca"])}
-	if strings.EqualFold(s.ClusterListen, clusterOff) {
-		s.ClusterListen = clusterOff
+	if word, ok := keyword("cluster-listen", s.ClusterListen); ok {
+		s.ClusterListen = word
 	}
-	if err := s.validateListen(); err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", ServiceFile, err)
+	return s, s.validateListen()
+}
+
+// checkServiceDataDir fails if the service's data directory depends on the service's environment, which a command
+// cannot see. Restoring to the unexpanded path would replace the service's data, because the server prefers that
+// path if it exists.
+func checkServiceDataDir(s *Serve) error {
+	if exists(s.DataDir) || !pathVariable.MatchString(s.DataDir) && !strings.HasPrefix(s.DataDir, serviceWorkingDir+"/~") {
+		return nil
 	}
-	return s, nil
+	return fmt.Errorf("data-dir in %s contains ~ or a variable, so the service's data directory is unknown; pass --data-dir", ServiceFile)
 }
 
 // serviceUID returns the ID of the user who runs the service, or -1 if it is unknown. The argument may be nil.
@@ -113,33 +137,38 @@ func privateServer(port string, service *Serve) bool {
 	if err != nil || os.Geteuid() == serviceUID(service) {
 		return false
 	}
-	return listening("/proc/net/tcp", number) || listening("/proc/net/tcp6", number)
+	list, _ := listeners(number) // Without the table, assume that there is no such server.
+	return slices.ContainsFunc(list, func(l listener) bool { return l.uid == strconv.Itoa(os.Geteuid()) })
 }
 
-// listening reports whether a table in /proc/net has a listening socket of the current user on a port.
-func listening(table string, port int) bool {
+// socketTables lists Linux's tables of TCP sockets. It is a variable so that tests can replace it.
+var socketTables = []string{"/proc/net/tcp", "/proc/net/tcp6"}
+
+// listener is a listening socket, with its fields as they appear in socketTables.
+type listener struct{ address, uid string }
+
+// listeners returns the sockets that listen on a port. It reports false if this system has no table of sockets.
+func listeners(port int) (list []listener, known bool) {
 	const address, state, uid, listen = 1, 3, 7, "0A" // Columns of the table, and the state TCP_LISTEN.
-	in, err := os.Open(table)
-	if err != nil {
-		return false
-	}
-	defer in.Close()
-	lines := bufio.NewScanner(in)
-	for lines.Scan(); lines.Scan(); { // The first line is the header.
-		row := strings.Fields(lines.Text())
-		if len(row) <= uid || row[state] != listen {
-			break // Listening sockets come first.
+	for _, table := range socketTables {
+		in, err := os.Open(table)
+		if err != nil {
+			continue
 		}
-		if strings.HasSuffix(row[address], fmt.Sprintf(":%04X", port)) && row[uid] == strconv.Itoa(os.Geteuid()) {
-			return true
+		known = true
+		lines := bufio.NewScanner(in)
+		for lines.Scan(); lines.Scan(); { // The first line is the header.
+			row := strings.Fields(lines.Text())
+			if len(row) <= uid || row[state] != listen {
+				break // Listening sockets come first.
+			}
+			if host, ok := strings.CutSuffix(row[address], fmt.Sprintf(":%04X", port)); ok {
+				list = append(list, listener{host, row[uid]})
+			}
 		}
+		_ = in.Close()
 	}
-	return false
-}
-
-func pathExists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
+	return list, known
 }
 
 // samePath reports whether two paths name the same file, which need not exist.

@@ -87,7 +87,8 @@ func TestServiceWithCertificateForOneName(t *testing.T) {
 }
 
 func TestUnusableService(t *testing.T) {
-	for settings, want := range map[string]string{"cluster-listen: off": "disables the cluster port", "listen: [": "--config /dev/null"} {
+	for settings, want := range map[string]string{"cluster-listen: off": "disables the cluster port", "cluster-listen: no": "disables the cluster port",
+		"listen: [": "--config /dev/null"} {
 		useService(t, settings)
 		if _, _, err := parseLine("backup file"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", settings, err)
@@ -134,6 +135,17 @@ func TestServiceDirectories(t *testing.T) {
 		}
 		if want := expand(c.want); got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestServiceDirectoryWithVariable(t *testing.T) {
+	for _, dir := range []string{"$STATE_DIRECTORY", "DIR/${INSTANCE}", "~/data"} {
+		useService(t, "data-dir: "+dir)
+		for _, line := range []string{"restore f", "cluster recover"} {
+			if _, _, err := parseLine(line); err == nil || !strings.Contains(err.Error(), "data directory is unknown") {
+				t.Errorf("%s with %s: %v", line, dir, err)
+			}
 		}
 	}
 }

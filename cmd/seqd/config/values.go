@@ -288,6 +288,10 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	if !list {
 		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
+	empty := !list && len(texts) == 0 || slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
+	if empty && slices.Contains(nonEmptyLists, ctx.Value.Name) {
+		return errors.New("the value is empty")
+	}
 	for _, text := range texts {
 		if text = unquote(text); text == "" {
 			continue
@@ -318,3 +322,7 @@ func splitSQLNames(text string) (names []string) {
 	}
 	return append(names, strings.TrimSpace(text[start:]))
 }
+
+// nonEmptyLists names the repeatable flags that reject an empty value. Such a value usually comes from an unset shell
+// variable, and dropping it would silently omit a database, a script or a machine.
+var nonEmptyLists = []string{"to", "init", "bundle"}

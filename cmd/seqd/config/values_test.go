@@ -219,3 +219,14 @@ func TestKeywordsIgnoreCase(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
+
+func TestEmptyValueOfRepeatedFlag(t *testing.T) {
+	for _, args := range [][]string{
+		{"feed", "--from", "a", "--to", "b", "--to", ""}, {"feed", "--from", "a", "--to", "b", "--to", " "},
+		{"--init", ""}, {"cert", "--bundle", "192.0.2.1", "--bundle", ""},
+	} {
+		if _, _, err := parse(t, args...); err == nil || !strings.Contains(err.Error(), "the value is empty") {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+}

@@ -1,0 +1,15 @@
+package config
+
+import (
+	"os"
+	"testing"
+)
+
+// TestMain hides this machine's service and SEQD_ variables from the tests.
+func TestMain(m *testing.M) {
+	ServiceFile = "testdata/missing/seqd.yaml"
+	for _, name := range seqdVariables() {
+		_ = os.Unsetenv(name)
+	}
+	os.Exit(m.Run())
+}
