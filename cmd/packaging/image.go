@@ -13,9 +13,15 @@ import (
 // imageUser is the user and group ID that the server runs as in a container.
 const imageUser = 65532
 
-// healthCheck succeeds if the node knows a leader, which it never does during initialization. Unlike pg_isready, it
-// attempts no login, so authentication rules cannot make it fill the audit log.
-const healthCheck = `status=$(seqd cluster status --timeout 5s) && [[ ! $status =~ leader:[[:space:]]+none[[:space:]] ]]`
+// healthCheck succeeds if seqd health reports that the node can serve clients, even in a degraded cluster. The check
+// cannot see the server's arguments, so it falls back to pg_isready if it cannot use the cluster port. pg_isready
+// is only the fallback because it starts a login, which authentication rules can reject and write to the audit log.
+const healthCheck = `report=$(seqd health 2>&1)
+case $?:$report in
+[01]:*) echo "$report" ;;
+*"nothing listens"* | *"could not get the status"*) pg_isready || exit 1 ;;
+*) echo "$report"; exit 1 ;;
+esac`
 
 // image returns the container image, which holds seqd and the program in cmd/image.
 func (r *release) image(architecture string, program []byte) (*archive.Image, error) {

@@ -134,7 +134,10 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 	c.start("--listen", "0.0.0.0:5433", "--allow-unauthenticated").awaitLog("socket in /var/lib/seqd, data in /var/lib/seqd", 1).await(c.healthy)
 	expectQuery(t, "postgresql://postgres@"+lab.Addr(0)+":5433", "select 1", "value 1")
 	c.expect(0, "accepting connections", "pg_isready")
+	c.expect(0, "healthy: node", i.Healthcheck.Test[1:]...)
 	c.stop()
+	c.start("--listen", "127.0.0.1:6000").awaitLog("ready:", 1).await(c.healthy).stop() // The cluster port moves to 6100.
+	c.expect(1, "no response", i.Healthcheck.Test[1:]...)
 }
 
 // testCompose runs the services of the Compose file, with the addresses of namespaces in place of their names.
