@@ -49,14 +49,14 @@ func backup(c *config.Backup, out io.Writer, errOut io.Writer) error {
 		got, err := copyBackup(in, out)
 		done()
 		if err = cmp.Or(parts.err, err); err == nil {
-			_, err = fmt.Fprintln(errOut, got+runBy(*runs))
+			_, err = fmt.Fprintln(errOut, got+" at "+c.Node+runBy(*runs))
 		}
 		return err
 	}
 	got, err := writeBackup(in, file)
 	done()
 	if err = cmp.Or(parts.err, err); err == nil {
-		_, err = fmt.Fprintf(out, "%s: %s%s\n", c.File, got, runBy(*runs))
+		_, err = fmt.Fprintf(out, "%s: %s at %s%s\n", c.File, got, c.Node, runBy(*runs))
 	}
 	return err
 }

@@ -8,6 +8,10 @@ import (
 	"seqd/cmd/seqd/owner"
 )
 
+// identityFile is the file whose owner shows which user has created a node's data. A server that runs as root can
+// have its data in a directory of another user.
+const identityFile = "identity.json"
+
 // writeAsOwner calls write as the user who owns dir. If dir is a missing directory of the service, it is first
 // created for the service's user, with the given mode.
 func writeAsOwner(dir string, mode fs.FileMode, write func() error) error {
@@ -26,6 +30,7 @@ func becomeServiceUser(cfg *config.Serve) error {
 	}
 	target, err := owner.Prepare(cfg.DataDir, config.ServiceUser, 0o700, os.Stderr)
 	if err == nil {
+		target.KeepRootIfOwns(identityFile)
 		target.Become()
 	}
 	return err

@@ -33,6 +33,7 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	dir.KeepRootIfOwns(identityFile)
 	return dir.Do(func() error { return recoverNode(c, t, out) })
 }
 
@@ -42,8 +43,9 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 		return err
 	}
 	defer s.Close()
+	self := (&peer.Status{Nodes: s.Members}).Describe(s.Node)
 	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %d sequences\n",
-		s.DataDir, s.Node, s.Cluster, s.Index, s.Term, s.Sequences)
+		s.DataDir, self, s.Cluster, s.Index, s.Term, s.Sequences)
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s.Cluster, others, c.Recover.AssumeDown, out); err != nil {
 		return err
@@ -56,7 +58,7 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
 
 %s
-`, s.Node, s.Preview(c.Recover.Skip).Skipped)
+`, self, s.Preview(c.Recover.Skip).Skipped)
 		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s", shellWord(s.DataDir))
 	}
 	founded, err := s.Recover(c.Recover.Skip)
@@ -114,7 +116,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 			continue
 		case p.err == nil && p.status.ClusterID == cluster:
 			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n", where, p.status.Applied, p.status.Term)
-			leader = or(leader, p.status.Leader)
+			leader = or(leader, p.status.Describe(p.status.Leader))
 		case slices.Contains(assumeDown, x.ID):
 			fmt.Fprintf(out, "node %s accepts connections, but is considered down because of --assume-down\n", where)
 			continue
@@ -127,7 +129,7 @@ func requireDown(t *peer.Transport, cluster string, others []peer.NodeStatus, as
 		default:
 			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of yours, join that cluster instead of running a recovery\n", where, p.status.ClusterID)
 		}
-		up = append(up, x.ID)
+		up = append(up, where)
 	}
 	switch {
 	case leader != "":

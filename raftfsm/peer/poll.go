@@ -25,6 +25,14 @@ func (s *Status) AddressOf(id string) string {
 	return ""
 }
 
+// Describe is like Name for a member of the cluster, but does not quote the ID.
+func (s *Status) Describe(id string) string {
+	if addr := s.AddressOf(id); addr != "" && addr != id {
+		return id + " at " + addr
+	}
+	return id
+}
+
 // PollNodes completes a Status that did not come from the leader, by asking each member for its own status. Only
 // the leader knows the replication lag, so Lag is set to 0 for every member that responds before ctx is done.
 func (t *Transport) PollNodes(ctx context.Context, s *Status) {

@@ -340,7 +340,7 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) error 
 		return err
 	}
 	if want := t.config.NodeAt(addr); s == StreamRaft && want != "" && want != other.NodeID {
-		return refusef("the address belongs to node %q, not %q", other.NodeID, want)
+		return refusef("address %s belongs to node %q, not %q", addr, other.NodeID, want)
 	}
 	return admit(s, own, other)
 }
@@ -484,7 +484,7 @@ func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error)
 	defer t.mu.Unlock()
 	h := t.handlers[s]
 	if (s == StreamRaft && t.raft == nil) || (s != StreamRaft && h.full == nil) {
-		return handlers{}, tooEarly("node %q does not accept %s connections yet", own.NodeID, s)
+		return handlers{}, tooEarly("node %s does not accept %s connections yet", Name(own.NodeID, t.addr), s)
 	}
 	return h, nil
 }

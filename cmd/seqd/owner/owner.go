@@ -60,6 +60,17 @@ func Of(path string, notes io.Writer) (*Target, error) {
 	return t, nil
 }
 
+// KeepRootIfOwns makes Do and Become stay root if root owns the named file in the directory. Root has then written
+// the directory's contents, which the directory's owner may be unable to read.
+func (t *Target) KeepRootIfOwns(file string) {
+	if info, err := os.Lstat(filepath.Join(t.Path, file)); err == nil && info.Mode().IsRegular() {
+		// A file with several links may be a hard link that the directory's owner has made.
+		if uid, gid := ids(info); uid == 0 && info.Sys().(*syscall.Stat_t).Nlink == 1 {
+			t.uid, t.gid = uid, gid
+		}
+	}
+}
+
 // resolve sets t.Path, and returns the owner of each symbolic link that it followed. Unlike filepath.EvalSymlinks,
 // it accepts a path or a link whose target does not exist.
 func (t *Target) resolve(path string) (links map[string]int, err error) {

@@ -21,7 +21,7 @@ func (v *View) Print(out io.Writer) error {
 	for _, row := range [][2]string{
 		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(v.Leader, "none")}, {"term", fmt.Sprint(v.Term)},
 		{"committed", fmt.Sprint(v.Commit)}, {"applied", fmt.Sprint(v.Applied)}, {"lease", lease},
-		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, v.Format), v.Version)}, {"as seen by", v.Node},
+		{"format", fmt.Sprintf("%d (this node supports up to %d)", max(1, v.Format), v.Version)}, {"as seen by", v.Describe(v.Node)},
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
 	}

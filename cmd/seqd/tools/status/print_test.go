@@ -40,7 +40,7 @@ committed:   12
 applied:     11
 lease:       n1, 1.23s left
 format:      2 (this node supports up to 3)
-as seen by:  n1
+as seen by:  n1 at h1:5533
 
 NODE    ADDRESS  ROLE                  LAG      FORMAT  RELEASE  STATE
 n1      h1:5533  leader                0        1       0.3.0    up

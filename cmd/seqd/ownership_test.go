@@ -1,0 +1,38 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/config"
+	"seqd/raftfsm/node"
+)
+
+// TestMain hides this machine's service from the tests.
+func TestMain(m *testing.M) {
+	config.ServiceFile = "testdata/missing/seqd.yaml"
+	os.Exit(m.Run())
+}
+
+// TestRecoverDataOfRoot recovers a server that root has run in another user's directory.
+func TestRecoverDataOfRoot(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	if err := errors.Join(os.Mkdir(dir, 0o755), os.Chown(dir, 12345, 12345)); err != nil {
+		testskip.Missing(t, testskip.Root, err)
+	}
+	n, err := node.Open(t.Context(), node.Config{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := recoverCluster(&config.Cluster{Recover: config.Recover{DataDir: dir, Yes: true}}, io.Discard); err != nil {
+		t.Error(err)
+	}
+}
