@@ -103,3 +103,16 @@ func TestCatalogMemory(t *testing.T) {
 	}
 	answers(t, a, []answer{{"ALTER SEQUENCE s RESTART 7; SELECT nextval('s')", "7"}, {"DROP TABLE t; " + comment("SEQUENCE s", 600), "ok"}})
 }
+
+// TestCatalogMemoryWithOpenTransactions checks that a commit counts the objects that other sessions have committed
+// since the transaction's last statement.
+func TestCatalogMemoryWithOpenTransactions(t *testing.T) {
+	s := startSQL(t, "--catalog-memory", "1MiB")
+	a, b := s.connect("postgres"), s.connect("postgres")
+	begin := func(name string) string {
+		return fmt.Sprintf("BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE %s (); COMMENT ON TABLE %[1]s IS '%s'; SELECT 'ok'", name, strings.Repeat("x", 600_000))
+	}
+	answers(t, a, []answer{{begin("a"), "ok"}})
+	answers(t, b, []answer{{begin("b"), "ok"}, {"COMMIT; SELECT 'ok'", "ok"}})
+	answers(t, a, []answer{{"COMMIT; SELECT 'ok'", "53200"}})
+}
