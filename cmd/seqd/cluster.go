@@ -43,7 +43,8 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 			_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", c.Remove.ID, or(before.AddressOf(c.Remove.ID), "unknown"))
 		}
 	case "cluster transfer", "cluster transfer <to>":
-		if err = node.Transfer(ctx, c.Transfer.To); err == nil {
+		before, _ := node.StatusHere(ctx) // If the node is unreachable, Transfer reports that.
+		if err = node.Transfer(ctx, before.IDOf(c.Transfer.To)); err == nil {
 			_, err = fmt.Fprintln(out, "leadership transferred")
 		}
 	case "cluster join <address>":

@@ -185,8 +185,10 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.choosing.Store(true)
 	to, err := n.chooseCluster(ctx)
 	if err == nil && to == "" {
+		n.choosing.Store(false)
 		return n, nil
 	}
 	end, cancel := context.WithTimeout(context.Background(), time.Second)

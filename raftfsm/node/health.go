@@ -161,6 +161,9 @@ func (a admin) UnavailableReason(context.Context) (string, error) {
 	if !a.n.started.Load() {
 		return "", errors.New("the node has not joined a cluster yet")
 	}
+	if a.n.choosing.Load() {
+		return "the node is waiting for the other nodes that --join lists", nil
+	}
 	return a.n.UnavailableReason(), nil
 }
 

@@ -408,7 +408,9 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 					return
 				}
 				var err error
-				if other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx); err != nil || other.Node != x.ID {
+				other, err = n.config.Peer.Admin(x.Addr).StatusHere(ctx)
+				// A node that has lost its data responds with the same ID, but belongs to no cluster.
+				if err != nil || other.Node != x.ID || other.ClusterID != s.ClusterID {
 					x.Heard = n.trans.progress.progressOf(s.Term, raft.ServerID(x.ID)).heard
 					return
 				}

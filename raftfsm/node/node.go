@@ -177,6 +177,8 @@ type Node struct {
 	changes         changes
 	joining         bool        // The node has joined a cluster but had not received its state at startup.
 	started         atomic.Bool // Raft is running.
+	// choosing is true while Open decides whether to leave an unused cluster. Raft runs, but clients cannot connect.
+	choosing atomic.Bool
 	// The node has not yet decided whether to keep its one-node cluster or join another; see chooseCluster.
 	choosingCluster atomic.Bool
 	shuttingDown    atomic.Bool               // The node is shutting down.

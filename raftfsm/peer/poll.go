@@ -33,6 +33,16 @@ func (s *Status) Describe(id string) string {
 	return id
 }
 
+// IDOf returns the ID of the member that has the given ID or cluster address. It returns any other name unchanged.
+func (s *Status) IDOf(name string) string {
+	for _, n := range s.Nodes {
+		if n.Addr == name && s.AddressOf(name) == "" {
+			return n.ID
+		}
+	}
+	return name
+}
+
 // PollNodes completes a Status that did not come from the leader, by asking each member for its own status. Only
 // the leader knows the replication lag, so Lag is set to 0 for every member that responds before ctx is done.
 func (t *Transport) PollNodes(ctx context.Context, s *Status) {

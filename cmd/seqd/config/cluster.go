@@ -68,7 +68,7 @@ type Remove struct {
 
 // Transfer holds the arguments of the command "seqd cluster transfer".
 type Transfer struct {
-	To string `arg:"" name:"to" optional:"" help:"ID of the new leader (default: any node that is up to date)."`
+	To string `arg:"" name:"to" optional:"" help:"ID or cluster address of the new leader (default: any node that is up to date)."`
 }
 
 // Recover holds the arguments of the command "seqd cluster recover".
