@@ -65,7 +65,7 @@ func (c *counter) at(done, total int, what string) {
 		if done > 0 {
 			rest = fmt.Sprintf(", %v left", left(c.began, done, total))
 		}
-		fmt.Fprintf(c.out, "%d of %d%s: %s\n", done, total, rest, what)
+		fmt.Fprintf(c.out, "step %d of %d%s: %s\n", done, total, rest, what)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestCounterInALog(t *testing.T) {
 	}
 	c.end()
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	if lines[0] != "begins" || lines[1] != "0 of 1000: step" || len(lines) > 50 {
+	if lines[0] != "begins" || lines[1] != "step 0 of 1000: step" || len(lines) > 50 {
 		t.Errorf("%d lines: %q", len(lines), lines[:2])
 	}
 }

@@ -166,6 +166,7 @@ func TestFailureKeepsNothing(t *testing.T) {
 	for _, c := range []struct{ name, text, message string }{
 		{"2.sql", "\n-- comment\nselect 1 / 0;", "2.sql:3: ERROR: division by zero (SQLSTATE 22012)"},
 		{"2.sql", "create table t (a int);\ncopy t from stdin;\nx\n\\.\n", "2.sql:2: ERROR: invalid input syntax"},
+		{"2.sql", "set check_function_bodies = off; create table t (a int);\ncopy t from stdin;\n1\n2", "may be truncated"},
 		{"2.sql", "begin; create table t ();", "ends inside a transaction block"},
 		{"2.sql", `\! true`, `2.sql:1: the psql command \! is not supported`},
 		{"2.sql", `\c missing`, `database "missing" does not exist`},
@@ -207,6 +208,13 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 	s = start(t, "new", "--data-dir", data, "--hba-file", filepath.Join(dir, "hba")).await("ready:")
 	s.expect("", "", "select 1", "28P01")
 	s.expect("", "new", "select 1", "1")
+	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+
+	s = start(t, "new", "--data-dir", data, "--allow-unauthenticated").await("has no effect, because a password").await("ready:")
+	s.expect("", "wrong", "select 1", "28P01")
+	must(t, s.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+
+	start(t, "", "--data-dir", data).await("logins do not require it")
 }
 
 func TestClusterInitializesOnce(t *testing.T) {
@@ -242,13 +250,14 @@ func TestInvalidFlags(t *testing.T) {
 	t.Parallel()
 	dir := files(t, map[string]string{"empty": "\n", "two": "a\nb\n"})
 	for _, c := range []struct{ secret, flag, message string }{
-		{password, "--allow-unauthenticated", "cannot be combined with a password"},
 		{password, "--password-file=" + dir + "/two", "cannot be combined with the environment variable"},
 		{"", "--password-file=" + dir + "/empty", "single line"},
 		{"", "--password-file=" + dir + "/two", "single line"},
 		{"", "--password-file=" + dir + "/missing", "no such file"},
 		{"", "--set=timezone", "expected NAME=VALUE"},
 		{"", "--set=timezon=UTC", "unrecognized configuration parameter"},
+		{"", "--set=search_path=app,statement_timeout=5s", "contains another assignment"},
+		{"", "--set=search_path=app\nwork_mem=much", "invalid value"},
 		{"", "--set=work_mem=much", "invalid value"},
 	} {
 		s := start(t, c.secret, "--ephemeral", c.flag)
@@ -257,4 +266,37 @@ func TestInvalidFlags(t *testing.T) {
 			t.Errorf("%s: exit status %d, want 2 and %q:\n%s", c.flag, s.ExitCode(), c.message, s.Tail())
 		}
 	}
+}
+
+// TestHealthOfNodesThatCannotServe checks two nodes that answer on the cluster port but reject all clients: an unused
+// node that waits for the others, and a member that has lost its data directory.
+func TestHealthOfNodesThatCannotServe(t *testing.T) {
+	t.Parallel()
+	peers := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	node := func(i int, dir string) *server {
+		return start(t, "", "--data-dir", dir, "--node-id", fmt.Sprint("n", i), "--cluster-listen", peers[i],
+			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3")
+	}
+	await := func(want string, args ...string) {
+		t.Helper()
+		out := ""
+		for range seqdserver.Attempts() {
+			if out, _ = seqdserver.Run(append(args, "--node", peers[0])...); strings.Contains(out, want) {
+				return
+			}
+		}
+		t.Fatalf("%s: got %q, want %q", args, out, want)
+	}
+	unused := t.TempDir()
+	must(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+	node(0, unused).await("not ready yet")
+	await("unavailable: the node is waiting", "health")
+
+	node(1, t.TempDir())
+	last := node(2, t.TempDir()).await("ready:")
+	await("healthy: all 3", "health")
+	await("leadership transferred", "cluster", "transfer", peers[1])
+	must(t, last.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
+	node(2, t.TempDir()).await("not ready yet")
+	await(`degraded: node "n2"`, "health")
 }

@@ -38,8 +38,6 @@ func (a *AccessFlags) validate(listen, host string, password bool) error {
 		return errors.New("--ident-file: requires --hba-file")
 	case a.HBAFile != "" && a.AllowUnauthenticated:
 		return errors.New("--allow-unauthenticated: cannot be combined with --hba-file; to allow logins without a password, add a \"trust\" rule to that file")
-	case password && a.AllowUnauthenticated:
-		return errors.New("--allow-unauthenticated: cannot be combined with a password, because any password would be accepted; remove one of the two")
 	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated && !password:
 		return firstSteps(listen, host)
 	}

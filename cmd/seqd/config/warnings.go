@@ -69,6 +69,9 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 				fmt.Sprintf("%s, line %d: %s", f.name, value.Line, didYouMean(nearest(key, own.names)))})
 		}
 	}
+	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
+		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove one of the two"})
+	}
 	return append(list, cli.Serve.implausibleValues()...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"regexp"
 	"strings"
 	"time"
 
@@ -107,15 +108,34 @@ func (i *initialization) reportSkipped(a *access) {
 	}
 }
 
+// warnIfPasswordUnchecked logs a warning if a superuser has a password, but the server asks for none. That happens
+// if a server that was initialized with a password is restarted without it.
+func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) {
+	if cfg.Password != "" || cfg.HBAFile != "" {
+		return
+	}
+	for role := range a.member.backend.Catalog().Roles {
+		if role.Superuser && role.Password != "" {
+			logger.Warn("a superuser has a password, but logins do not require it", "role", role.Name,
+				"hint", "to require passwords, pass --password-file or --hba-file, or set "+config.PasswordVariable)
+			return
+		}
+	}
+}
+
 // sessionDefaults returns the defaults that the flags give to session parameters.
 func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 	defaults := []settings.Parameter{{Name: "seqd.max_staleness", Value: maxStaleness(cfg)}}
-	for _, assignment := range cfg.Set {
-		name, value, _ := strings.Cut(assignment, "=")
-		defaults = append(defaults, settings.Parameter{Name: name, Value: value})
+	for line := range strings.Lines(strings.Join(cfg.Set, "\n")) { // SEQD_SET holds one assignment per line.
+		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
+			defaults = append(defaults, settings.Parameter{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
+		}
 	}
 	return defaults
 }
+
+// furtherAssignment matches a second assignment in the value of a parameter, as in "app,statement_timeout=5s".
+var furtherAssignment = regexp.MustCompile(`[,; ][\w.]+=`)
 
 // checkSessionDefaults rejects a value of --set that would make every login fail.
 func checkSessionDefaults(cfg *config.Serve) error {
@@ -123,6 +143,9 @@ func checkSessionDefaults(cfg *config.Serve) error {
 	for _, p := range sessionDefaults(cfg) {
 		if settings.Misspelled(p.Name) {
 			return &config.UsageError{Err: fmt.Errorf("--set: unrecognized configuration parameter %q", p.Name)}
+		}
+		if furtherAssignment.MatchString(p.Value) {
+			return &config.UsageError{Err: fmt.Errorf("--set %s: the value contains another assignment; repeat the flag, or put each assignment on its own line", p.Name)}
 		}
 		if err := s.SetServer(p.Name, p.Value); err != nil {
 			return &config.UsageError{Err: fmt.Errorf("--set %s: %w", p.Name, err)}

@@ -178,9 +178,12 @@ func (l *lexer) word(w string) {
 // copyData reads the rows that follow COPY FROM STDIN in a script, up to the line `\.` or the end of the script.
 type copyData struct {
 	script *scanner
+	strict bool   // The end of the script is an error.
 	rest   string // Unread part of the current row.
 	err    error  // io.EOF after the last row.
 }
+
+var errTruncated = errors.New(`the script ends in the rows of a COPY, so it may be truncated; if it is complete, add the line \. after the last row`)
 
 // Read implements io.Reader.
 func (d *copyData) Read(p []byte) (n int, err error) {
@@ -188,6 +191,8 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 		if d.rest == "" {
 			if d.rest, d.err = d.script.readLine(); strings.TrimRight(d.rest, "\r\n") == `\.` {
 				d.rest, d.err = "", io.EOF
+			} else if d.err == io.EOF && d.strict {
+				d.err = errTruncated
 			}
 		}
 		copied := copy(p[n:], d.rest)

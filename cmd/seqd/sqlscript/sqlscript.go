@@ -26,6 +26,8 @@ type Session struct {
 	// script continues.
 	StopOnError bool
 	Failed      func(error)
+	// RejectTruncated makes it an error if the script ends before the line `\.` that terminates the rows of a COPY.
+	RejectTruncated bool
 
 	conn           *pgconn.PgConn
 	user, database string
@@ -135,7 +137,7 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 	var err error
 	switch {
 	case st.copyIn:
-		rows := &copyData{script: script}
+		rows := &copyData{script: script, strict: s.RejectTruncated}
 		tag, err = s.conn.CopyFrom(ctx, rows, st.sql)
 		if ctx.Err() == nil {
 			// Skip the rows that a failed COPY has not read, so that they are not run as SQL.

@@ -128,7 +128,7 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 		}
 		return conn, err
 	}
-	return &sqlscript.Session{Dial: dial, Output: io.Discard, StopOnError: true, Failed: func(err error) {
+	return &sqlscript.Session{Dial: dial, Output: io.Discard, StopOnError: true, RejectTruncated: true, Failed: func(err error) {
 		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
 	}}
 }
