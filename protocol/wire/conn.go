@@ -60,6 +60,18 @@ type messages struct {
 	copyData pgproto3.CopyData
 }
 
+// Owner is the session that uses a connection. Its methods are called on the goroutine that reads and writes.
+type Owner = interface {
+	// BeforeWait is called before any write that may block.
+	BeforeWait()
+	// ReserveInput is called with the new size of the input buffer each time the buffer grows for a large message,
+	// and with 0 when the buffer is released. If it returns an error, the message is discarded.
+	ReserveInput(bytes int) error
+}
+
+// SetOwner sets the connection's Owner.
+func (c *Conn) SetOwner(o Owner) { c.out.owner = o }
+
 // New returns a Conn that takes ownership of an accepted connection.
 func New(conn net.Conn, cfg Config) *Conn {
 	cfg = cfg.withDefaults()

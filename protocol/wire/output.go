@@ -36,7 +36,7 @@ type output struct {
 	due       bool // FlushSoon was called, and left the output for Conn.Next to send
 	sentFatal bool // a FATAL error was sent
 
-	onWait   func()        // callback set by OnWait; may be nil
+	owner    Owner         // set by SetOwner; may be nil
 	timeout  time.Duration // maximum time that a write may block
 	deadline time.Time     // the write deadline last set by extendDeadline
 }
@@ -76,7 +76,7 @@ func (o *output) flush() error {
 			o.wait(rest)
 		}
 	} else {
-		o.aboutToWait() // This Write may block, so run the callback that was set with OnWait.
+		o.aboutToWait() // This Write may block, so notify the owner.
 		o.extendDeadline()
 		_, o.err = o.dst.Write(o.buf)
 	}
@@ -85,8 +85,8 @@ func (o *output) flush() error {
 }
 
 func (o *output) aboutToWait() {
-	if o.onWait != nil {
-		o.onWait()
+	if o.owner != nil {
+		o.owner.BeforeWait()
 	}
 }
 
@@ -205,9 +205,6 @@ func (c *Conn) FlushSoon() error {
 	c.out.due = true
 	return nil
 }
-
-// OnWait sets a function to be called before any write that may block.
-func (c *Conn) OnWait(f func()) { c.out.onWait = f }
 
 // Buffered returns the number of unflushed output bytes.
 func (c *Conn) Buffered() int { return len(c.out.buf) }

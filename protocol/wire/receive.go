@@ -10,8 +10,8 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Malformed is the error for a message with a valid header and an invalid body. The connection remains usable: the
-// next Receive returns the next message.
+// Malformed is the error for a message with a valid header and an invalid body, or a body for which there is no
+// memory. The connection remains usable: the next Receive returns the next message.
 type Malformed struct {
 	Type byte // the message type byte
 	Err  *sqlstate.Error
@@ -33,6 +33,9 @@ func (m *Malformed) Extended() bool {
 	}
 	return false
 }
+
+// CopyData reports whether the message is a CopyData message.
+func (m *Malformed) CopyData() bool { return m.Type == 'd' }
 
 // Receive returns the next message. The message and the slices that it contains, such as the parameters of a Bind,
 // are valid only until the next Receive. Strings may be retained. They are always valid UTF-8, but parameter values
@@ -80,6 +83,11 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 // body reads the rest of a message whose header is in the buffer.
 func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 	size := 1 + length
+	if size > largeBuffer && c.out.owner != nil {
+		if err := c.readLarge(typ, size); err != nil {
+			return 0, nil, err
+		}
+	}
 	if err := c.in.fill(size); err != nil {
 		return 0, nil, unexpectedEOF(err)
 	}
@@ -88,6 +96,41 @@ func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 	c.in.discard(size)
 	c.oversize = size > largeBuffer
 	return typ, body, nil
+}
+
+// readLarge buffers a large message, and asks the owner for memory each time the buffer doubles. A client that
+// announces a message and then stalls is therefore charged for at most twice the bytes that it has sent. If there is
+// no room, readLarge discards the message and returns a *Malformed error.
+func (c *Conn) readLarge(typ byte, size int) error {
+	for n := largeBuffer; ; {
+		if err := c.in.fill(n); err != nil || n == size {
+			return unexpectedEOF(err)
+		}
+		n = min(2*n, size)
+		if err := c.out.owner.ReserveInput(n); err != nil {
+			return c.reject(typ, size, sqlstate.From(err))
+		}
+	}
+}
+
+// reject discards a message whose beginning is in the buffer, without buffering the rest.
+func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
+	_ = c.out.owner.ReserveInput(0) // releasing cannot fail
+	if cause.Severity == sqlstate.SeverityFatal {
+		c.desynced = true
+		return cause
+	}
+	for {
+		n := min(size, c.in.buffered())
+		c.in.discard(n)
+		if size -= n; size == 0 {
+			return &Malformed{Type: typ, Err: cause}
+		}
+		if err := c.in.fill(1); err != nil {
+			c.desynced = true
+			return unexpectedEOF(err)
+		}
+	}
 }
 
 // unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF. It is for reads in the middle of a message.
@@ -105,6 +148,9 @@ func unexpectedEOF(err error) error {
 func (c *Conn) dropLargeMessage() {
 	c.messages, c.message = nil, nil
 	c.oversize = false
+	if c.out.owner != nil {
+		_ = c.out.owner.ReserveInput(0) // releasing cannot fail
+	}
 }
 
 // InputWaiting reports whether a complete message is buffered, so that Receive would not block. If not, the caller

@@ -7,10 +7,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// This file limits a session's use of memory and CPU, and terminates statements whose client has disconnected.
-
-// Budget implements query.Session.
-func (e evaluator) Budget() *budget.Node { return e.s.budget }
+// This file limits a session's use of the CPU, and terminates statements whose client has disconnected.
 
 // TimeSlice implements query.Session.
 func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
@@ -29,24 +26,21 @@ func (s *state) timeSlice() *budget.TimeSlice {
 // need that time slice to finish.
 func (s *state) yieldCPU() { s.slice.Leave() }
 
-// syntaxTreeSize estimates the size in bytes of the syntax tree for a SQL text of the given length. If the tokens
-// are very short, the tree is many times larger than the text.
-func syntaxTreeSize(bytes int) int64 { return int64(bytes + min(26*bytes, 48<<20)) }
-
 // longStatement is the length of SQL text, in bytes, at which parsing starts to take noticeable time.
 const longStatement = 32 << 10
 
-// admitText is called before SQL text of the given length is parsed. It does nothing for short text. For long text,
-// it waits for a CPU time slice. It returns an error if the syntax tree would exceed the memory budget.
-func (s *state) admitText(bytes int) error {
-	if bytes < longStatement {
+// admitText is called before SQL text is parsed. It does nothing for short text. For long text, it waits for a CPU
+// time slice, and charges the session for the syntax tree until the end of the message.
+func (s *Session) admitText(sql string) error {
+	if len(sql) < longStatement {
 		return nil
 	}
 	s.timeSlice().Enter()
-	if cause := s.interrupt.pending(); cause != nil {
-		return cause
+	if err := s.account().message.Take(int(syntaxTreeSize(sql))); err != nil {
+		return err
 	}
-	return s.budget.Open().Room(syntaxTreeSize(bytes))
+	s.timeSlice().Enter() // Waiting for memory gives up the time slice.
+	return s.interrupted()
 }
 
 // disconnectCheckInterval is the interval between calls of terminateDisconnected. It is also how long a statement

@@ -63,14 +63,21 @@ type Conn interface {
 	LocalAddr() net.Addr
 }
 
-// malformed is the error that Receive returns for a message whose body cannot be decoded. The connection remains
-// usable.
+// ConnOwner is the interface through which a connection calls its session. It is identical to wire.Owner.
+type ConnOwner = interface {
+	BeforeWait()
+	ReserveInput(bytes int) error
+}
+
+// malformed is the error that Receive returns for a message whose body cannot be decoded or does not fit in
+// memory. The connection remains usable.
 //
 // The Extended method reports whether the message belongs to the extended query protocol. After an error in that
 // protocol, all messages up to Sync are skipped.
 type malformed interface {
 	error
 	Extended() bool
+	CopyData() bool
 	Unwrap() error
 }
 

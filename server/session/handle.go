@@ -57,6 +57,8 @@ func (s *Session) handleMalformed(m malformed) error {
 	switch {
 	case s.skipToSync:
 		return nil // PostgreSQL does not decode the messages that it skips.
+	case m.CopyData():
+		return nil // The message is left over from a failed COPY.
 	case m.Extended():
 		return s.step(fail)
 	}
@@ -121,6 +123,7 @@ func (s *Session) runGuarded(f func() error) (failed bool, err error) {
 	s.freshness = unchecked
 	s.interrupt.end()
 	s.slice.Begin()
+	defer s.settle()
 	if err == nil {
 		return false, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"seqd/engine/sql/budget"
 	"seqd/protocol/sqlstate"
 )
 
@@ -25,6 +26,7 @@ type interrupt struct {
 	cause           *sqlstate.Error // Reason that the statement must stop, or nil.
 	causeGeneration uint64          // Identifies the statement that must stop; see the generation field.
 	fatal           bool            // The whole session must close, so the cause field is never cleared.
+	committing      bool            // A commit is in progress, so the shed method must not interrupt the statement.
 	done            chan struct{}   // Channel returned by Done, created on demand. It is closed when the statement must stop.
 }
 
@@ -87,6 +89,57 @@ func (i *interrupt) terminate(cause *sqlstate.Error) {
 		i.fatal = true
 		i.raise(cause, i.generation.Load())
 	}
+}
+
+// running reports whether a statement is running.
+func (i *interrupt) running() bool { return i.generation.Load()%2 == 1 }
+
+// pendingNow reports whether the session has been terminated, or its running statement has been canceled.
+func (i *interrupt) pendingNow() bool {
+	return i.terminated() != nil || i.running() && i.pending() != nil
+}
+
+// shed cancels the running statement because memory is short. It terminates the session instead if no statement is
+// running, or if terminate is true. It does nothing during a commit.
+func (i *interrupt) shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.forgetOld()
+	t := i.generation.Load()
+	switch {
+	case i.committing:
+		return budget.Spared
+	case i.fatal:
+		return budget.Terminated
+	case t%2 == 1 && !terminate:
+		if i.cause == nil {
+			i.raise(cause, t)
+		}
+		return budget.Canceled
+	}
+	fatal := *cause
+	fatal.Severity, fatal.Message = sqlstate.SeverityFatal, "terminating connection because the server is out of memory"
+	i.fatal = true
+	i.raise(&fatal, t)
+	return budget.Terminated
+}
+
+// beginCommit protects the statement from the shed method until endCommit is called. If the statement has already
+// been shed, it returns the cause, and the caller must not commit.
+func (i *interrupt) beginCommit() *sqlstate.Error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.forgetOld(); i.cause != nil && i.cause.Code == sqlstate.OutOfMemory {
+		return i.cause
+	}
+	i.committing = true
+	return nil
+}
+
+func (i *interrupt) endCommit() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.committing = false
 }
 
 // cancelAfter starts a timer that cancels the running statement after d. The returned function stops the timer. If

@@ -89,7 +89,9 @@ func (n *lockInfo) beginWait(l query.Lock, key engine.LockKey, modes engine.Lock
 func (n *lockInfo) releaseKey(l heldLock) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.keys, l)
+	if delete(n.keys, l); len(n.keys) == 0 {
+		n.keys = nil // A map does not shrink.
+	}
 }
 
 // releaseRelations records that the session has released all of its sequence locks.

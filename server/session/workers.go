@@ -24,5 +24,10 @@ func (s *state) workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 		q.ID.Holder = engine.Holder{Role: s.currentRole().Name, Application: application, Address: s.address}
 	}
 	s.yieldCPU()
-	return s.backend.Workers(s.interrupt, s.database, q)
+	var ids []engine.LeasedID
+	err := s.committing(func() (err error) {
+		ids, err = s.backend.Workers(s.interrupt, s.database, q)
+		return err
+	})
+	return ids, err
 }

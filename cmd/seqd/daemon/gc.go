@@ -44,14 +44,24 @@ var tuneCollector = sync.OnceFunc(func() {
 	c.await()
 })
 
-// await arranges for GOGC to be adjusted after the next garbage collection, by setting a finalizer on an
-// unreachable object.
+// await arranges for GOGC to be adjusted after each garbage collection.
 func (c *collector) await() {
+	afterEachCollection(func() bool {
+		c.collected()
+		return true
+	})
+}
+
+// afterEachCollection calls f after each garbage collection until f returns false. It sets a finalizer on an
+// unreachable object, so f must not block.
+func afterEachCollection(f func() bool) {
 	// The object must contain a pointer. Otherwise Go's allocator could pack it together with other tiny objects,
 	// and the finalizer would not run until all of them were unreachable.
-	runtime.SetFinalizer(&struct{ self *collector }{c}, func(*struct{ self *collector }) {
-		c.collected()
-		c.await()
+	type sentinel struct{ f func() bool }
+	runtime.SetFinalizer(&sentinel{f}, func(s *sentinel) {
+		if s.f() {
+			afterEachCollection(s.f)
+		}
 	})
 }
 

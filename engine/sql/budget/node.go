@@ -1,5 +1,9 @@
-// Package budget limits how much of a node's shared resources SQL statements can use: memory (Account) and CPU time
-// (TimeSlice).
+// Package budget limits how much of a node's shared resources sessions can use: memory and CPU time (TimeSlice).
+//
+// Memory is counted at three levels. An Account holds the memory of one statement. A SessionAccount holds the
+// accounts of a session's statements and everything else that the session keeps alive. The Node holds all sessions.
+// When the node is short of memory, the largest consumer loses (shed.go). A backstop on the measured heap covers
+// memory that no account knows about (heap.go).
 package budget
 
 import (
@@ -12,12 +16,24 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Node holds the memory and CPU limits that all statements of a node share. A nil Node has no limits.
+// Node holds the memory and CPU limits that all sessions of a node share. A nil Node has no limits.
 type Node struct {
-	statement, all int64        // Memory limits in bytes, per statement and in total.
+	statement, all int64        // Configured memory limits in bytes, per statement and in total.
+	limit          atomic.Int64 // Effective total limit in bytes. It is below all while the heap is nearly full.
 	used           atomic.Int64 // Bytes counted against the total limit.
+	cached         atomic.Int64 // Bytes of caches that sessions can rebuild; included in used.
 	gate           gate
 	alone          bool // Whether there is only one CPU.
+	unowned        SessionAccount
+	heap           atomic.Pointer[backstop] // Nil until WatchHeap is called.
+
+	// shedding guards sessions, and the fields of each session that describe it as a victim.
+	shedding  sync.Mutex
+	sessions  map[*SessionAccount]struct{} // Open sessions that have been charged at least once.
+	consumers atomic.Int64                 // Length of sessions.
+	relieving atomic.Bool                  // A background goroutine is making room.
+
+	rejected, canceled, terminated atomic.Uint64
 
 	mu      sync.Mutex
 	long    []longValue
@@ -28,16 +44,32 @@ type Node struct {
 	begun      atomic.Int64
 }
 
-// NewNode returns a Node with the given memory limits in bytes, per statement and for all statements together.
+// NewNode returns a Node with the given memory limits in bytes, per statement and for all sessions together.
 // processors is the number of CPUs.
 func NewNode(statement, all int64, processors int) *Node {
-	return &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1}
+	n := &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1}
+	n.sessions, n.unowned.node = map[*SessionAccount]struct{}{}, n
+	n.limit.Store(all)
+	return n
 }
 
-// Used returns the number of bytes that are counted against the limit for all statements.
+// Used returns the number of bytes that are counted against the limit for all sessions.
 func (n *Node) Used() int64 {
 	n.forget()
 	return n.used.Load()
+}
+
+// Stats describes the memory of a node's sessions.
+type Stats struct {
+	Used, Limit int64 // Bytes charged to all sessions, and the effective limit for them.
+	// These fields count the requests that were rejected, the statements that were canceled and the sessions that
+	// were terminated because the node was short of memory.
+	Rejected, Canceled, Terminated uint64
+}
+
+// Stats returns the current memory statistics.
+func (n *Node) Stats() Stats {
+	return Stats{n.Used(), n.limit.Load(), n.rejected.Load(), n.canceled.Load(), n.terminated.Load()}
 }
 
 // Long is the size in bytes at which a value counts as large and is tracked individually. The result of a function
@@ -47,29 +79,25 @@ const Long = 16 << 10
 
 // longValue tracks a large value that a statement has created.
 type longValue struct {
-	data weak.Pointer[byte]
-	size int64
-	of   *atomic.Int64 // The owning account's byte counter for large values.
+	data    weak.Pointer[byte]
+	size    int64
+	of      *atomic.Int64 // The owning account's byte counter for large values.
+	session *SessionAccount
 }
 
-// Hold charges the node for an object that outlives its statement, such as a prepared statement, until the garbage
-// collector frees the object. Objects smaller than Long are not charged.
-func Hold[T any](n *Node, p *T, size int64) error {
-	if n == nil || size < Long {
-		return nil
-	}
-	n.track(unsafe.Pointer(p), size, new(atomic.Int64))
-	return n.fit(0)
-}
-
-func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64) {
-	l := longValue{weak.Make((*byte)(data)), size, of}
-	of.Add(size)
-	n.used.Add(size)
-	n.longAll.Add(size)
+func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64, s *SessionAccount) {
+	l := longValue{weak.Make((*byte)(data)), size, of, s}
+	l.charge(size)
 	n.mu.Lock()
 	n.long = append(n.long, l)
 	n.mu.Unlock()
+}
+
+func (l longValue) charge(bytes int64) {
+	l.of.Add(bytes)
+	l.session.long.Add(bytes)
+	l.session.node.longAll.Add(bytes)
+	l.session.add(bytes)
 }
 
 // forget releases the charges for large values that have been garbage collected.
@@ -82,17 +110,15 @@ func (n *Node) forget() {
 			kept = append(kept, l)
 			continue
 		}
-		l.of.Add(-l.size)
-		n.used.Add(-l.size)
-		n.longAll.Add(-l.size)
+		l.charge(-l.size)
 	}
 	clear(n.long[len(kept):])
 	n.long = kept
 }
 
-// makeRoom frees unreachable large values and returns the result of fits. Concurrent callers share one garbage
+// collect frees unreachable large values and returns the result of fits. Concurrent callers share one garbage
 // collection.
-func (n *Node) makeRoom(fits func() bool) bool {
+func (n *Node) collect(fits func() bool) bool {
 	asked := n.begun.Load()
 	n.collecting.Lock()
 	defer n.collecting.Unlock()
@@ -102,6 +128,7 @@ func (n *Node) makeRoom(fits func() bool) bool {
 	n.begun.Add(1)
 	runtime.GC()
 	n.forget()
+	n.adjustLimit()
 	return fits()
 }
 
@@ -109,10 +136,4 @@ func errStatement(limit int64) error {
 	return sqlstate.New(sqlstate.OutOfMemory, "out of memory").
 		WithDetail("The statement exceeded the per-statement memory limit of %s.", Size(limit)).
 		WithHint("Process fewer rows at a time: filter, use LIMIT, or aggregate earlier. The server's --statement-memory option sets this limit.")
-}
-
-func errNode(limit int64) error {
-	return sqlstate.New(sqlstate.OutOfMemory, "out of memory").
-		WithDetail("The running statements have reached the server's total query memory limit of %s.", Size(limit)).
-		WithHint("Retry when other statements have finished, or process fewer rows at a time. The server's --query-memory option sets this limit.")
 }

@@ -1,0 +1,59 @@
+package engine
+
+// This file measures the memory that a session keeps alive through this package.
+
+// writeOverhead is the approximate size in bytes of a pending write or a temporary object, excluding the object
+// itself. It covers the entries in the indexes of the Tx and of its catalog.
+const writeOverhead = 400
+
+// WriteCount returns the number of catalog writes that the transaction has made, including discarded ones.
+func (t *Tx) WriteCount() int { return len(t.writes) }
+
+// WriteBytes returns the approximate memory use of the pending catalog writes, except for the given number of
+// oldest ones. If that number is 0, the result includes the discarded writes that savepoints keep alive.
+func (t *Tx) WriteBytes(skip int) (bytes int64) {
+	const slot = 16
+	for _, w := range t.writes[skip:] {
+		if bytes += slot; w != nil {
+			bytes += int64(writeOverhead + SizeOf(w))
+		}
+	}
+	if skip == 0 {
+		for _, step := range t.undo.steps {
+			if step.write != nil {
+				bytes += int64(writeOverhead + SizeOf(step.write))
+			}
+		}
+	}
+	return bytes
+}
+
+// SavepointBytes returns the approximate memory use of a savepoint of the transaction in its current state.
+func (t *Tx) SavepointBytes() int64 {
+	const catalogVersion, perTable = 2 << 10, 128
+	return int64(catalogVersion + perTable*len(t.rows))
+}
+
+// DefinitionBytes returns the approximate memory use of the temporary objects, excluding the rows of tables.
+func (t *Temp) DefinitionBytes() (bytes int64) {
+	if t == nil {
+		return 0
+	}
+	for _, o := range t.objects {
+		if o != nil {
+			bytes += int64(writeOverhead + o.size())
+		}
+	}
+	return bytes
+}
+
+// EachTable calls f with the rows of each table in each database.
+func (c *Contents) EachTable(f func(database OID, rows *Rows)) {
+	c.rows.all(func(database OID, tables dense[*Rows]) bool {
+		tables.all(func(_ OID, r *Rows) bool {
+			f(database, r)
+			return true
+		})
+		return true
+	})
+}

@@ -1,0 +1,159 @@
+package session
+
+import (
+	"sync/atomic"
+
+	"seqd/engine"
+	"seqd/engine/sql/budget"
+	"seqd/engine/sql/query"
+	"seqd/server/session/pinned"
+)
+
+// A session does not charge and credit its objects one by one. It derives its footprint from its current state
+// (footprint.go), and reports the result to its budget.SessionAccount:
+//
+//   - with reserve, wherever growth can still be undone by failing the statement
+//   - with settle, after each message, so that the account is correct whatever the message did
+//
+// The fast paths do neither.
+
+// account is a session's memory account, with the partial sums that make the footprint cheap to compute. An idle
+// session that holds almost nothing has no account.
+type account struct {
+	*budget.SessionAccount
+	message budget.Account // Pays for the syntax tree of the current message.
+	input   int64          // Size in bytes of the buffer for a large message that is being read or handled.
+
+	statements map[*prepared]statementUse // Statements that the session refers to, except the unnamed one.
+	objects    budget.Footprint           // Total size of those statements, and of the portals and cursors.
+	// unpaidText is the length of the current Query message, until a statement that outlives the message is
+	// charged for it.
+	unpaidText int
+
+	settings        int64  // Size of the settings in bytes.
+	settingsVersion uint64 // Version of the settings that was measured.
+	temp            int64  // Size in bytes of the definitions of temporary objects.
+
+	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
+
+	// These fields identify suspects for Directory.shedSuspect, which reads them on another goroutine.
+	computing atomic.Bool // The current message has been running in the planner or the executor for some time.
+	pinning   atomic.Bool // The transaction keeps a version of the catalog or of some rows alive.
+}
+
+// account returns the session's memory account, which it creates on first use.
+func (s *Session) account() *account {
+	if a := s.memory.Load(); a != nil {
+		return a
+	}
+	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.user.OID))}
+	a.message.Reset(a.SessionAccount)
+	s.memory.Store(a)
+	for name, p := range s.prepared {
+		if name != "" {
+			a.retain(p, byName)
+		}
+	}
+	return a
+}
+
+// Budget implements query.Session.
+func (e evaluator) Budget() *budget.SessionAccount { return e.s.account().SessionAccount }
+
+// reserve charges the session for its current footprint. If it returns an error, the caller must undo the growth or
+// fail the transaction.
+func (s *Session) reserve() error { return s.account().Keep(s.footprint()) }
+
+// settle brings the account up to date after a message.
+func (s *Session) settle() {
+	a := s.account()
+	a.message.Close()
+	a.message.Reset(a.SessionAccount) // Large values of earlier messages do not count toward --statement-memory.
+	a.unpaidText = 0
+	open := len(s.portals) > 0 || len(s.cursors) > 0
+	if !open {
+		a.ReleaseStatements()
+	}
+	pinning := s.tx.snapshot != nil || s.tx.overlay != nil || s.tx.cursors > 0 || open && a.pins != nil
+	if s.tx.snapshot != nil {
+		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
+	} else if !pinning {
+		s.unpin()
+	}
+	if pinning != a.pinning.Load() {
+		a.pinning.Store(pinning)
+	}
+	if a.computing.Load() {
+		a.computing.Store(false)
+	}
+	a.Record(s.footprint())
+	a.EndMessage()
+}
+
+// trimAccount updates the account of an idle session, and discards it if the session holds almost nothing.
+func (s *Session) trimAccount() {
+	a := s.memory.Load()
+	if a == nil {
+		return
+	}
+	f := s.footprint()
+	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil {
+		a.Record(f)
+		return
+	}
+	s.closeAccount()
+}
+
+func (s *Session) closeAccount() {
+	if a := s.memory.Load(); a != nil {
+		s.unpin()
+		a.Close()
+		s.memory.Store(nil)
+	}
+}
+
+// pins returns the set of table versions that the transaction reads, which it creates on first use.
+func (s *Session) pins() *pinned.Set {
+	a := s.account()
+	if a.pins == nil {
+		a.pins = s.directory.pins.NewSet(a.Pin)
+	}
+	return a.pins
+}
+
+// pinTables records the versions of tables that a statement is about to read.
+func (s *Session) pinTables(seen map[engine.OID]query.Seen) {
+	if s.tx.snapshot != nil {
+		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
+		return
+	}
+	for _, x := range seen {
+		if pinned.Worthwhile(x.Committed) {
+			s.directory.pins.AddTable(s.pins(), s.database, x.Committed)
+		}
+	}
+}
+
+func (s *Session) unpin() {
+	if a := s.memory.Load(); a != nil && a.pins != nil {
+		s.directory.pins.Remove(a.pins)
+		a.pins = nil
+	}
+}
+
+// connOwner implements ConnOwner.
+type connOwner struct{ s *Session }
+
+// BeforeWait is called before a write that may block.
+func (o connOwner) BeforeWait() { o.s.yieldCPU() }
+
+// ReserveInput charges the session for the buffer of a large message, or credits it if bytes is 0.
+func (o connOwner) ReserveInput(bytes int) error {
+	a := o.s.account()
+	a.input = int64(bytes)
+	if bytes == 0 {
+		a.Record(o.s.footprint())
+		return nil
+	}
+	return o.s.reserve()
+}

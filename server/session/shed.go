@@ -1,0 +1,169 @@
+package session
+
+import (
+	"time"
+
+	"seqd/engine/sql/budget"
+	"seqd/engine/sql/parser"
+	"seqd/protocol/sqlstate"
+)
+
+// This file implements what a session does when its node is short of memory. Package budget chooses the session.
+
+// memoryOwner implements budget.Owner.
+type memoryOwner struct{ s *Session }
+
+// Pause implements budget.Owner.
+func (o memoryOwner) Pause() error {
+	s := o.s
+	s.aboutToWait()
+	if s.interrupt.running() {
+		return s.interrupted()
+	}
+	if cause := s.interrupt.terminated(); cause != nil {
+		return cause
+	}
+	return nil
+}
+
+// DropCaches implements budget.Owner.
+func (o memoryOwner) DropCaches(own bool) {
+	if own {
+		o.s.dropCaches()
+	} else {
+		o.s.conn.Borrow(o.s.dropCaches)
+	}
+}
+
+// Shed implements budget.Owner.
+func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
+	s := o.s
+	outcome := s.interrupt.shed(why.Error(), terminate)
+	if outcome == budget.Spared {
+		return outcome
+	}
+	message := "statement canceled to free memory"
+	if outcome == budget.Terminated {
+		message = "session terminated to free memory"
+		s.conn.Interrupt()
+	}
+	s.log.Warn(message, "pid", s.pid, "user", s.user.Name, "client", s.address, "session_memory", budget.Size(why.Session),
+		"role_memory", budget.Size(why.Role), "limit", budget.Size(why.Limit), "heap_full", why.HeapFull)
+	return outcome
+}
+
+// droppable reports whether dropCaches may discard the statement's plan. Statements that only call nextval are
+// exempt, because they are small and the fast path refers to them.
+func (p *prepared) droppable() bool {
+	return p.fast == nil && needsPlan(p.stmt) && (p.plan == nil || !onlyNextval(p.plan))
+}
+
+// dropCaches discards the plans and syntax trees that the session can rebuild. It can be called in the middle of a
+// statement, so it replaces prepared statements instead of modifying them.
+func (s *Session) dropCaches() {
+	a := s.memory.Load()
+	if a == nil {
+		return
+	}
+	for name, p := range s.prepared {
+		u := a.statements[p]
+		if name == "" || u.charged.Cached == 0 {
+			continue
+		}
+		small := *p
+		small.plan, small.catalog = nil, nil
+		if p.source != nil {
+			small.stmt, small.treeBytes = nil, 0
+		}
+		a.release(p, byName)
+		a.recharge(&small, statementUse{references: 1, text: u.text})
+		s.prepared[name] = &small
+	}
+	for sql, p := range s.plans {
+		if p.droppable() {
+			s.dropPlan(sql)
+		}
+	}
+	if s.fast != nil && !s.interrupt.running() {
+		s.fast.named = namedSequences{}
+	}
+	a.Record(s.footprint())
+}
+
+// reparse restores the syntax tree that dropCaches has discarded.
+func (s *Session) reparse(p *prepared) error {
+	statements, err := s.cache.parse(*p.source, s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
+	if err != nil {
+		return err
+	}
+	s.account().message.Close() // From now on, the prepared statement pays for its tree.
+	p.stmt = statements[0].Stmt
+	s.account().resize(p)
+	return nil
+}
+
+// canReparse reports whether the syntax tree of p would be the same if it were parsed with the default settings.
+func (s *Session) canReparse(p *prepared) bool {
+	return p.droppable() && s.cachedSettings().strings == (parser.Strings{}) && !s.restoringDump()
+}
+
+// committing runs an operation that commits a change. A shortage of memory does not interrupt the operation, because
+// its outcome would then be unknown.
+func (s *state) committing(commit func() error) error {
+	if cause := s.interrupt.beginCommit(); cause != nil {
+		return cause
+	}
+	defer s.interrupt.endCommit()
+	return commit()
+}
+
+// Heap returns the part of the heap backstop that concerns sessions. The caller must add Limit and Live.
+func (d *Directory) Heap(b Backend, statements *StatementCache) budget.Heap {
+	return budget.Heap{
+		Pinned:      func() { d.pins.Measure(b.Contents()) },
+		DropCaches:  statements.purge,
+		ShedSuspect: d.shedSuspect,
+	}
+}
+
+// suspectAfter is how long a statement must have run, or a transaction must have been open, to become a suspect.
+const suspectAfter = 50 * time.Millisecond
+
+// shedSuspect cancels the statement that has been computing for the longest time. If there is none, it terminates
+// the oldest transaction that keeps old versions of the catalog or of rows alive.
+func (d *Directory) shedSuspect(why budget.Shortage) budget.Outcome {
+	statement, transaction := d.suspects(time.Now().Add(-suspectAfter).UnixMicro())
+	for _, s := range []*Session{statement, transaction} {
+		if s == nil {
+			continue
+		}
+		if a := s.memory.Load(); a != nil {
+			why.Session, why.Role = a.Used(), a.Used()
+		}
+		if outcome := (memoryOwner{s}).Shed(why, s != statement); outcome != budget.Spared {
+			return outcome
+		}
+	}
+	return budget.Spared
+}
+
+// suspects returns the candidates of shedSuspect that started before the given time, in Unix microseconds.
+func (d *Directory) suspects(before int64) (statement, transaction *Session) {
+	oldestStatement, oldestTransaction := before, before
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		a := s.memory.Load()
+		if a == nil || s.interrupt.pendingNow() {
+			continue
+		}
+		began, opened := s.activity.started()
+		if a.computing.Load() && began < oldestStatement {
+			statement, oldestStatement = s, began
+		}
+		if a.pinning.Load() && opened != 0 && opened < oldestTransaction {
+			transaction, oldestTransaction = s, opened
+		}
+	}
+	return statement, transaction
+}
