@@ -86,7 +86,7 @@ func (o *output) flush() error {
 
 func (o *output) aboutToWait() {
 	if o.owner != nil {
-		o.owner.BeforeWait()
+		o.owner.BeforeWait(len(o.buf))
 	}
 }
 

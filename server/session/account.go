@@ -23,6 +23,8 @@ type account struct {
 	*budget.SessionAccount
 	message budget.Account // Pays for the syntax tree of the current message.
 	input   int64          // Size in bytes of the buffer for a large message that is being read or handled.
+	output  int64          // Size in bytes of the output that the client has not read.
+	writer  *rowWriter     // Row encoder; Session.writer creates it on first use.
 
 	statements map[*prepared]statementUse // Statements that the session refers to, except the unnamed one.
 	objects    budget.Footprint           // Total size of those statements, and of the portals and cursors.
@@ -69,7 +71,7 @@ func (s *Session) settle() {
 	a := s.account()
 	a.message.Close()
 	a.message.Reset(a.SessionAccount) // Large values of earlier messages do not count toward --statement-memory.
-	a.unpaidText = 0
+	a.unpaidText, a.output = 0, 0
 	open := len(s.portals) > 0 || len(s.cursors) > 0
 	if !open {
 		a.ReleaseStatements()
@@ -96,6 +98,7 @@ func (s *Session) trimAccount() {
 	if a == nil {
 		return
 	}
+	a.writer, a.output = nil, 0
 	f := s.footprint()
 	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil {
 		a.Record(f)
@@ -144,8 +147,20 @@ func (s *Session) unpin() {
 // connOwner implements ConnOwner.
 type connOwner struct{ s *Session }
 
-// BeforeWait is called before a write that may block.
-func (o connOwner) BeforeWait() { o.s.yieldCPU() }
+// largeOutput is the size in bytes from which a session is charged for output that its client has not read.
+const largeOutput = 32 << 10
+
+// BeforeWait is called before a write that may block. A large output buffer stays charged until the end of the
+// message.
+func (o connOwner) BeforeWait(buffered int) {
+	o.s.yieldCPU()
+	if a := o.s.memory.Load(); a != nil && buffered >= largeOutput {
+		if a.output = int64(buffered); a.writer != nil {
+			a.output = max(0, a.output-a.writer.memory.Held()) // The writer pays for a large row.
+		}
+		a.Record(o.s.footprint())
+	}
+}
 
 // ReserveInput charges the session for the buffer of a large message, or credits it if bytes is 0.
 func (o connOwner) ReserveInput(bytes int) error {

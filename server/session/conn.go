@@ -65,7 +65,7 @@ type Conn interface {
 
 // ConnOwner is the interface through which a connection calls its session. It is identical to wire.Owner.
 type ConnOwner = interface {
-	BeforeWait()
+	BeforeWait(buffered int)
 	ReserveInput(bytes int) error
 }
 

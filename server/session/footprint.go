@@ -49,7 +49,7 @@ func (s *Session) footprint() budget.Footprint {
 	if v := s.settings.Version(); v != a.settingsVersion {
 		a.settings, a.settingsVersion = s.settings.Bytes(), v
 	}
-	f.Fixed += a.input + a.settings + a.temp + int64(
+	f.Fixed += a.input + a.output + a.settings + a.temp + int64(
 		lockSize*(len(s.advisory.held)+len(s.locks.relations)+s.locks.rows.count())+
 			sequenceSize*len(s.sequences)+channelSize*len(s.listening.channels)+entrySize*len(s.failedTables))
 	if s.fast != nil {
@@ -160,6 +160,7 @@ func (a *account) retain(p *prepared, kind reference) {
 	u := a.statements[p]
 	if u.references == 0 {
 		u.text, a.unpaidText = int32(a.unpaidText), 0
+		defer func() { a.message.Release(int(p.treeBytes)) }() // From now on, the statement pays for its tree.
 	}
 	u.references++
 	u.portals += int32(kind)

@@ -96,9 +96,9 @@ func (s *Session) reparse(p *prepared) error {
 	if err != nil {
 		return err
 	}
-	s.account().message.Close() // From now on, the prepared statement pays for its tree.
 	p.stmt = statements[0].Stmt
 	s.account().resize(p)
+	s.account().message.Release(int(p.treeBytes)) // From now on, the statement pays for its tree.
 	return nil
 }
 

@@ -113,7 +113,7 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 		n.shedding.Lock()
 		victim, why, releasing := n.choose(requester)
 		waits := n.excess()-releasing <= tolerated
-		if !waits && !collected && n.mayCollect(tolerated) {
+		if !waits && victim != nil && !collected && n.mayCollect(tolerated) {
 			n.shedding.Unlock()
 			n.collect(enough)
 			collected = true
