@@ -18,6 +18,9 @@ import (
 // Maker generates random statements.
 type Maker struct {
 	*rand.Rand
+	// Large, if positive, makes some literals large. It is their greatest size in bytes, elements or units.
+	Large int
+
 	pieces [][]string // Tokenized statements from which fragments are taken.
 	column []string   // Column names that expressions may refer to.
 	wild   bool       // Whether to also generate wrong types and misplaced constructs.

@@ -54,6 +54,9 @@ func (m *Maker) literal(t pgtypes.OID) string {
 	if !ok || m.mistake() {
 		return pick(m, []string{"NULL", "''", "1", "-1", "1.5", "'x'", "true", "'{}'", "$1"})
 	}
+	if m.Large > 0 && m.oneIn(3) {
+		return m.large(info)
+	}
 	text := m.text(info)
 	if text = quoted(text); m.oneIn(8) {
 		text = "NULL"

@@ -1,0 +1,83 @@
+package memory
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"seqd/cmd/e2e/harness/memorylimit"
+	"seqd/cmd/e2e/harness/memoryload"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+func TestMain(m *testing.M) {
+	defer seqdserver.CleanUp()
+	m.Run()
+}
+
+// variable returns the parsed value of an environment variable, or of its default.
+func variable[T any](t *testing.T, name, byDefault string, parse func(string) (T, error)) T {
+	v, err := parse(cmp.Or(os.Getenv(name), byDefault))
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return v
+}
+
+func TestLoginsCannotExhaustMemory(t *testing.T) {
+	limit := int64(variable(t, "SEQD_MEMORY_MIB", "384", strconv.Atoi)) << 20
+	opts := memoryload.Options{
+		Connections: 50, MinShortages: 20,
+		Duration: variable(t, "SEQD_MEMORY_DURATION", "5s", time.ParseDuration),
+		Seed:     uint64(variable(t, "SEQD_MEMORY_SEED", "1", strconv.Atoi)),
+	}
+	log, err := os.Create(filepath.Join(t.TempDir(), "server.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	server, err := memorylimit.Start(limit, seqdserver.Options{Log: log, Args: []string{"--table-memory", fmt.Sprint(limit / 16)}})
+	if errors.Is(err, errors.ErrUnsupported) {
+		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: it requires Linux ***\n\n", t.Name())
+		t.Skip(err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if server.NoCgroup != nil {
+		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s uses a watchdog instead of a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
+	}
+	opts.Addr = server.Addr()
+	r, err := memoryload.Run(t.Context(), opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("peak %d of %d MiB; %d rejected, %d terminated; %d nextval calls, p99 %v, max %v; steps: %v",
+		server.Peak()>>20, limit>>20, r.Rejected, r.Terminated, r.Calls, r.P99, r.Max, r.Steps)
+	select {
+	case <-server.Done():
+		t.Fatalf("the server has exited or was killed:\n%s", server.Tail())
+	default:
+	}
+	if r.BystanderErr != nil {
+		t.Errorf("bystander: %v\n%s", r.BystanderErr, server.Tail())
+	}
+	for _, e := range r.Unexpected {
+		t.Error(e)
+	}
+	text, err := os.ReadFile(log.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%d sessions shed, %d of them because the heap was full",
+		bytes.Count(text, []byte("to free memory")), bytes.Count(text, []byte("heap_full=true")))
+	if _, after, found := bytes.Cut(text, []byte("panic in a")); found {
+		t.Errorf("panic in a%.2000s", after)
+	}
+}
