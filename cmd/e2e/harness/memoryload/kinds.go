@@ -64,8 +64,7 @@ const setup = `
 	CREATE TABLE load.parent (id int PRIMARY KEY); INSERT INTO load.parent VALUES (1);
 	CREATE TABLE load.child (parent int REFERENCES load.parent DEFERRABLE INITIALLY DEFERRED);
 	CREATE TABLE load.churn AS SELECT g AS id, repeat('x', 10000) AS v FROM generate_series(1, 100) g;
-	GRANT ALL ON ALL TABLES IN SCHEMA load TO load_0, load_1;
-	ALTER ROLE load_0 SET statement_timeout = '2s'; ALTER ROLE load_1 SET statement_timeout = '2s'`
+	GRANT ALL ON ALL TABLES IN SCHEMA load TO load_0, load_1`
 
 func randomStatements(w *worker, _ int) error {
 	if w.status != 'I' {

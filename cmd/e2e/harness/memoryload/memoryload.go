@@ -34,7 +34,9 @@ type Result struct {
 	// BystanderErr is the first error from one of the bystander's calls or logins. It must be nil.
 	BystanderErr error
 
-	Steps map[string]int // Number of successful requests for each kind of load.
+	// Steps counts the requests of each kind of load by SQLSTATE, which is 00000 for a success. For random SQL, it
+	// counts only successes and 53200.
+	Steps map[string]map[string]int
 	// Rejected and Terminated count the errors and the FATAL errors with the code 53200 (out_of_memory).
 	Rejected, Terminated int
 	// Unexpected lists internal errors, failed logins and unknown outcomes. It must be empty.
@@ -71,7 +73,7 @@ func Run(ctx context.Context, opts Options) (Result, error) {
 	if err := admin.query(setup); err != nil {
 		return Result{}, fmt.Errorf("set up the load: %w", err)
 	}
-	r := &run{Options: opts, result: Result{Steps: map[string]int{}}}
+	r := &run{Options: opts, result: Result{Steps: map[string]map[string]int{}}}
 	var sessions sync.WaitGroup
 	for id := range opts.Connections {
 		sessions.Go(func() { r.work(ctx, id) })
@@ -153,15 +155,22 @@ func (r *run) work(ctx context.Context, id int) {
 // count records the result of a step, and reports whether the session is still open.
 func (r *run) count(kind string, err error) (open bool) {
 	e, answered := errors.AsType[*serverError](err)
-	// PostgreSQL itself answers some random statements with XX000, and statement_timeout can interrupt a commit.
-	if answered && (e.code == "XX000" && kind != randomSQL || e.code == "40003" && e.severity == "FATAL") {
+	// Random statements are exempt. PostgreSQL itself answers some of them with XX000, and their timeout can
+	// interrupt a commit.
+	if answered && kind != randomSQL && (e.code == "XX000" || e.code == "40003") {
 		r.unexpected(kind, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.result.Steps[kind] == nil {
+		r.result.Steps[kind] = map[string]int{}
+	}
+	if err == nil {
+		r.result.Steps[kind]["00000"]++
+	} else if answered && (kind != randomSQL || e.code == "53200") {
+		r.result.Steps[kind][e.code]++
+	}
 	switch {
-	case err == nil:
-		r.result.Steps[kind]++
 	case answered && e.code == "53200" && e.severity == "FATAL":
 		r.result.Terminated++
 	case answered && e.code == "53200":

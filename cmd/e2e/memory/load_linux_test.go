@@ -3,10 +3,11 @@ package memory
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -15,11 +16,6 @@ import (
 	"seqd/cmd/e2e/harness/memoryload"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
-
-func TestMain(m *testing.M) {
-	defer seqdserver.CleanUp()
-	m.Run()
-}
 
 // variable returns the parsed value of an environment variable, or of its default.
 func variable[T any](t *testing.T, name, byDefault string, parse func(string) (T, error)) T {
@@ -43,10 +39,7 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	}
 	defer log.Close()
 	server, err := memorylimit.Start(limit, seqdserver.Options{Log: log, Args: []string{"--table-memory", fmt.Sprint(limit / 16)}})
-	if errors.Is(err, errors.ErrUnsupported) {
-		fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: it requires Linux ***\n\n", t.Name())
-		t.Skip(err)
-	} else if err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
@@ -58,8 +51,11 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("peak %d of %d MiB; %d rejected, %d terminated; %d nextval calls, p99 %v, max %v; steps: %v",
-		server.Peak()>>20, limit>>20, r.Rejected, r.Terminated, r.Calls, r.P99, r.Max, r.Steps)
+	t.Logf("peak %d of %d MiB; %d rejected, %d terminated; %d nextval calls, p99 %v, max %v",
+		server.Peak()>>20, limit>>20, r.Rejected, r.Terminated, r.Calls, r.P99, r.Max)
+	for _, kind := range slices.Sorted(maps.Keys(r.Steps)) {
+		t.Logf("%s: %v", kind, r.Steps[kind])
+	}
 	select {
 	case <-server.Done():
 		t.Fatalf("the server has exited or was killed:\n%s", server.Tail())
