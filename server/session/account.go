@@ -40,7 +40,9 @@ type account struct {
 
 	// These fields identify suspects for Directory.shedSuspect, which reads them on another goroutine.
 	computing atomic.Bool // The current message has been running in the planner or the executor for some time.
-	pinning   atomic.Bool // The transaction keeps a version of the catalog or of some rows alive.
+	// catalog is the version of the catalog that the transaction keeps alive. It is nil if the transaction has no
+	// snapshot, cursor or uncommitted change.
+	catalog atomic.Pointer[engine.Catalog]
 }
 
 // account returns the session's memory account, which it creates on first use.
@@ -82,8 +84,13 @@ func (s *Session) settle() {
 	} else if !pinning {
 		s.unpin()
 	}
-	if pinning != a.pinning.Load() {
-		a.pinning.Store(pinning)
+	switch known := a.catalog.Load(); {
+	case s.tx.snapshot != nil:
+		a.catalog.Store(s.tx.snapshot.Catalog)
+	case pinning && (known == nil || !open):
+		a.catalog.Store(s.backend.Catalog())
+	case !pinning && known != nil:
+		a.catalog.Store(nil)
 	}
 	if a.computing.Load() {
 		a.computing.Store(false)

@@ -1,8 +1,11 @@
 package session
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"seqd/engine"
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/parser"
 	"seqd/protocol/sqlstate"
@@ -120,19 +123,62 @@ func (s *state) committing(commit func() error) error {
 // Heap returns the part of the heap backstop that concerns sessions. The caller must add Limit and Live.
 func (d *Directory) Heap(b Backend, statements *StatementCache) budget.Heap {
 	return budget.Heap{
-		Pinned:      func() { d.pins.Measure(b.Contents()) },
-		DropCaches:  statements.purge,
-		ShedSuspect: d.shedSuspect,
+		Pinned: func() { d.pins.Measure(b.Contents()) },
+		DropCaches: func() {
+			statements.purge()
+			d.mu.Lock()
+			sessions := slices.Collect(maps.Values(d.sessions))
+			d.mu.Unlock()
+			for _, s := range sessions {
+				s.conn.Borrow(s.releaseCatalogs)
+			}
+		},
+		ShedSuspect: func(why budget.Shortage, critical bool) budget.Outcome {
+			if critical {
+				return d.shedSuspect(why, nil)
+			}
+			return d.shedSuspect(why, b.Catalog())
+		},
 	}
 }
 
-// suspectAfter is how long a statement must have run, or a transaction must have been open, to become a suspect.
-const suspectAfter = 50 * time.Millisecond
+// releaseCatalogs discards the caches of an idle session that refer to a version of the catalog. Such a reference
+// keeps objects alive that have since been changed or dropped.
+func (s *Session) releaseCatalogs() {
+	s.trim()
+	if len(s.prepared) > 0 {
+		s.account()
+	}
+	s.dropCaches()
+	s.databaseSeenIn, s.path, s.roles.catalog = nil, nil, nil
+	for _, m := range s.sequences {
+		m.seen, m.privileges = nil, privilegeCache{}
+	}
+	if m := s.lastUsed; m != nil { // The trim method may have removed it from s.sequences.
+		m.seen, m.privileges = nil, privilegeCache{}
+	}
+	for name, p := range s.prepared {
+		if p.plan == nil || name == "" && p.droppable() && len(s.portals) == 0 {
+			p.plan, p.catalog = nil, nil
+		}
+	}
+	if s.tx == nil {
+		s.temp.Over(s.backend.Catalog()) // Replaces the version that the temporary objects have cached.
+		s.trimAccount()
+	}
+}
+
+// These constants give the age at which a statement or a transaction can become a suspect.
+const (
+	suspectStatement   = 50 * time.Millisecond
+	suspectTransaction = time.Second
+)
 
 // shedSuspect cancels the statement that has been computing for the longest time. If there is none, it terminates
-// the oldest transaction that keeps old versions of the catalog or of rows alive.
-func (d *Directory) shedSuspect(why budget.Shortage) budget.Outcome {
-	statement, transaction := d.suspects(time.Now().Add(-suspectAfter).UnixMicro())
+// the oldest transaction that keeps old versions of the catalog or of rows alive. If current is not nil, it spares
+// all statements, and the transactions that use this version of the catalog.
+func (d *Directory) shedSuspect(why budget.Shortage, current *engine.Catalog) budget.Outcome {
+	statement, transaction := d.suspects(current)
 	for _, s := range []*Session{statement, transaction} {
 		if s == nil {
 			continue
@@ -147,9 +193,10 @@ func (d *Directory) shedSuspect(why budget.Shortage) budget.Outcome {
 	return budget.Spared
 }
 
-// suspects returns the candidates of shedSuspect that started before the given time, in Unix microseconds.
-func (d *Directory) suspects(before int64) (statement, transaction *Session) {
-	oldestStatement, oldestTransaction := before, before
+// suspects returns the candidates of shedSuspect.
+func (d *Directory) suspects(current *engine.Catalog) (statement, transaction *Session) {
+	oldestStatement := time.Now().Add(-suspectStatement).UnixMicro()
+	oldestTransaction := time.Now().Add(-suspectTransaction).UnixMicro()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, s := range d.sessions {
@@ -158,10 +205,10 @@ func (d *Directory) suspects(before int64) (statement, transaction *Session) {
 			continue
 		}
 		began, opened := s.activity.started()
-		if a.computing.Load() && began < oldestStatement {
+		if current == nil && a.computing.Load() && began < oldestStatement {
 			statement, oldestStatement = s, began
 		}
-		if a.pinning.Load() && opened != 0 && opened < oldestTransaction {
+		if c := a.catalog.Load(); c != nil && c != current && opened != 0 && opened < oldestTransaction {
 			transaction, oldestTransaction = s, opened
 		}
 	}

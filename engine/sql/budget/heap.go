@@ -17,11 +17,12 @@ type Heap struct {
 	Live func() int64
 	// Pinned measures the old row versions that snapshots keep alive, and reports them with SessionAccount.Pin.
 	Pinned func()
-	// DropCaches discards the caches that all sessions share.
+	// DropCaches discards the caches that all sessions share, and those that keep old versions of the catalog alive.
 	DropCaches func()
 	// ShedSuspect interrupts the session that is most likely to hold memory for which it is not charged. It returns
-	// Spared if there is no such session.
-	ShedSuspect func(Shortage) Outcome
+	// Spared if there is no such session. Unless the situation is critical, the only suspects are transactions that
+	// keep an old version of the catalog alive.
+	ShedSuspect func(why Shortage, critical bool) Outcome
 }
 
 // leastLimit is the size in bytes below which the backstop does not lower the limit for all sessions.
@@ -39,7 +40,7 @@ type backstop struct {
 // high returns the size of the live heap, in bytes, that the sessions may fill.
 func (b *backstop) high() int64 { return b.Limit / 4 * 3 }
 
-// critical returns the size of the live heap, in bytes, above which suspects are shed.
+// critical returns the size of the live heap, in bytes, above which any suspect is shed.
 func (b *backstop) critical() int64 { return b.Limit / 16 * 13 }
 
 // WatchHeap enables the backstop. The caller must then call Collected after each garbage collection.
@@ -70,10 +71,11 @@ func (n *Node) adjustLimit() {
 
 // checkHeap charges sessions for their snapshots, and sheds sessions if the heap is nearly full.
 func (n *Node) checkHeap(b *backstop) {
+	defer n.relieveLater()
 	b.Pinned()
 	n.adjustLimit()
-	n.relieveLater()
-	if b.Live() < b.critical() {
+	healthy := func() bool { return b.Live() < b.critical() && n.limit.Load() >= min(n.all, b.Limit/16) }
+	if healthy() {
 		b.handled = 0
 		return
 	}
@@ -82,11 +84,14 @@ func (n *Node) checkHeap(b *backstop) {
 	}
 	b.DropCaches()
 	n.dropCaches(nil)
-	_ = n.relieve(nil, 0) // Without a requester there is no error.
 	// The last measurement includes garbage that was created during the collection, so measure again.
-	healthy := func() bool { return b.Live() < b.critical() }
 	for !n.collect(healthy) {
-		outcome := b.ShedSuspect(Shortage{Limit: n.limit.Load(), HeapFull: true})
+		if n.excess() > 0 {
+			if _ = n.relieve(nil, 0); n.collect(healthy) { // Without a requester there is no error.
+				break
+			}
+		}
+		outcome := b.ShedSuspect(Shortage{Limit: n.limit.Load(), HeapFull: true}, b.Live() >= b.critical())
 		if outcome == Spared {
 			break
 		}
