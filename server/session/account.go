@@ -169,6 +169,9 @@ func (o connOwner) BeforeWait(buffered int) {
 	}
 }
 
+// slowInput is the size in bytes from which reading a message would noticeably delay other connections.
+const slowInput = 256 << 10
+
 // ReserveInput charges the session for the buffer of a large message, or credits it if bytes is 0.
 func (o connOwner) ReserveInput(bytes int) error {
 	a := o.s.account()
@@ -176,6 +179,9 @@ func (o connOwner) ReserveInput(bytes int) error {
 	if bytes == 0 {
 		a.Record(o.s.footprint())
 		return nil
+	}
+	if bytes >= slowInput {
+		o.s.conn.HandOff()
 	}
 	return o.s.reserve()
 }

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 	"weak"
 
@@ -42,6 +43,7 @@ type Node struct {
 	// collections.
 	collecting sync.Mutex
 	begun      atomic.Int64
+	restUntil  atomic.Pointer[time.Time] // End of the pause after the last of these collections; see resting.
 }
 
 // NewNode returns a Node with the given memory limits in bytes, per statement and for all sessions together.
@@ -126,10 +128,22 @@ func (n *Node) collect(fits func() bool) bool {
 		return fits()
 	}
 	n.begun.Add(1)
+	began := time.Now()
 	runtime.GC()
+	n.restUntil.Store(new(time.Now().Add(min(2*time.Since(began), maxRest))))
 	n.forget()
 	n.adjustLimit()
 	return fits()
+}
+
+// maxRest is the longest pause between two forced garbage collections.
+const maxRest = 250 * time.Millisecond
+
+// resting reports whether it is too early to force another garbage collection. Sessions that keep hitting the limit
+// would otherwise run the collector without a break, which delays nextval.
+func (n *Node) resting() bool {
+	until := n.restUntil.Load()
+	return until != nil && time.Now().Before(*until)
 }
 
 func errStatement(limit int64) error {

@@ -10,8 +10,8 @@ type Owner interface {
 	// Pause is called on the session's goroutine before the session waits for memory. It releases the resources
 	// that other sessions need in order to run. It returns an error if the session must stop waiting.
 	Pause() error
-	// DropCaches discards what the session can rebuild, and calls SessionAccount.Record. If own is false, the caller is
-	// another goroutine, and DropCaches does nothing unless the session is idle.
+	// DropCaches discards what the session can rebuild, and calls SessionAccount.Record. If own is false, the
+	// caller is another goroutine, and DropCaches does nothing unless the session is idle.
 	DropCaches(own bool)
 	// Shed cancels the running statement. It terminates the session instead if the session is idle, or if
 	// terminate is true. It can be called from any goroutine, and must not block or call the Node.

@@ -105,7 +105,7 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 	}
 	n.dropCaches(requester)
 	enough := func() bool { return n.excess() <= tolerated }
-	deadline, collected := time.Now().Add(maxWait), false
+	deadline, collected, collections := time.Now().Add(maxWait), false, n.begun.Load()
 	for pause := time.Millisecond; !enough(); pause = min(2*pause, maxPause) {
 		if err := requester.pause(); err != nil {
 			return err
@@ -115,7 +115,15 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 		waits := n.excess()-releasing <= tolerated
 		if !waits && victim != nil && !collected && n.mayCollect(tolerated) {
 			n.shedding.Unlock()
-			n.collect(enough)
+			if n.resting() && n.begun.Load() == collections {
+				time.Sleep(pause)
+				continue
+			}
+			if n.begun.Load() == collections {
+				n.collect(enough)
+			} else { // Another request has started a collection in the meantime, so wait for that one.
+				n.awaitCollection()
+			}
 			collected = true
 			continue
 		}
@@ -127,7 +135,7 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 		n.shedding.Unlock()
 		if waits && time.Now().Before(deadline) {
 			time.Sleep(pause)
-			collected = false
+			collected, collections = false, n.begun.Load()
 			continue
 		}
 		if requester == nil || requester.used.Load() <= n.small() {
@@ -137,6 +145,12 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 		return n.shortage(requester).Error()
 	}
 	return nil
+}
+
+func (n *Node) awaitCollection() {
+	n.collecting.Lock()
+	defer n.collecting.Unlock()
+	n.forget()
 }
 
 func (s *SessionAccount) pause() error {

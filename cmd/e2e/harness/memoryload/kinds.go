@@ -73,7 +73,7 @@ func randomStatements(w *worker, _ int) error {
 	return w.query("SET LOCAL statement_timeout = '200ms'; " + w.random.Statement())
 }
 
-// insertTemporaryRows fills table memory. It then empties its table, so that the other sessions can write rows again.
+// insertTemporaryRows fills table memory. It then drops its table, so that other sessions can write rows again.
 func insertTemporaryRows(w *worker, _ int) error {
 	err := w.query("CREATE TEMP TABLE IF NOT EXISTS t (v text); INSERT INTO t SELECT repeat('x', 10000) || g FROM generate_series(1, 10) g")
 	if err != nil {
