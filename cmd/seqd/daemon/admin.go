@@ -115,6 +115,9 @@ func (w *adminServer) state() (s admin.State) {
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}
+	memory := x.directory.Memory()
+	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
+	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated
 	s.Statements, s.Values = x.directory.Totals()
 	s.Refills, s.Reserved = x.node.Refilled()
 	s.TableBytes, s.TableLimit, s.MemoryLimit = x.node.Contents().Bytes(), x.tableMemory, x.memory

@@ -46,6 +46,10 @@ type State struct {
 	Refills, Reserved uint64
 	// TableBytes is the memory used by the rows of all tables. TableLimit is the limit for it; 0 means no limit.
 	TableBytes, TableLimit int64
+	// SessionBytes is the memory charged to all sessions. SessionLimit is the effective limit for it.
+	SessionBytes, SessionLimit int64
+	// These fields count the requests that were rejected and the sessions that were interrupted for lack of memory.
+	MemoryRejections, MemoryVictims uint64
 	// Sequences returns the sequences that get their own metrics: the nearly exhausted, the most used and the
 	// busiest ones. Its second result is the total number of nearly exhausted sequences. It returns nothing on a
 	// follower.

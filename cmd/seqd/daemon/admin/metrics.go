@@ -62,6 +62,10 @@ var metrics = []metric{
 		}
 		return float64(s.TableLimit)
 	}),
+	gauge("session_memory_bytes", "Memory charged to all sessions, in bytes.", func(s *State) float64 { return float64(s.SessionBytes) }),
+	gauge("session_memory_limit_bytes", "Memory limit for all sessions, in bytes. It is below --query-memory while the server's memory is nearly full.", func(s *State) float64 { return float64(s.SessionLimit) }),
+	counter("memory_rejections", "Total number of requests that were rejected because the sessions had reached their memory limit.", func(s *State) float64 { return float64(s.MemoryRejections) }),
+	counter("memory_victims", "Total number of statements canceled and sessions terminated to free memory.", func(s *State) float64 { return float64(s.MemoryVictims) }),
 	gauge("memory_limit_bytes", "Memory of the machine, or the cgroup limit if that is lower, in bytes.", func(s *State) float64 { return float64(s.MemoryLimit) }),
 	gauge("sequences_ending", "Number of nearly exhausted sequences. A sequence counts if it has used the --warn-used percentage of its values, or will run out within the --warn-ending time. Always 0 on followers.", func(s *State) float64 { return float64(s.ending) }),
 	counter("reserved_values", "Total number of sequence values that this node, as leader, reserved in the Raft log.", func(s *State) float64 { return float64(s.Reserved) }),
