@@ -1,0 +1,216 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/sql/budget"
+	"seqd/engine/sql/parser"
+	"seqd/protocol/sqlstate"
+)
+
+// This file implements what a session does when its node is short of memory. Package budget chooses the session.
+
+// memoryOwner implements budget.Owner.
+type memoryOwner struct{ s *Session }
+
+// Pause implements budget.Owner.
+func (o memoryOwner) Pause() error {
+	s := o.s
+	s.aboutToWait()
+	if s.interrupt.running() {
+		return s.interrupted()
+	}
+	if cause := s.interrupt.terminated(); cause != nil {
+		return cause
+	}
+	return nil
+}
+
+// DropCaches implements budget.Owner.
+func (o memoryOwner) DropCaches(own bool) {
+	if own {
+		o.s.dropCaches()
+	} else {
+		o.s.conn.Borrow(o.s.dropCaches)
+	}
+}
+
+// Shed implements budget.Owner.
+func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
+	s := o.s
+	outcome := s.interrupt.shed(why.Error(), terminate)
+	if outcome == budget.Spared {
+		return outcome
+	}
+	message := "statement canceled to free memory"
+	if outcome == budget.Terminated {
+		message = "session terminated to free memory"
+		s.conn.Interrupt()
+	}
+	s.log.Warn(message, "pid", s.pid, "user", s.user.Name, "client", s.address, "session_memory", budget.Size(why.Session),
+		"role_memory", budget.Size(why.Role), "limit", budget.Size(why.Limit), "heap_full", why.HeapFull)
+	return outcome
+}
+
+// droppable reports whether dropCaches may discard the statement's plan. Statements that only call nextval are
+// exempt, because they are small and the fast path refers to them.
+func (p *prepared) droppable() bool {
+	return p.fast == nil && needsPlan(p.stmt) && (p.plan == nil || !onlyNextval(p.plan))
+}
+
+// dropCaches discards the plans and syntax trees that the session can rebuild. It can be called in the middle of a
+// statement, so it replaces prepared statements instead of modifying them.
+func (s *Session) dropCaches() {
+	a := s.memory.Load()
+	if a == nil {
+		return
+	}
+	for name, p := range s.prepared {
+		u := a.statements[p]
+		if name == "" || u.charged.Cached == 0 {
+			continue
+		}
+		small := *p
+		small.plan, small.catalog = nil, nil
+		if p.source != nil {
+			small.stmt, small.treeBytes = nil, 0
+		}
+		a.release(p, byName)
+		a.recharge(&small, statementUse{references: 1, text: u.text})
+		s.prepared[name] = &small
+	}
+	for sql, p := range s.plans {
+		if p.droppable() {
+			s.dropPlan(sql)
+		}
+	}
+	if s.fast != nil && !s.interrupt.running() {
+		s.fast.named = namedSequences{}
+	}
+	a.Record(s.footprint())
+}
+
+// reparse restores the syntax tree that dropCaches has discarded.
+func (s *Session) reparse(p *prepared) error {
+	statements, err := s.cache.parse(*p.source, s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
+	if err != nil {
+		return err
+	}
+	p.stmt = statements[0].Stmt
+	s.account().resize(p)
+	s.account().message.Release(int(p.treeBytes)) // From now on, the statement pays for its tree.
+	return nil
+}
+
+// canReparse reports whether the syntax tree of p would be the same if it were parsed with the default settings.
+func (s *Session) canReparse(p *prepared) bool {
+	return p.droppable() && s.cachedSettings().strings == (parser.Strings{}) && !s.restoringDump()
+}
+
+// committing runs an operation that commits a change. A shortage of memory does not interrupt the operation, because
+// its outcome would then be unknown.
+func (s *state) committing(commit func() error) error {
+	if cause := s.interrupt.beginCommit(); cause != nil {
+		return cause
+	}
+	defer s.interrupt.endCommit()
+	return commit()
+}
+
+// Heap returns the part of the heap backstop that concerns sessions. The caller must add Limit and Live.
+func (d *Directory) Heap(b Backend, statements *StatementCache) budget.Heap {
+	return budget.Heap{
+		Pinned: func() { d.pins.Measure(b.Contents()) },
+		DropCaches: func() {
+			statements.purge()
+			d.mu.Lock()
+			sessions := slices.Collect(maps.Values(d.sessions))
+			d.mu.Unlock()
+			for _, s := range sessions {
+				s.conn.Borrow(s.releaseCatalogs)
+			}
+		},
+		ShedSuspect: func(why budget.Shortage, critical bool) budget.Outcome {
+			if critical {
+				return d.shedSuspect(why, nil)
+			}
+			return d.shedSuspect(why, b.Catalog())
+		},
+	}
+}
+
+// releaseCatalogs discards the caches of an idle session that refer to a version of the catalog. Such a reference
+// keeps objects alive that have since been changed or dropped.
+func (s *Session) releaseCatalogs() {
+	s.trim()
+	if len(s.prepared) > 0 {
+		s.account()
+	}
+	s.dropCaches()
+	s.databaseSeenIn, s.path, s.roles.catalog = nil, nil, nil
+	for _, m := range s.sequences {
+		m.seen, m.privileges = nil, privilegeCache{}
+	}
+	if m := s.lastUsed; m != nil { // The trim method may have removed it from s.sequences.
+		m.seen, m.privileges = nil, privilegeCache{}
+	}
+	for name, p := range s.prepared {
+		if p.plan == nil || name == "" && p.droppable() && len(s.portals) == 0 {
+			p.plan, p.catalog = nil, nil
+		}
+	}
+	if s.tx == nil {
+		s.temp.Over(s.backend.Catalog()) // Replaces the version that the temporary objects have cached.
+		s.trimAccount()
+	}
+}
+
+// These constants give the age at which a statement or a transaction can become a suspect.
+const (
+	suspectStatement   = 50 * time.Millisecond
+	suspectTransaction = time.Second
+)
+
+// shedSuspect cancels the statement that has been computing for the longest time. If there is none, it terminates
+// the oldest transaction that keeps old versions of the catalog or of rows alive. If current is not nil, it spares
+// all statements, and the transactions that use this version of the catalog.
+func (d *Directory) shedSuspect(why budget.Shortage, current *engine.Catalog) budget.Outcome {
+	statement, transaction := d.suspects(current)
+	for _, s := range []*Session{statement, transaction} {
+		if s == nil {
+			continue
+		}
+		if a := s.memory.Load(); a != nil {
+			why.Session, why.Role = a.Used(), a.Used()
+		}
+		if outcome := (memoryOwner{s}).Shed(why, s != statement); outcome != budget.Spared {
+			return outcome
+		}
+	}
+	return budget.Spared
+}
+
+// suspects returns the candidates of shedSuspect.
+func (d *Directory) suspects(current *engine.Catalog) (statement, transaction *Session) {
+	oldestStatement := time.Now().Add(-suspectStatement).UnixMicro()
+	oldestTransaction := time.Now().Add(-suspectTransaction).UnixMicro()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		a := s.memory.Load()
+		if a == nil || s.interrupt.pendingNow() {
+			continue
+		}
+		began, opened := s.activity.started()
+		if current == nil && a.computing.Load() && began < oldestStatement {
+			statement, oldestStatement = s, began
+		}
+		if c := a.catalog.Load(); c != nil && c != current && opened != 0 && opened < oldestTransaction {
+			transaction, oldestTransaction = s, opened
+		}
+	}
+	return statement, transaction
+}
