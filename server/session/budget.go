@@ -20,8 +20,21 @@ func (e evaluator) TimeSlice() *budget.TimeSlice { return e.s.timeSlice() }
 func (s *state) timeSlice() *budget.TimeSlice {
 	if s.slice == nil {
 		s.slice = s.budget.NewTimeSlice(s.interrupt.Done)
+		s.slice.Watch((*sliceSession)(s), &s.interrupt.raised)
 	}
 	return s.slice
+}
+
+// sliceSession implements budget.Statement.
+type sliceSession state
+
+func (s *sliceSession) OpenAccount() *budget.Account { return s.budget.Open() }
+
+func (s *sliceSession) Interrupted() error {
+	if cause := s.interrupt.pending(); cause != nil {
+		return cause
+	}
+	return nil
 }
 
 // yieldCPU gives up the session's CPU time slice, so that another long-running statement can run. Call it before

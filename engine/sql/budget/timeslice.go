@@ -2,7 +2,10 @@ package budget
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
+
+	"seqd/engine/sql/meter"
 )
 
 // The Go scheduler lets a goroutine run for 10 ms before it preempts it. If queries occupied every CPU, a nextval
@@ -37,14 +40,18 @@ type TimeSlice struct {
 	node *Node
 	stop func() <-chan struct{}
 
-	began    time.Time // Time of the statement's first clock check; zero before that.
-	checked  time.Time
-	entered  time.Time
-	rested   time.Time
+	statement Statement    // nil until Watch is called.
+	raised    *atomic.Bool // Set when the statement may have been canceled.
+	meter     meter.Meter
+
+	began    time.Duration // Time of the statement's first clock check; zero before that.
+	checked  time.Duration
+	entered  time.Duration
+	rested   time.Duration
 	inside   bool // Whether the statement holds a slot of the gate.
 	notified bool // Whether stop has been called, which notifies the session that the statement is not brief.
 
-	left, every int // Ticks until the next clock check, and ticks between two checks.
+	left, every int32 // Ticks until the next clock check, and ticks between two checks.
 }
 
 // firstCheck is the number of ticks before a statement first checks the clock. mostTicks is the maximum number of
@@ -57,8 +64,17 @@ const (
 // NewTimeSlice returns the TimeSlice of a session. stop returns the channel that is closed when the session's
 // statement is canceled. It is called before each wait, and also once a statement turns out not to be brief.
 func (n *Node) NewTimeSlice(stop func() <-chan struct{}) *TimeSlice {
-	return &TimeSlice{node: n, stop: stop, left: firstCheck, every: firstCheck}
+	t := &TimeSlice{node: n, stop: stop, raised: &neverRaised}
+	t.Begin()
+	return t
 }
+
+var neverRaised atomic.Bool
+
+var epoch = time.Now().Add(-time.Second)
+
+// clock returns the monotonic time, which is always positive.
+func clock() time.Duration { return time.Since(epoch) }
 
 // Begin resets the TimeSlice for a new statement.
 func (t *TimeSlice) Begin() {
@@ -66,7 +82,8 @@ func (t *TimeSlice) Begin() {
 		return
 	}
 	t.Leave()
-	t.began, t.notified, t.left, t.every = time.Time{}, false, firstCheck, firstCheck
+	t.began, t.notified, t.left, t.every = 0, false, firstCheck, firstCheck
+	t.meter.Reset((*meterHost)(t))
 }
 
 // Tick counts one unit of work and reports whether the caller should call Step.
@@ -75,7 +92,7 @@ func (t *TimeSlice) Tick() bool {
 		return false
 	}
 	t.left--
-	return t.left < 0
+	return t.left < 0 || t.raised.Load()
 }
 
 // Step yields the CPU if the statement is long-running. It may block, and the statement may have been canceled by
@@ -84,33 +101,33 @@ func (t *TimeSlice) Step() {
 	if t == nil {
 		return
 	}
-	now := time.Now()
-	if t.began.IsZero() {
+	now := clock()
+	if t.began == 0 {
 		t.began, t.checked = now, now
 	}
 	// Adjust the number of ticks so that the clock is checked about twice per yieldInterval.
-	switch d := now.Sub(t.checked); {
+	switch d := now - t.checked; {
 	case d < yieldInterval/4:
 		t.every = min(2*t.every, mostTicks)
 	case d > yieldInterval:
 		t.every = max(t.every/4, 1)
 	}
 	t.left = t.every
-	if now.Sub(t.began) >= brief {
+	if now-t.began >= brief {
 		t.notify()
 	}
 	switch {
-	case t.inside && now.Sub(t.entered) >= slice:
+	case t.inside && now-t.entered >= slice:
 		t.again()
-	case t.inside && now.Sub(t.rested) >= awake:
+	case t.inside && now-t.rested >= awake:
 		time.Sleep(nap)
-		t.rested = time.Now()
+		t.rested = clock()
 	case t.inside:
 		runtime.Gosched()
-	case now.Sub(t.began) >= longRunning:
+	case now-t.began >= longRunning:
 		t.Enter()
 	}
-	t.checked = time.Now()
+	t.checked = clock()
 }
 
 // notify informs the session, once per statement, that the statement is not brief.
@@ -137,39 +154,7 @@ func (t *TimeSlice) Enter() {
 		case <-t.stop():
 		}
 	}
-	t.entered = time.Now()
-}
-
-// Do runs slow work that cannot check for cancellation. If the statement is canceled, Do stops waiting and returns
-// false. The work then continues in the background and keeps its slot until it finishes.
-func (t *TimeSlice) Do(work func()) bool {
-	if t == nil || t.node == nil {
-		work()
-		return true
-	}
-	stop := t.stop()
-	t.Enter()
-	done := make(chan any, 1)
-	go func() {
-		defer func() { done <- recover() }()
-		work()
-	}()
-	select {
-	case p := <-done:
-		if p != nil {
-			panic(p) // Panic in the session's goroutine, which recovers.
-		}
-		return true
-	case <-stop:
-	}
-	if t.inside {
-		t.inside = false
-		go func() {
-			<-done
-			<-t.node.gate
-		}()
-	}
-	return false
+	t.entered = clock()
 }
 
 // again releases the slot and queues for a new one.

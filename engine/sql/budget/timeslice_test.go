@@ -1,6 +1,9 @@
 package budget
 
-import "testing"
+import (
+	"sync/atomic"
+	"testing"
+)
 
 func TestOneCPUStaysFree(t *testing.T) {
 	for processors, want := range map[int]int{1: 1, 2: 1, 3: 2, 16: 15} {
@@ -8,44 +11,6 @@ func TestOneCPUStaysFree(t *testing.T) {
 			t.Errorf("%d of %d processors are for statements that run for long", got, processors)
 		}
 	}
-}
-
-// A canceled statement does not wait for a function that cannot be interrupted. The function keeps
-// its slot, so that the limit on long-running work still holds.
-func TestCanceledDoKeepsSlot(t *testing.T) {
-	node := &Node{gate: newGate(2)}
-	stop, stopped := make(chan struct{}), make(chan struct{})
-	close(stopped)
-	running, end := make(chan struct{}), make(chan struct{})
-	ts := node.NewTimeSlice(func() <-chan struct{} { return stop })
-	go func() {
-		<-running
-		close(stop)
-	}()
-	if ts.Do(func() { close(running); <-end }) {
-		t.Fatal("it has waited to the end")
-	}
-	ts.Leave()
-	other := node.NewTimeSlice(func() <-chan struct{} { return stopped })
-	if other.Enter(); other.inside {
-		t.Error("the place was free while the function ran")
-	}
-	close(end)
-	waiter := node.NewTimeSlice(func() <-chan struct{} { return nil })
-	waiter.Enter() // waits until it is free
-	waiter.Leave()
-}
-
-// A panic in the function is raised again in the session's goroutine.
-func TestDoPanics(t *testing.T) {
-	defer func() {
-		if p := recover(); p != "oh" {
-			t.Errorf("%v", p)
-		}
-	}()
-	ts := (&Node{gate: newGate(2)}).NewTimeSlice(func() <-chan struct{} { return nil })
-	defer ts.Leave()
-	ts.Do(func() { panic("oh") })
 }
 
 // Work that is known to be slow never calls Tick, so Enter must notify the session even if a slot is free.
@@ -60,4 +25,23 @@ func TestEnterNotifiesSession(t *testing.T) {
 			t.Errorf("notified %d times for %d statements", notified, statements)
 		}
 	}
+}
+
+// A function that only calls its Meter must take turns with other long-running statements.
+func TestMeterSharesSlot(t *testing.T) {
+	node := NewNode(1, 1, 2)
+	never := func() <-chan struct{} { return nil }
+	slow := node.NewTimeSlice(never)
+	slow.Enter()
+	var served atomic.Bool
+	go func() {
+		other := node.NewTimeSlice(never)
+		other.Enter()
+		served.Store(true)
+		other.Leave()
+	}()
+	for !served.Load() { // The test times out if the slot is never released.
+		slow.Meter().Tick(1)
+	}
+	slow.Leave()
 }

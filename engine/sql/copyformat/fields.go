@@ -20,6 +20,7 @@ func (r *Reader) split() error {
 	// No field is longer than its source, so the storage does not move while the fields are appended.
 	r.unquoted = slices.Grow(r.unquoted[:0], len(r.line))
 	for rest, more := r.line, true; more; r.count++ {
+		r.Meter.Tick(1)
 		start := len(r.unquoted)
 		var raw []byte
 		var err error
@@ -70,6 +71,7 @@ func (r *Reader) classify(raw, data []byte) (Field, error) {
 func (r *Reader) textField(line []byte) (raw []byte) {
 	delimiter := r.options.delimiter[0]
 	for i := 0; i < len(line); i++ {
+		r.Meter.Tick(1)
 		c := line[i]
 		if c == delimiter || c == '\\' && i+1 == len(line) { // A backslash at the end of the data is dropped.
 			return line[:i]
@@ -121,6 +123,7 @@ func (r *Reader) csvField(line []byte) (raw []byte, err error) {
 	delimiter, quote, escape := r.options.delimiter[0], r.options.quote[0], r.options.escape[0]
 	quoted := false
 	for i := 0; i < len(line); i++ {
+		r.Meter.Tick(1)
 		switch c := line[i]; {
 		case quoted && c == escape && i+1 < len(line) && (line[i+1] == quote || line[i+1] == escape):
 			i++

@@ -24,6 +24,7 @@ func (r *Reader) findLineEnd() (length int, last bool, err error) {
 	csv := r.options.CSV
 	var quotes quoteState
 	for i := 0; ; i++ {
+		r.Meter.Tick(1)
 		c, err := r.in.peek(i)
 		if c == 0 {
 			return i, true, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -22,6 +23,8 @@ type Field struct {
 type Reader struct {
 	// HasDefault reports for each column whether it has a default value. It is required for the DEFAULT option.
 	HasDefault []bool
+	// Meter counts the work for long lines. It may be nil.
+	Meter *meter.Meter
 
 	options *Options
 	in      input
@@ -56,7 +59,8 @@ func (r *Reader) Start() error {
 }
 
 // Next advances to the next row. It returns false after the last row, when all data of the Source has been read.
-func (r *Reader) Next() (bool, error) {
+func (r *Reader) Next() (more bool, err error) {
+	defer meter.Catch(&err)
 	r.column = -1
 	if r.options.Binary {
 		return r.binaryRow()

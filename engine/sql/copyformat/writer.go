@@ -3,6 +3,8 @@ package copyformat
 import (
 	"encoding/binary"
 	"strings"
+
+	"seqd/engine/sql/meter"
 )
 
 // maxRetained is the largest buffer, in bytes, that a Writer keeps for the next row.
@@ -11,6 +13,9 @@ const maxRetained = 64 << 10
 // Writer encodes the data of COPY TO. Call Start once. Then, for each row, call Field or Null for every column, and
 // call EndRow. Finally call Finish.
 type Writer struct {
+	// Meter counts the work for long fields. It may be nil.
+	Meter *meter.Meter
+
 	options *Options
 	send    func([]byte)
 	null    string // The NULL marker in the encoding of the data.
@@ -97,6 +102,7 @@ func (w *Writer) startField() {
 // text writes a field in text or CSV format. It converts the field before it escapes it, because a conversion can
 // produce a special character. For example, the yen sign becomes a backslash in SJIS.
 func (w *Writer) text(data []byte, forceQuote bool) (err error) {
+	defer meter.Catch(&err)
 	o := w.options
 	w.startField()
 	forceQuote = forceQuote || string(data) == o.null
@@ -128,6 +134,7 @@ func (w *Writer) characterLength(data []byte) int {
 
 func (w *Writer) appendEscaped(data []byte) {
 	for n := 0; len(data) > 0; data = data[n:] {
+		w.Meter.Tick(1)
 		n = w.characterLength(data)
 		c := data[0]
 		if c < ' ' {
@@ -150,6 +157,7 @@ func (w *Writer) needsQuotes(data []byte) bool {
 		return true
 	}
 	for ; len(data) > 0; data = data[w.characterLength(data):] {
+		w.Meter.Tick(1)
 		if c := data[0]; c == o.delimiter[0] || c == o.quote[0] || c == '\n' || c == '\r' {
 			return true
 		}
@@ -161,6 +169,7 @@ func (w *Writer) appendQuoted(data []byte) {
 	quote, escape := w.options.quote[0], w.options.escape[0]
 	w.row = append(w.row, quote)
 	for n := 0; len(data) > 0; data = data[n:] {
+		w.Meter.Tick(1)
 		n = w.characterLength(data)
 		if data[0] == quote || data[0] == escape {
 			w.row = append(w.row, escape)

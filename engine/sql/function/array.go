@@ -7,13 +7,13 @@ import (
 	"sort"
 	"strings"
 
-	"seqd/engine/sql/budget"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	register(map[string]Func{
+	registerAnySize(map[string]Func{
 		"array_length": dimension(func(d pgtypes.Dim) int64 { return int64(d.Len) }),
 		"array_lower":  dimension(func(d pgtypes.Dim) int64 { return int64(d.Lower) }),
 		"array_upper":  dimension(func(d pgtypes.Dim) int64 { return int64(d.Lower) + int64(d.Len) - 1 }),
@@ -26,10 +26,12 @@ func init() {
 			}
 			return pgtypes.NewInt(int64(len(a[0].Array().Dims))), nil
 		},
-		"array_dims":   arrayDims,
-		"array_append": func(_ Session, c *Call, a []Value) (Value, error) { return appendElement(c, a[0], a[1], false) },
-		"array_prepend": func(_ Session, c *Call, a []Value) (Value, error) {
-			return appendElement(c, a[1], a[0], true)
+		"array_dims": arrayDims,
+		"array_append": func(s Session, c *Call, a []Value) (Value, error) {
+			return appendElement(s.Meter(), c, a[0], a[1], false)
+		},
+		"array_prepend": func(s Session, c *Call, a []Value) (Value, error) {
+			return appendElement(s.Meter(), c, a[1], a[0], true)
 		},
 		"array_cat":                    arrayCat,
 		"array_position":               arrayPosition,
@@ -45,16 +47,16 @@ func init() {
 		"array_to_text_null":           arrayToText,
 		"text_to_array":                textToArray,
 		"text_to_array_null":           textToArray,
-		"arraycontains": func(_ Session, _ *Call, a []Value) (Value, error) {
-			return pgtypes.NewBool(containsAll(a[0].Array(), a[1].Array())), nil
+		"arraycontains": func(s Session, _ *Call, a []Value) (Value, error) {
+			return pgtypes.NewBool(containsAll(s.Meter(), a[0].Array(), a[1].Array())), nil
 		},
-		"arraycontained": func(_ Session, _ *Call, a []Value) (Value, error) {
-			return pgtypes.NewBool(containsAll(a[1].Array(), a[0].Array())), nil
+		"arraycontained": func(s Session, _ *Call, a []Value) (Value, error) {
+			return pgtypes.NewBool(containsAll(s.Meter(), a[1].Array(), a[0].Array())), nil
 		},
-		"arrayoverlap": func(_ Session, _ *Call, a []Value) (Value, error) {
+		"arrayoverlap": func(s Session, _ *Call, a []Value) (Value, error) {
 			x, y := a[0].Array(), a[1].Array()
 			for _, v := range x.Elems {
-				if !v.IsNull() && indexOf(y, v, 0) >= 0 {
+				if !v.IsNull() && indexOf(s.Meter(), y, v, 0) >= 0 {
 					return pgtypes.NewBool(true), nil
 				}
 			}
@@ -86,7 +88,7 @@ func arrayDims(_ Session, _ *Call, a []Value) (Value, error) {
 }
 
 // appendElement adds at one end of a one-dimensional array; NULL counts as empty.
-func appendElement(c *Call, arr, v Value, front bool) (Value, error) {
+func appendElement(m *meter.Meter, c *Call, arr, v Value, front bool) (Value, error) {
 	out := &pgtypes.Array{Elem: pgtypes.ElemOf(c.Result)}
 	lower := int32(1)
 	if !arr.IsNull() {
@@ -97,19 +99,19 @@ func appendElement(c *Call, arr, v Value, front bool) (Value, error) {
 		if len(in.Dims) == 1 {
 			lower = in.Dims[0].Lower
 		}
-		out.Elems = append(out.Elems, in.Elems...)
+		out.Elems = in.Elems
 	}
 	if front {
-		out.Elems = append([]Value{v}, out.Elems...)
+		out.Elems = meter.Concat(m, []Value{v}, out.Elems)
 	} else {
-		out.Elems = append(out.Elems, v)
+		out.Elems = meter.Concat(m, out.Elems, []Value{v})
 	}
 	out.Dims = []pgtypes.Dim{{Len: int32(len(out.Elems)), Lower: lower}}
 	return pgtypes.NewArray(out), nil
 }
 
 // arrayCat joins arrays of equal dimensions, or one with an element of it.
-func arrayCat(_ Session, _ *Call, a []Value) (Value, error) {
+func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	switch {
 	case a[0].IsNull():
 		return a[1], nil
@@ -123,7 +125,7 @@ func arrayCat(_ Session, _ *Call, a []Value) (Value, error) {
 	if len(y.Dims) == 0 {
 		return a[0], nil
 	}
-	out := &pgtypes.Array{Elem: x.Elem, Elems: append(append([]Value(nil), x.Elems...), y.Elems...)}
+	out := &pgtypes.Array{Elem: x.Elem, Elems: meter.Concat(s.Meter(), x.Elems, y.Elems)}
 	incompatible := func(detail string) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot concatenate incompatible arrays").WithDetail("%s", detail)
 	}
@@ -157,19 +159,20 @@ func sameLengths(a, b []pgtypes.Dim) bool {
 }
 
 // indexOf finds v from an index on; NULL equals NULL here. -1 if it is not there.
-func indexOf(a *pgtypes.Array, v Value, from int) int {
+func indexOf(m *meter.Meter, a *pgtypes.Array, v Value, from int) int {
 	for i := from; i < len(a.Elems); i++ {
+		m.Tick(8)
 		x := a.Elems[i]
-		if x.IsNull() && v.IsNull() || !x.IsNull() && !v.IsNull() && pgtypes.Compare(a.Elem, x, v) == 0 {
+		if x.IsNull() && v.IsNull() || !x.IsNull() && !v.IsNull() && pgtypes.CompareMetered(m, a.Elem, x, v) == 0 {
 			return i
 		}
 	}
 	return -1
 }
 
-func containsAll(in, what *pgtypes.Array) bool {
+func containsAll(m *meter.Meter, in, what *pgtypes.Array) bool {
 	for _, v := range what.Elems {
-		if v.IsNull() || indexOf(in, v, 0) < 0 {
+		if v.IsNull() || indexOf(m, in, v, 0) < 0 {
 			return false
 		}
 	}
@@ -183,7 +186,7 @@ func oneDimension(a *pgtypes.Array, does string) error {
 	return nil
 }
 
-func arrayPosition(_ Session, _ *Call, a []Value) (Value, error) {
+func arrayPosition(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
@@ -201,7 +204,7 @@ func arrayPosition(_ Session, _ *Call, a []Value) (Value, error) {
 		}
 		from = max(0, a[2].Int()-int64(arr.Dims[0].Lower))
 	}
-	i := indexOf(arr, a[1], int(min(from, int64(len(arr.Elems)))))
+	i := indexOf(s.Meter(), arr, a[1], int(min(from, int64(len(arr.Elems)))))
 	if i < 0 {
 		return Value{}, nil
 	}
@@ -209,7 +212,7 @@ func arrayPosition(_ Session, _ *Call, a []Value) (Value, error) {
 }
 
 // arrayPositions returns all places of a value; NULL equals NULL here.
-func arrayPositions(_ Session, _ *Call, a []Value) (Value, error) {
+func arrayPositions(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
@@ -218,8 +221,8 @@ func arrayPositions(_ Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, err
 	}
 	var out []Value
-	for i := indexOf(arr, a[1], 0); i >= 0; i = indexOf(arr, a[1], i+1) {
-		out = append(out, pgtypes.NewInt(int64(arr.Dims[0].Lower)+int64(i)))
+	for i := indexOf(s.Meter(), arr, a[1], 0); i >= 0; i = indexOf(s.Meter(), arr, a[1], i+1) {
+		out = meter.Append(s.Meter(), out, pgtypes.NewInt(int64(arr.Dims[0].Lower)+int64(i)))
 	}
 	return pgtypes.List(pgtypes.Int4, out), nil
 }
@@ -288,14 +291,15 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 		out.Dims = nil
 		return pgtypes.NewArray(out), nil
 	}
-	if err := s.Room(total * int64(budget.ValueSize)); err != nil {
-		return Value{}, err
+	m := s.Meter()
+	out.Elems = meter.Reserve[Value](m, nil, int(total))
+	for range total {
+		out.Elems = meter.Append(m, out.Elems, a[0])
 	}
-	out.Elems = slices.Repeat([]Value{a[0]}, int(total))
 	return pgtypes.NewArray(out), nil
 }
 
-func arrayRemove(_ Session, _ *Call, a []Value) (Value, error) {
+func arrayRemove(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
@@ -305,8 +309,8 @@ func arrayRemove(_ Session, _ *Call, a []Value) (Value, error) {
 	}
 	out := &pgtypes.Array{Elem: arr.Elem}
 	for i, v := range arr.Elems {
-		if indexOf(&pgtypes.Array{Elem: arr.Elem, Elems: arr.Elems[i : i+1]}, a[1], 0) < 0 {
-			out.Elems = append(out.Elems, v)
+		if indexOf(s.Meter(), &pgtypes.Array{Elem: arr.Elem, Elems: arr.Elems[i : i+1]}, a[1], 0) < 0 {
+			out.Elems = meter.Append(s.Meter(), out.Elems, v)
 		}
 	}
 	if len(out.Elems) == len(arr.Elems) {
@@ -318,14 +322,14 @@ func arrayRemove(_ Session, _ *Call, a []Value) (Value, error) {
 	return pgtypes.NewArray(out), nil
 }
 
-func arrayReplace(_ Session, _ *Call, a []Value) (Value, error) {
+func arrayReplace(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
 	arr := a[0].Array()
-	out := &pgtypes.Array{Elem: arr.Elem, Dims: arr.Dims, Elems: append([]Value(nil), arr.Elems...)}
+	out := &pgtypes.Array{Elem: arr.Elem, Dims: arr.Dims, Elems: meter.Concat(s.Meter(), arr.Elems)}
 	for i := range out.Elems {
-		if indexOf(&pgtypes.Array{Elem: arr.Elem, Elems: arr.Elems[i : i+1]}, a[1], 0) == 0 {
+		if indexOf(s.Meter(), &pgtypes.Array{Elem: arr.Elem, Elems: arr.Elems[i : i+1]}, a[1], 0) == 0 {
 			out.Elems[i] = a[2]
 		}
 	}
@@ -338,9 +342,10 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, nil
 	}
 	arr := a[0].Array()
-	var b strings.Builder
-	first := true
+	var b []byte
+	m, first := s.Meter(), true
 	for _, v := range arr.Elems {
+		m.Tick(meter.Step)
 		s := s.Style().TextOf(arr.Elem, v)
 		if v.IsNull() {
 			if len(a) < 3 || a[2].IsNull() {
@@ -349,45 +354,47 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 			s = a[2].Text()
 		}
 		if !first {
-			b.WriteString(a[1].Text())
+			b = m.Write(b, a[1].Text())
 		}
 		first = false
-		b.WriteString(s)
+		b = m.Write(b, s)
 	}
-	return pgtypes.NewText(b.String()), nil
+	return pgtypes.NewText(meter.String(b)), nil
 }
 
 // textToArray is string_to_array: without a separator every character is a field.
-func textToArray(_ Session, _ *Call, a []Value) (Value, error) {
+func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
-	s := a[0].Text()
-	var parts []string
-	switch {
-	case s == "":
-	case a[1].IsNull():
-		for _, r := range s {
-			parts = append(parts, string(r))
-		}
-	case a[1].Text() == "":
-		parts = []string{s}
-	default:
-		parts = strings.Split(s, a[1].Text())
-	}
 	var elems []Value
-	for _, p := range parts {
-		v := pgtypes.NewText(p)
-		if len(a) > 2 && !a[2].IsNull() && a[2].Text() == p {
+	m := s.Meter()
+	add := func(field string) {
+		v := pgtypes.NewText(field)
+		if len(a) > 2 && !a[2].IsNull() && a[2].Text() == field {
 			v = Value{}
 		}
-		elems = append(elems, v)
+		elems = meter.Append(m, elems, v)
+	}
+	switch text := a[0].Text(); {
+	case text == "":
+	case a[1].IsNull():
+		for _, r := range text {
+			m.Tick(meter.Step)
+			add(string(r))
+		}
+	case a[1].Text() == "":
+		add(text)
+	default:
+		for field := range m.Split(text, a[1].Text()) {
+			add(field)
+		}
 	}
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
 
 // bucketArray is width_bucket with a sorted list of the buckets' lower bounds.
-func bucketArray(_ Session, c *Call, a []Value) (Value, error) {
+func bucketArray(s Session, c *Call, a []Value) (Value, error) {
 	bounds := a[1].Array()
 	if len(bounds.Dims) > 1 {
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "thresholds must be one-dimensional array")
@@ -396,6 +403,6 @@ func bucketArray(_ Session, c *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "thresholds array must not contain NULLs")
 	}
 	return pgtypes.NewInt(int64(sort.Search(len(bounds.Elems), func(i int) bool {
-		return pgtypes.Compare(c.Args[0], a[0], bounds.Elems[i]) < 0
+		return pgtypes.CompareMetered(s.Meter(), c.Args[0], a[0], bounds.Elems[i]) < 0
 	}))), nil
 }

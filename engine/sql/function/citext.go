@@ -7,8 +7,8 @@ import (
 
 func init() {
 	compare := func(result func(order int, a []Value) Value) Func {
-		return func(_ Session, c *Call, a []Value) (Value, error) {
-			return result(pgtypes.Compare(c.Fn.Args[0], a[0], a[1]), a), nil
+		return func(s Session, c *Call, a []Value) (Value, error) {
+			return result(pgtypes.CompareMetered(s.Meter(), c.Fn.Args[0], a[0], a[1]), a), nil
 		}
 	}
 	extreme := func(sign int) Func {
@@ -27,5 +27,5 @@ func init() {
 	for name, test := range scalar.Tests {
 		list["citext_"+name] = compare(func(order int, _ []Value) Value { return pgtypes.NewBool(test(order)) })
 	}
-	register(list)
+	registerAnySize(list)
 }

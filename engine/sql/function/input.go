@@ -1,6 +1,7 @@
 package function
 
 import (
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -8,7 +9,7 @@ import (
 )
 
 func init() {
-	register(map[string]Func{
+	registerAnySize(map[string]Func{
 		"pg_input_is_valid": func(s Session, _ *Call, a []Value) (Value, error) {
 			invalid, err := inputError(s, a[0].Text(), a[1].Text())
 			return pgtypes.NewBool(invalid == nil), err
@@ -20,7 +21,7 @@ func init() {
 // inputError returns the reason why text is not valid input for the named type, or nil if the text is valid. err is
 // set if the text could not be checked.
 func inputError(s Session, text, typeName string) (invalid *sqlstate.Error, err error) {
-	name, err := parser.ParseTypeName(typeName)
+	name, err := parser.ParseTypeName(meter.Bounded(typeName))
 	if err != nil {
 		return nil, err
 	}

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"seqd/engine/sql/jsontree"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 // Functions that make json and jsonb of other values.
 func init() {
-	register(map[string]Func{
+	registerAnySize(map[string]Func{
 		"to_json":                   func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
 		"to_jsonb":                  toJSONB,
 		"row_to_json":               func(s Session, c *Call, a []Value) (Value, error) { return toJSON(s, c, a, false) },
@@ -38,20 +39,25 @@ func constantText(s string) Func {
 // jsonWriter writes values as JSON in a style.
 type jsonWriter struct {
 	st  *pgtypes.Style
+	m   *meter.Meter
 	dst []byte
 }
 
+func (w *jsonWriter) write(s string) { w.dst = w.m.Write(w.dst, s) }
+func (w *jsonWriter) quote(s string) { w.dst = jsontree.AppendString(w.m, w.dst, s) }
+
 func writerOf(s Session) *jsonWriter {
 	st := *s.Style()
-	return &jsonWriter{st: &st}
+	return &jsonWriter{st: &st, m: s.Meter()}
 }
 
 // value appends any value (datum_to_json); pretty breaks the line between the parts of
 // an array or row.
 func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
+	w.m.Tick(meter.Step)
 	switch {
 	case v.IsNull():
-		w.dst = append(w.dst, "null"...)
+		w.write("null")
 		return
 	case v.Array() != nil && typ != pgtypes.Int2Vector && typ != pgtypes.OidVector:
 		w.array(v.Array(), pretty)
@@ -68,29 +74,29 @@ func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
 		pgtypes.ThrowOpaque("conversion to JSON", typ)
 	case pgtypes.Bool:
 		if v.Bool() {
-			w.dst = append(w.dst, "true"...)
+			w.write("true")
 		} else {
-			w.dst = append(w.dst, "false"...)
+			w.write("false")
 		}
 	case pgtypes.Int2, pgtypes.Int4, pgtypes.Int8, pgtypes.Float4, pgtypes.Float8, pgtypes.Numeric:
 		text := w.st.TextOf(typ, v)
 		if strings.Trim(text, "-+.eE0123456789") != "" { // NaN, Infinity
-			w.dst = jsontree.AppendString(w.dst, text)
+			w.quote(text)
 		} else {
-			w.dst = append(w.dst, text...)
+			w.write(text)
 		}
 	case pgtypes.JSON, pgtypes.JSONB:
-		w.dst = append(w.dst, v.Text()...)
+		w.write(v.Text())
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz:
-		w.dst = jsontree.AppendString(w.dst, w.st.XMLSchema(typ, v))
+		w.quote(w.st.XMLSchema(typ, v))
 	default:
-		w.dst = jsontree.AppendString(w.dst, w.st.TextOf(typ, v))
+		w.quote(w.st.TextOf(typ, v))
 	}
 }
 
 func (w *jsonWriter) array(a *pgtypes.Array, pretty bool) {
 	if len(a.Elems) == 0 {
-		w.dst = append(w.dst, "[]"...)
+		w.write("[]")
 		return
 	}
 	at := 0
@@ -102,10 +108,10 @@ func (w *jsonWriter) dimension(a *pgtypes.Array, dims []pgtypes.Dim, at *int, pr
 	if pretty {
 		sep = ",\n "
 	}
-	w.dst = append(w.dst, '[')
+	w.write("[")
 	for i := range int(dims[0].Len) {
 		if i > 0 {
-			w.dst = append(w.dst, sep...)
+			w.write(sep)
 		}
 		if len(dims) > 1 {
 			w.dimension(a, dims[1:], at, false)
@@ -114,7 +120,7 @@ func (w *jsonWriter) dimension(a *pgtypes.Array, dims []pgtypes.Dim, at *int, pr
 		w.value(a.Elem, a.Elems[*at], false)
 		*at++
 	}
-	w.dst = append(w.dst, ']')
+	w.write("]")
 }
 
 func (w *jsonWriter) record(r *pgtypes.RecordValue, pretty bool) {
@@ -122,19 +128,20 @@ func (w *jsonWriter) record(r *pgtypes.RecordValue, pretty bool) {
 	if pretty {
 		sep = ",\n "
 	}
-	w.dst = append(w.dst, '{')
+	w.write("{")
 	for i, v := range r.Fields {
 		if i > 0 {
-			w.dst = append(w.dst, sep...)
+			w.write(sep)
 		}
 		name := "f" + strconv.Itoa(i+1)
 		if r.Names != nil {
 			name = r.Names[i]
 		}
-		w.dst = append(jsontree.AppendString(w.dst, name), ':')
+		w.quote(name)
+		w.write(":")
 		w.value(r.Types[i], v, false)
 	}
-	w.dst = append(w.dst, '}')
+	w.write("}")
 }
 
 // key appends a value as an object's key: a scalar's text.
@@ -149,16 +156,16 @@ func (w *jsonWriter) key(typ pgtypes.OID, v Value) error {
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz:
 		text = w.st.XMLSchema(typ, v)
 	}
-	w.dst = jsontree.AppendString(w.dst, text)
+	w.quote(text)
 	return nil
 }
 
 // result returns what was written, as json or as jsonb.
 func (w *jsonWriter) result(jsonb bool) (Value, error) {
 	if jsonb {
-		return pgtypes.ParseText(pgtypes.JSONB, string(w.dst))
+		return pgtypes.ParseJSONB(w.m, meter.String(w.dst))
 	}
-	return pgtypes.NewText(string(w.dst)), nil
+	return pgtypes.NewText(meter.String(w.dst)), nil
 }
 
 func toJSON(s Session, c *Call, a []Value, pretty bool) (Value, error) {
@@ -181,14 +188,14 @@ type typedArg struct {
 
 // anyArgs returns the arguments, or the elements of a VARIADIC array. null tells that the array
 // itself was NULL.
-func anyArgs(c *Call, a []Value) (out []typedArg, null bool) {
+func anyArgs(m *meter.Meter, c *Call, a []Value) (out []typedArg, null bool) {
 	if c.Variadic {
 		if a[0].IsNull() {
 			return nil, true
 		}
 		arr := a[0].Array()
 		for _, v := range arr.Elems {
-			out = append(out, typedArg{arr.Elem, v})
+			out = meter.Append(m, out, typedArg{arr.Elem, v})
 		}
 		return out, false
 	}
@@ -200,7 +207,7 @@ func anyArgs(c *Call, a []Value) (out []typedArg, null bool) {
 
 func buildObject(jsonb bool) Func {
 	return func(s Session, c *Call, a []Value) (Value, error) {
-		args, null := anyArgs(c, a)
+		args, null := anyArgs(s.Meter(), c, a)
 		if null {
 			return Value{}, nil
 		}
@@ -209,7 +216,7 @@ func buildObject(jsonb bool) Func {
 				WithHint("The arguments of %s must consist of alternating keys and values.", c.Fn.Name+"()")
 		}
 		w := writerOf(s)
-		w.dst = append(w.dst, '{')
+		w.write("{")
 		for i := 0; i < len(args); i += 2 {
 			if args[i].v.IsNull() {
 				e := sqlstate.Errorf(sqlstate.InvalidParameterValue, "argument %d cannot be null", i+1)
@@ -219,34 +226,34 @@ func buildObject(jsonb bool) Func {
 				return Value{}, e.WithHint("Object keys should be text.")
 			}
 			if i > 0 {
-				w.dst = append(w.dst, ", "...)
+				w.write(", ")
 			}
 			if err := w.key(args[i].typ, args[i].v); err != nil {
 				return Value{}, err
 			}
-			w.dst = append(w.dst, " : "...)
+			w.write(" : ")
 			w.value(args[i+1].typ, args[i+1].v, false)
 		}
-		w.dst = append(w.dst, '}')
+		w.write("}")
 		return w.result(jsonb)
 	}
 }
 
 func buildArray(jsonb bool) Func {
 	return func(s Session, c *Call, a []Value) (Value, error) {
-		args, null := anyArgs(c, a)
+		args, null := anyArgs(s.Meter(), c, a)
 		if null {
 			return Value{}, nil
 		}
 		w := writerOf(s)
-		w.dst = append(w.dst, '[')
+		w.write("[")
 		for i, arg := range args {
 			if i > 0 {
-				w.dst = append(w.dst, ", "...)
+				w.write(", ")
 			}
 			w.value(arg.typ, arg.v, false)
 		}
-		w.dst = append(w.dst, ']')
+		w.write("]")
 		return w.result(jsonb)
 	}
 }
@@ -254,28 +261,29 @@ func buildArray(jsonb bool) Func {
 // objectOf is json_object: of keys and values in one array, in pairs, or in two.
 func objectOf(jsonb bool) Func {
 	return func(s Session, c *Call, a []Value) (Value, error) {
-		keys, err := pairsOf(a)
+		keys, err := pairsOf(s.Meter(), a)
 		if err != nil {
 			return Value{}, err
 		}
 		w := writerOf(s)
-		w.dst = append(w.dst, '{')
+		w.write("{")
 		for i := 0; i < len(keys); i += 2 {
 			if keys[i].IsNull() {
 				return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for object key")
 			}
 			if i > 0 {
-				w.dst = append(w.dst, ", "...)
+				w.write(", ")
 			}
-			w.dst = append(jsontree.AppendString(w.dst, keys[i].Text()), " : "...)
+			w.quote(keys[i].Text())
+			w.write(" : ")
 			w.value(pgtypes.Text, keys[i+1], false)
 		}
-		w.dst = append(w.dst, '}')
+		w.write("}")
 		return w.result(jsonb)
 	}
 }
 
-func pairsOf(a []Value) ([]Value, error) {
+func pairsOf(m *meter.Meter, a []Value) ([]Value, error) {
 	dims := func(i int) int { return len(a[i].Array().Dims) }
 	wrong := func(text string) ([]Value, error) { return nil, sqlstate.New(sqlstate.ArraySubscriptError, text) }
 	first := a[0].Array()
@@ -287,7 +295,7 @@ func pairsOf(a []Value) ([]Value, error) {
 		case len(first.Elems) != len(second.Elems):
 			return wrong("mismatched array dimensions")
 		}
-		var out []Value
+		out := meter.Reserve[Value](m, nil, 2*len(first.Elems))
 		for i := range first.Elems {
 			out = append(out, first.Elems[i], second.Elems[i])
 		}

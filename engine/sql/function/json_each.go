@@ -2,12 +2,13 @@ package function
 
 import (
 	"seqd/engine/sql/jsontree"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
 func init() {
 	for _, kind := range []string{"json", "jsonb"} {
-		registerSets(map[string]SetFunc{
+		registerAnySizeSets(map[string]SetFunc{
 			kind + "_array_elements":      jsonElements(kind == "jsonb", false),
 			kind + "_array_elements_text": jsonElements(kind == "jsonb", true),
 			kind + "_each":                jsonEach(kind == "jsonb", false),
@@ -18,8 +19,8 @@ func init() {
 }
 
 func jsonElements(jsonb, text bool) SetFunc {
-	return func(_ Session, c *Call, a []Value) (Set, error) {
-		n, err := tree(a[0])
+	return func(s Session, c *Call, a []Value) (Set, error) {
+		n, err := tree(s.Meter(), a[0])
 		switch {
 		case err != nil:
 			return nil, err
@@ -34,15 +35,15 @@ func jsonElements(jsonb, text bool) SetFunc {
 		}
 		var out []Value
 		for _, item := range n.Items {
-			out = append(out, jsonPart(item, text))
+			out = meter.Append(s.Meter(), out, jsonPart(item, text))
 		}
-		return fromList(out, nil)
+		return fromNewList(s, out)
 	}
 }
 
 func jsonEach(jsonb, text bool) SetFunc {
-	return func(_ Session, c *Call, a []Value) (Set, error) {
-		n, err := tree(a[0])
+	return func(s Session, c *Call, a []Value) (Set, error) {
+		n, err := tree(s.Meter(), a[0])
 		switch {
 		case err != nil:
 			return nil, err
@@ -53,16 +54,16 @@ func jsonEach(jsonb, text bool) SetFunc {
 		case n.Kind != jsontree.Object:
 			return nil, invalidJSON("cannot deconstruct a scalar")
 		}
-		var rows [][]Value
+		var rows []Value
 		for i, item := range n.Items {
-			rows = append(rows, []Value{pgtypes.NewText(n.Keys[i]), jsonPart(item, text)})
+			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewText(n.Keys[i]), jsonPart(item, text)}))
 		}
-		return table(c, rows)
+		return fromNewList(s, rows)
 	}
 }
 
-func jsonKeys(_ Session, c *Call, a []Value) (Set, error) {
-	n, err := tree(a[0])
+func jsonKeys(s Session, c *Call, a []Value) (Set, error) {
+	n, err := tree(s.Meter(), a[0])
 	switch {
 	case err != nil:
 		return nil, err
@@ -73,7 +74,7 @@ func jsonKeys(_ Session, c *Call, a []Value) (Set, error) {
 	}
 	var out []Value
 	for _, k := range n.Keys {
-		out = append(out, pgtypes.NewText(k))
+		out = meter.Append(s.Meter(), out, pgtypes.NewText(k))
 	}
-	return fromList(out, nil)
+	return fromNewList(s, out)
 }

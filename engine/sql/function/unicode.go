@@ -4,22 +4,23 @@ import (
 	"strings"
 
 	"seqd/engine/sql/builtin"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/scalar"
 )
 
 // FindUnicode returns the implementation of a function for a database whose LC_CTYPE is not C. It returns nil if the
 // function does not depend on LC_CTYPE.
 func FindUnicode(fn *builtin.Function) *Implementation {
-	if pure, ok := scalar.UnicodeFunctions[fn.Source]; ok {
-		return &Implementation{Pure: pure, Size: resultSizes[fn.Source]}
+	if metered, ok := scalar.UnicodeFunctions[fn.Source]; ok {
+		return &Implementation{Metered: metered, AnySize: true}
 	}
 	ascii := Find(fn)
 	if ascii == nil || !strings.Contains(fn.Source, "regex") || len(fn.Args) < 2 {
 		return nil
 	}
 	impl := *ascii
-	if ascii.Pure != nil {
-		impl.Pure = func(a []Value) (Value, error) { return ascii.Pure(scalar.UnicodePattern(a)) }
+	if ascii.Metered != nil {
+		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) { return ascii.Metered(m, scalar.UnicodePattern(a)) }
 	}
 	if ascii.Set != nil {
 		impl.Set = func(s Session, c *Call, a []Value) (Set, error) { return ascii.Set(s, c, scalar.UnicodePattern(a)) }

@@ -2,7 +2,11 @@
 // of each value, which the type json needs.
 package jsontree
 
-import "strings"
+import (
+	"strings"
+
+	"seqd/engine/sql/meter"
+)
 
 // Kind is the type of a JSON value.
 type Kind byte
@@ -36,12 +40,12 @@ func (n *Node) TypeName() string {
 
 // Field returns the value of a key in an object, or nil if there is none. If the key occurs more than once, Field
 // returns the last value.
-func (n *Node) Field(key string) *Node {
+func (n *Node) Field(m *meter.Meter, key string) *Node {
 	if n.Kind != Object {
 		return nil
 	}
 	for i := len(n.Keys) - 1; i >= 0; i-- {
-		if n.Keys[i] == key {
+		if m.Tick(1 + min(len(key), len(n.Keys[i]))); n.Keys[i] == key {
 			return n.Items[i]
 		}
 	}
@@ -63,29 +67,20 @@ func (n *Node) Element(i int64) *Node {
 }
 
 // AppendString appends s as a quoted JSON string (escape_json).
-func AppendString(dst []byte, s string) []byte {
-	dst = append(dst, '"')
+func AppendString(m *meter.Meter, dst []byte, s string) []byte {
+	dst = append(meter.Reserve(m, dst, len(s)+2), '"')
 	for i := range len(s) {
-		switch c := s[i]; c {
-		case '\b':
-			dst = append(dst, `\b`...)
-		case '\f':
-			dst = append(dst, `\f`...)
-		case '\n':
-			dst = append(dst, `\n`...)
-		case '\r':
-			dst = append(dst, `\r`...)
-		case '\t':
-			dst = append(dst, `\t`...)
-		case '"', '\\':
-			dst = append(dst, '\\', c)
-		default:
-			if c < ' ' {
-				dst = append(dst, `\u00`...)
-				dst = append(dst, "0123456789abcdef"[c>>4], "0123456789abcdef"[c&15])
-			} else {
-				dst = append(dst, c)
-			}
+		m.Tick(1)
+		c := s[i]
+		if c >= ' ' && c != '"' && c != '\\' {
+			dst = append(dst, c)
+			continue
+		}
+		dst = meter.Reserve(m, dst, len(s)-i+len(`\u0000`))
+		if at := strings.IndexByte("\"\\\b\f\n\r\t", c); at >= 0 {
+			dst = append(dst, '\\', `"\bfnrt`[at])
+		} else {
+			dst = append(dst, '\\', 'u', '0', '0', "0123456789abcdef"[c>>4], "0123456789abcdef"[c&15])
 		}
 	}
 	return append(dst, '"')
@@ -93,85 +88,55 @@ func AppendString(dst []byte, s string) []byte {
 
 // AppendCompact appends the value without whitespace. If omitNulls is set, object fields with null values are
 // omitted.
-func (n *Node) AppendCompact(dst []byte, omitNulls bool) []byte {
+func (n *Node) AppendCompact(m *meter.Meter, dst []byte, omitNulls bool) []byte {
 	switch n.Kind {
 	case Array:
-		dst = append(dst, '[')
+		dst = m.Write(dst, "[")
 		for i, item := range n.Items {
 			if i > 0 {
-				dst = append(dst, ',')
+				dst = m.Write(dst, ",")
 			}
-			dst = item.AppendCompact(dst, omitNulls)
+			dst = item.AppendCompact(m, dst, omitNulls)
 		}
-		return append(dst, ']')
+		return m.Write(dst, "]")
 	case Object:
-		dst = append(dst, '{')
+		dst = m.Write(dst, "{")
 		first := true
 		for i, item := range n.Items {
 			if omitNulls && item.Kind == Null {
 				continue
 			}
 			if !first {
-				dst = append(dst, ',')
+				dst = m.Write(dst, ",")
 			}
 			first = false
-			dst = append(AppendString(dst, n.Keys[i]), ':')
-			dst = item.AppendCompact(dst, omitNulls)
+			dst = m.Write(AppendString(m, dst, n.Keys[i]), ":")
+			dst = item.AppendCompact(m, dst, omitNulls)
 		}
-		return append(dst, '}')
+		return m.Write(dst, "}")
 	case String:
-		return AppendString(dst, n.Text)
+		return AppendString(m, dst, n.Text)
 	}
-	return append(dst, n.Raw...)
-}
-
-// AppendSpaced appends the value in the output format of jsonb. The caller must have sorted the keys of objects.
-func (n *Node) AppendSpaced(dst []byte) []byte {
-	switch n.Kind {
-	case Array:
-		dst = append(dst, '[')
-		for i, item := range n.Items {
-			if i > 0 {
-				dst = append(dst, ", "...)
-			}
-			dst = item.AppendSpaced(dst)
-		}
-		return append(dst, ']')
-	case Object:
-		dst = append(dst, '{')
-		for i, item := range n.Items {
-			if i > 0 {
-				dst = append(dst, ", "...)
-			}
-			dst = append(AppendString(dst, n.Keys[i]), ": "...)
-			dst = item.AppendSpaced(dst)
-		}
-		return append(dst, '}')
-	case String:
-		return AppendString(dst, n.Text)
-	case Null:
-		return append(dst, "null"...)
-	}
-	return append(dst, n.Text...)
+	return m.Write(dst, n.Raw)
 }
 
 // AppendPretty appends the value indented, with one item per line (jsonb_pretty).
-func (n *Node) AppendPretty(dst []byte, depth int) []byte {
+func (n *Node) AppendPretty(m *meter.Meter, dst []byte, depth int) []byte {
 	if n.Kind != Array && n.Kind != Object {
-		return n.AppendSpaced(dst)
+		return n.AppendCompact(m, dst, false)
 	}
 	brackets := map[Kind]string{Array: "[]", Object: "{}"}[n.Kind]
-	dst = append(dst, brackets[0])
+	dst = meter.Append(m, dst, brackets[0])
 	for i, item := range n.Items {
 		if i > 0 {
-			dst = append(dst, ',')
+			dst = m.Write(dst, ",")
 		}
-		dst = append(append(dst, '\n'), strings.Repeat("    ", depth+1)...)
+		dst = m.Repeat(m.Write(dst, "\n"), "    ", depth+1)
 		if n.Kind == Object {
-			dst = append(AppendString(dst, n.Keys[i]), ": "...)
+			dst = m.Write(AppendString(m, dst, n.Keys[i]), ": ")
 		}
-		dst = item.AppendPretty(dst, depth+1)
+		dst = item.AppendPretty(m, dst, depth+1)
 	}
-	dst = append(append(dst, '\n'), strings.Repeat("    ", depth)...)
-	return append(dst, brackets[1])
+	dst = m.Repeat(m.Write(dst, "\n"), "    ", depth)
+	return meter.Append(m, dst, brackets[1])
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -25,19 +26,33 @@ const (
 
 // parser reads a text token by token.
 type parser struct {
+	m          *meter.Meter
 	src        string
 	start, end int // where the current token begins and ends in src
 	kind       tokenKind
 	text       string // the characters of a stringToken
 	// decode makes \u0000 and single halves of surrogate pairs an error: no text can contain them.
-	decode bool
-	depth  int
+	decode  bool
+	depth   int
+	discard bool        // Whether the parser builds no tree.
+	out     *normalizer // Receives the jsonb format of the text; may be nil.
 }
 
 // Parse parses a JSON text. If decode is set, it rejects escapes that do not represent a valid character. jsonb
 // requires this, as do functions that extract strings from json.
-func Parse(src string, decode bool) (*Node, error) {
-	p := &parser{src: src, decode: decode}
+func Parse(m *meter.Meter, src string, decode bool) (*Node, error) {
+	p := parser{m: m, src: src, decode: decode}
+	return p.document()
+}
+
+// Validate checks the syntax of a JSON text without building a tree.
+func Validate(m *meter.Meter, src string) error {
+	p := parser{m: m, src: src, discard: true}
+	_, err := p.document()
+	return err
+}
+
+func (p *parser) document() (*Node, error) {
 	if err := p.next(); err != nil {
 		return nil, err
 	}
@@ -59,33 +74,60 @@ func (p *parser) value() (*Node, error) {
 			WithHint("Increase the configuration parameter \"max_stack_depth\" (currently 2048kB), after ensuring the platform's stack depth limit is adequate.")
 	}
 	defer func() { p.depth-- }()
-	n := &Node{Raw: p.src[p.start:p.end], Text: p.src[p.start:p.end]}
-	start := p.start
-	switch {
-	case p.is('{'):
-		n.Kind = Object
-		if err := p.object(n); err != nil {
-			return nil, err
-		}
-		n.Raw = p.src[start:p.end]
-	case p.is('['):
-		n.Kind = Array
-		if err := p.array(n); err != nil {
-			return nil, err
-		}
-		n.Raw = p.src[start:p.end]
-	case p.kind == stringToken:
-		n.Kind, n.Text = String, p.text
-	case p.kind == numberToken:
-		n.Kind = Number
-	case p.kind == trueToken, p.kind == falseToken:
-		n.Kind = Bool
-	case p.kind == nullToken:
-		n.Kind = Null
-	default:
+	kind, ok := p.valueKind()
+	if !ok {
 		return nil, p.expected("JSON value")
 	}
+	var n *Node
+	if !p.discard {
+		p.m.Grow(nodeSize)
+		n = &Node{Kind: kind, Text: p.tokenText()}
+	}
+	start := p.start
+	var err error
+	switch kind {
+	case Object:
+		err = p.object(n)
+	case Array:
+		err = p.array(n)
+	default:
+		err = p.out.scalar(kind, p.tokenText())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if n != nil {
+		n.Raw = p.src[start:p.end]
+	}
 	return n, p.next()
+}
+
+// nodeSize is the size of a Node in bytes.
+const nodeSize = 96
+
+// valueKind returns the kind of the value that starts at the current token. ok is false if no value starts there.
+func (p *parser) valueKind() (kind Kind, ok bool) {
+	switch {
+	case p.is('{'):
+		return Object, true
+	case p.is('['):
+		return Array, true
+	case p.kind == stringToken:
+		return String, true
+	case p.kind == numberToken:
+		return Number, true
+	case p.kind == trueToken, p.kind == falseToken:
+		return Bool, true
+	}
+	return Null, p.kind == nullToken
+}
+
+// tokenText returns the content of the current token if it is a string, and otherwise its source text.
+func (p *parser) tokenText() string {
+	if p.kind == stringToken {
+		return p.text
+	}
+	return p.src[p.start:p.end]
 }
 
 // array reads an array. Afterwards the closing bracket is the current token.
@@ -93,21 +135,27 @@ func (p *parser) array(n *Node) error {
 	if err := p.next(); err != nil {
 		return err
 	}
+	p.out.write("[")
 	if p.is(']') {
+		p.out.write("]")
 		return nil
 	}
-	for {
-		if p.kind == punctuation && !p.is('[') && !p.is('{') && len(n.Items) == 0 {
+	for first := true; ; first = false {
+		if p.kind == punctuation && !p.is('[') && !p.is('{') && first {
 			return p.expected(`array element or "]"`)
 		}
 		item, err := p.value()
 		if err != nil {
 			return err
 		}
-		n.Items = append(n.Items, item)
+		if n != nil {
+			n.Items = meter.Append(p.m, n.Items, item)
+		}
 		if p.is(']') {
+			p.out.write("]")
 			return nil
 		}
+		p.out.write(", ")
 		if !p.is(',') {
 			return p.expected(`"," or "]"`)
 		}
@@ -122,16 +170,19 @@ func (p *parser) object(n *Node) error {
 		return err
 	}
 	if p.is('}') {
+		p.out.write("{}")
 		return nil
 	}
-	for {
+	base := p.out.beginObject()
+	for first := true; ; first = false {
 		if p.kind != stringToken {
-			if len(n.Keys) == 0 {
+			if first {
 				return p.expected(`string or "}"`)
 			}
 			return p.expected("string")
 		}
 		key := p.text
+		p.out.key(key)
 		if err := p.next(); err != nil {
 			return err
 		}
@@ -145,10 +196,14 @@ func (p *parser) object(n *Node) error {
 		if err != nil {
 			return err
 		}
-		n.Keys, n.Items = append(n.Keys, key), append(n.Items, item)
+		if n != nil {
+			n.Keys, n.Items = meter.Append(p.m, n.Keys, key), meter.Append(p.m, n.Items, item)
+		}
 		if p.is('}') {
+			p.out.endObject(base)
 			return nil
 		}
+		p.out.write(", ")
 		if !p.is(',') {
 			return p.expected(`"," or "}"`)
 		}
@@ -160,8 +215,10 @@ func (p *parser) object(n *Node) error {
 
 // next reads the next token, which becomes the current one.
 func (p *parser) next() error {
+	p.m.Tick(meter.Step)
 	i := p.end
 	for i < len(p.src) && strings.IndexByte(" \t\n\r", p.src[i]) >= 0 {
+		p.m.Tick(1)
 		i++
 	}
 	p.start, p.end = i, i
@@ -191,6 +248,7 @@ func inWord(c byte) bool {
 
 func (p *parser) word() error {
 	for p.end < len(p.src) && inWord(p.src[p.end]) {
+		p.m.Tick(1)
 		p.end++
 	}
 	switch p.src[p.start:p.end] {
@@ -212,6 +270,7 @@ func (p *parser) word() error {
 func (p *parser) digits(i int) (int, bool) {
 	start := i
 	for i < len(p.src) && p.src[i] >= '0' && p.src[i] <= '9' {
+		p.m.Tick(1)
 		i++
 	}
 	return i, i > start
@@ -237,6 +296,7 @@ func (p *parser) number() error {
 		i, ok = p.digits(i)
 	}
 	for p.end = i; p.end < len(p.src) && inWord(p.src[p.end]); p.end++ {
+		p.m.Tick(1)
 		ok = false
 	}
 	if !ok {
@@ -245,12 +305,27 @@ func (p *parser) number() error {
 	return nil
 }
 
-// string reads a string and its escapes.
+// string reads a string. If it has no escapes, its content is not copied.
 func (p *parser) string() error {
-	var b strings.Builder
-	high := rune(0) // the first half of a surrogate pair whose second half must follow; 0: none
 	i := p.start + 1
+	for ; i < len(p.src) && p.src[i] >= ' ' && p.src[i] != '\\'; i++ {
+		if p.m.Tick(1); p.src[i] == '"' {
+			p.end, p.text = i+1, p.src[p.start+1:i]
+			return nil
+		}
+	}
+	if p.discard {
+		defer p.m.Release(p.m.Mark())
+	}
+	return p.escapedString(p.m.Write(nil, p.src[p.start+1:i]), i)
+}
+
+// escapedString continues to read a string at offset i. b holds the content before that offset.
+func (p *parser) escapedString(b []byte, i int) error {
+	high := rune(0) // the first half of a surrogate pair whose second half must follow; 0: none
 	for {
+		p.m.Tick(1)
+		b = meter.Reserve(p.m, b, utf8.UTFMax)
 		if i >= len(p.src) {
 			p.end = i
 			return p.invalidToken()
@@ -262,13 +337,13 @@ func (p *parser) string() error {
 		}
 		switch {
 		case c == '"':
-			p.end, p.text = i+1, b.String()
+			p.end, p.text = i+1, meter.String(b)
 			return nil
 		case c < ' ':
 			p.end = i
 			return p.wrong(fmt.Sprintf("Character with value 0x%02x must be escaped.", c))
 		case c != '\\':
-			b.WriteByte(c)
+			b = append(b, c)
 			i++
 			continue
 		}
@@ -287,7 +362,7 @@ func (p *parser) string() error {
 				p.end = i + size
 				return p.wrong(`Escape sequence "\` + p.src[i:p.end] + `" is invalid.`)
 			}
-			b.WriteByte("\"\\/\b\f\n\r\t"[at])
+			b = append(b, "\"\\/\b\f\n\r\t"[at])
 			i++
 			continue
 		}
@@ -313,10 +388,10 @@ func (p *parser) string() error {
 }
 
 // codePoint adds the character r of a \u escape. at is where the escape ends.
-func (p *parser) codePoint(b *strings.Builder, r rune, high *rune, at int) error {
+func (p *parser) codePoint(b *[]byte, r rune, high *rune, at int) error {
 	if !p.decode {
 		*high = 0
-		b.WriteRune(r)
+		*b = utf8.AppendRune(*b, r)
 		return nil
 	}
 	p.end = at
@@ -331,7 +406,7 @@ func (p *parser) codePoint(b *strings.Builder, r rune, high *rune, at int) error
 		if *high == 0 {
 			return p.wrong("Unicode low surrogate must follow a high surrogate.")
 		}
-		b.WriteRune(0x10000 + (*high&0x3ff)<<10 + r&0x3ff)
+		*b = utf8.AppendRune(*b, 0x10000+(*high&0x3ff)<<10+r&0x3ff)
 		*high = 0
 		return nil
 	case *high != 0:
@@ -341,12 +416,12 @@ func (p *parser) codePoint(b *strings.Builder, r rune, high *rune, at int) error
 		e.Code, e.Message = sqlstate.UntranslatableCharacter, "unsupported Unicode escape sequence"
 		return e
 	}
-	b.WriteRune(r)
+	*b = utf8.AppendRune(*b, r)
 	return nil
 }
 
 func (p *parser) invalidToken() error {
-	return p.wrong(`Token "` + p.src[p.start:p.end] + `" is invalid.`)
+	return p.wrong(`Token "` + meter.Excerpt(p.src[p.start:p.end]) + `" is invalid.`)
 }
 
 // expected returns the error for a current token that is not what the grammar needs here.
@@ -354,7 +429,7 @@ func (p *parser) expected(what string) error {
 	if p.kind == endToken {
 		return p.wrong("The input string ended unexpectedly.")
 	}
-	return p.wrong("Expected " + what + `, but found "` + p.src[p.start:p.end] + `".`)
+	return p.wrong("Expected " + what + `, but found "` + meter.Excerpt(p.src[p.start:p.end]) + `".`)
 }
 
 // wrong returns an error that shows the text before the current token's end (report_json_context).
@@ -363,10 +438,9 @@ func (p *parser) wrong(detail string) *sqlstate.Error {
 	end := min(p.end, len(p.src))
 	line := strings.Count(p.src[:end], "\n") + 1
 	lineStart := strings.LastIndexByte(p.src[:end], '\n') + 1
-	start := lineStart
-	for end-start >= 50 {
-		_, size := utf8.DecodeRuneInString(p.src[start:])
-		start += size
+	start := max(lineStart, end-49)
+	for start < end && !utf8.RuneStart(p.src[start]) {
+		start++
 	}
 	if start-lineStart <= 3 {
 		start = lineStart

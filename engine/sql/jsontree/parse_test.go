@@ -11,20 +11,20 @@ func FuzzParse(f *testing.F) {
 		f.Add(s, true)
 	}
 	f.Fuzz(func(t *testing.T, s string, decode bool) {
-		n, err := Parse(s, decode)
+		n, err := Parse(nil, s, decode)
 		if err != nil || !decode {
 			return
 		}
-		again, err := Parse(string(n.AppendCompact(nil, false)), true)
-		if err != nil || again.Kind != n.Kind || string(again.AppendCompact(nil, false)) != string(n.AppendCompact(nil, false)) {
-			t.Fatalf("%q came out as %q: %v", s, n.AppendCompact(nil, false), err)
+		again, err := Parse(nil, string(n.AppendCompact(nil, nil, false)), true)
+		if err != nil || again.Kind != n.Kind || string(again.AppendCompact(nil, nil, false)) != string(n.AppendCompact(nil, nil, false)) {
+			t.Fatalf("%q came out as %q: %v", s, n.AppendCompact(nil, nil, false), err)
 		}
 	})
 }
 
 // TestDepth: nesting ends in an error, not in the end of the stack.
 func TestDepth(t *testing.T) {
-	if _, err := Parse(strings.Repeat("[", 1_000_000), true); err == nil {
+	if _, err := Parse(nil, strings.Repeat("[", 1_000_000), true); err == nil {
 		t.Error("a million brackets are taken")
 	}
 }

@@ -3,6 +3,7 @@ package namespace
 import (
 	"slices"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -22,6 +23,9 @@ func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 	if b := bindingsOf(s); b != nil && changeable(typ) {
 		return b.input(s, typ, text)
 	}
+	if len(text) > meter.MaxUnmetered && (pgtypes.IsReg(typ) || pgtypes.IsEnum(typ) || typ == pgtypes.AclItem) {
+		return s.Style().ParseText(typ, text) // It rejects the text as too long.
+	}
 	if pgtypes.IsReg(typ) {
 		return InputReg(s, typ, text)
 	}
@@ -32,7 +36,7 @@ func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 		return inputACLItem(s, text)
 	}
 	if e := pgtypes.ElemOf(typ); e != 0 && typ != pgtypes.Int2Vector && typ != pgtypes.OidVector {
-		return pgtypes.ParseArrayWith(e, text, func(t string) (value, error) { return InputText(s, e, t) })
+		return s.Style().ParseArray(e, text, func(t string) (value, error) { return InputText(s, e, t) })
 	}
 	return s.Style().ParseText(typ, text)
 }

@@ -25,7 +25,7 @@ func seedCorpus(f *testing.F) {
 func FuzzLexer(f *testing.F) {
 	seedCorpus(f)
 	f.Fuzz(func(t *testing.T, sql string) {
-		l, err := newLexer(sql)
+		l, err := newLexer(nil, sql)
 		if err != nil {
 			if err.Code != sqlstate.CharacterNotInRepertoire {
 				t.Fatal(err)
@@ -96,7 +96,7 @@ func FuzzNames(f *testing.F) {
 		ParseNameList(s)
 		SplitIdentifierList(s)
 		ParseTypeName(s)
-		if s == "" || len(s) > maxNameLen || !utf8.ValidString(s) || checkUTF8(s) != nil {
+		if s == "" || len(s) > maxNameLen || !utf8.ValidString(s) || checkUTF8(nil, s) != nil {
 			return
 		}
 		if names, err := ParseNameList(QuoteIdent(s)); err != nil || len(names) != 1 || names[0] != s {

@@ -23,7 +23,7 @@ func HidePasswords(src string) string {
 }
 
 func hidePasswords(src string, literals Strings) string {
-	l, err := newLexer(src)
+	l, err := newLexer(nil, src)
 	if err != nil {
 		return hidden
 	}

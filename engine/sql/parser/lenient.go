@@ -126,7 +126,7 @@ func (p *parser) lenientStmt() (s Statement) {
 // LoadTargets calls found with the table of each INSERT and COPY FROM statement in sql. It reads only the beginning
 // of each statement, so it also works on text with syntax errors. It stops at the first invalid token.
 func LoadTargets(sql string, literals Strings, found func(RangeVar)) {
-	p, err := newParser(sql)
+	p, err := newParser(nil, sql)
 	if err != nil {
 		return
 	}

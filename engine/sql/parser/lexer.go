@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -13,6 +14,7 @@ import (
 type lexer struct {
 	src     string
 	strings Strings
+	meter   *meter.Meter
 	off     int // where the next token (or the space before it) starts
 	tokens  int // how many tokens were cut, for the limit
 	notices []*sqlstate.Error
@@ -25,26 +27,36 @@ type lexer struct {
 	run opRun
 }
 
-func newLexer(src string) (lexer, *sqlstate.Error) {
+func newLexer(m *meter.Meter, src string) (lexer, *sqlstate.Error) {
 	ascii := true
-	for i := 0; i < len(src); i++ {
-		if c := src[i]; c >= utf8.RuneSelf || c == 0 {
-			ascii = false
+	for chunk := range m.Chunks(src) {
+		if ascii = isASCII(chunk); !ascii {
 			break
 		}
 	}
 	if !ascii {
-		if err := checkUTF8(src); err != nil {
+		if err := checkUTF8(m, src); err != nil {
 			return lexer{}, err
 		}
 	}
-	return lexer{src: src, ascii: ascii}, nil
+	return lexer{meter: m, src: src, ascii: ascii}, nil
+}
+
+// isASCII reports whether s consists of ASCII characters other than NUL.
+func isASCII(s string) bool {
+	for i := range len(s) {
+		if c := s[i]; c >= utf8.RuneSelf || c == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // checkUTF8 refuses text that is not UTF-8, or that holds a NUL, with
 // report_invalid_encoding's message.
-func checkUTF8(s string) *sqlstate.Error {
+func checkUTF8(m *meter.Meter, s string) *sqlstate.Error {
 	for i := 0; i < len(s); {
+		m.Tick(1)
 		r, n := utf8.DecodeRuneInString(s[i:])
 		if r == 0 || r == utf8.RuneError && n == 1 {
 			return invalidByteSequence(s[i:])
@@ -86,7 +98,7 @@ func (l *lexer) posAt(off int) Pos {
 		return Pos(off + 1)
 	}
 	if off >= l.charOff {
-		l.charPos += Pos(utf8.RuneCountInString(l.src[l.charOff:off]))
+		l.charPos += Pos(l.meter.RuneCount(l.src[l.charOff:off]))
 	} else {
 		l.charPos -= Pos(utf8.RuneCountInString(l.src[off:l.charOff]))
 	}
@@ -101,7 +113,7 @@ func (l *lexer) errorAt(message string, start, end int) *sqlstate.Error {
 	if start >= len(l.src) {
 		e = sqlstate.Errorf(sqlstate.SyntaxError, "%s at end of input", message)
 	} else {
-		e = sqlstate.Errorf(sqlstate.SyntaxError, `%s at or near "%s"`, message, l.src[start:end])
+		e = sqlstate.Errorf(sqlstate.SyntaxError, `%s at or near "%s"`, message, meter.Excerpt(l.src[start:end]))
 	}
 	return e.At(int(l.posAt(start)))
 }
@@ -109,6 +121,7 @@ func (l *lexer) errorAt(message string, start, end int) *sqlstate.Error {
 // skipSpace goes over white space and comments.
 func (l *lexer) skipSpace() *sqlstate.Error {
 	for l.off < len(l.src) {
+		l.meter.Tick(1)
 		c := l.src[l.off]
 		switch {
 		case isSpace(c):
@@ -116,7 +129,7 @@ func (l *lexer) skipSpace() *sqlstate.Error {
 		case c == '-' && strings.HasPrefix(l.src[l.off:], "--"):
 			l.off = lineEnd(l.src, l.off)
 		case c == '/' && strings.HasPrefix(l.src[l.off:], "/*"):
-			end := commentEnd(l.src, l.off)
+			end := commentEnd(l.meter, l.src, l.off)
 			if end < 0 {
 				return l.errorAt("unterminated /* comment", l.off, len(l.src))
 			}
@@ -138,9 +151,10 @@ func lineEnd(s string, off int) int {
 
 // commentEnd returns the offset after the comment that starts at off, -1 if it has no
 // end. Comments nest.
-func commentEnd(s string, off int) int {
+func commentEnd(m *meter.Meter, s string, off int) int {
 	depth := 0
 	for i := off; i+1 < len(s); i++ {
+		m.Tick(1)
 		switch {
 		case s[i] == '/' && s[i+1] == '*':
 			depth++
@@ -160,6 +174,7 @@ func commentEnd(s string, off int) int {
 // NULLS, WITH) and the UESCAPE clause are the parser's part, as they are
 // base_yylex's in PostgreSQL.
 func (l *lexer) next() (token, *sqlstate.Error) {
+	l.meter.Tick(4 * meter.Step)
 	if err := l.skipSpace(); err != nil {
 		return token{}, err
 	}

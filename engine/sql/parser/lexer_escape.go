@@ -30,6 +30,7 @@ type escapes struct {
 func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 	e := escapes{lexer: l, token: t, warn: warn}
 	for i := from; ; {
+		l.meter.Tick(2)
 		if i >= len(l.src) {
 			if e.first != 0 {
 				return l.errorAt("invalid Unicode surrogate pair", i, i)
@@ -70,7 +71,7 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 func (e *escapes) finish(t *token) *sqlstate.Error {
 	t.kind, t.text = tokString, string(e.out)
 	if e.verify {
-		return checkUTF8(t.text)
+		return checkUTF8(nil, t.text)
 	}
 	return nil
 }

@@ -80,6 +80,7 @@ func (l *lexer) decimalEnd(off int) int {
 // digitsEnd returns the offset after the digits that start at off. One underscore may precede each digit.
 func (l *lexer) digitsEnd(off, base int) int {
 	for {
+		l.meter.Tick(2)
 		next := off
 		if l.at(next) == '_' {
 			next++

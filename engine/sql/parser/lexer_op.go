@@ -76,6 +76,7 @@ func (l *lexer) scanRun(start int) {
 	r := opRun{lastSpecial: -1, lastOther: -1}
 	i := start
 	for ; i < len(l.src) && isOpChar(l.src[i]); i++ {
+		l.meter.Tick(2)
 		c := l.src[i]
 		if next := l.at(i + 1); i > start && (c == '/' && next == '*' || c == '-' && next == '-') {
 			break

@@ -13,6 +13,7 @@ import (
 func (l *lexer) quoted(from int, quote byte) (string, int) {
 	var joined []byte
 	for i := from; ; {
+		l.meter.Tick(2)
 		n := strings.IndexByte(l.src[i:], quote)
 		if n < 0 {
 			return "", -1
@@ -37,6 +38,7 @@ func (l *lexer) quoted(from int, quote byte) (string, int) {
 func (l *lexer) continuation(end int) int {
 	newline := false
 	for i := end; i < len(l.src); {
+		l.meter.Tick(2)
 		switch c := l.src[i]; {
 		case c == '\'' && newline:
 			return i + 1
@@ -58,6 +60,7 @@ func (l *lexer) continuation(end int) int {
 func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 	text, end := l.quoted(from, '\'')
 	for end >= 0 {
+		l.meter.Tick(2)
 		more := l.continuation(end)
 		if more < 0 {
 			t.text, t.end = text, end
@@ -66,6 +69,7 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 		var b strings.Builder // several parts: joined in one buffer
 		b.WriteString(text)
 		for more >= 0 {
+			l.meter.Tick(2)
 			if text, end = l.quoted(more, '\''); end < 0 {
 				break
 			}
@@ -93,6 +97,7 @@ func (l *lexer) bitString(t *token, prefix byte) *sqlstate.Error {
 	var b strings.Builder
 	b.WriteByte(prefix)
 	for from := t.start + 2; from >= 0; {
+		l.meter.Tick(2)
 		n := strings.IndexByte(l.src[from:], '\'')
 		if n < 0 {
 			return l.errorAt("unterminated "+what, t.start, len(l.src))
@@ -149,6 +154,7 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 		return sqlstate.New(sqlstate.SyntaxError, message).At(int(l.posAt(t.start + 3 + at)))
 	}
 	for i := 0; i < len(s); {
+		l.meter.Tick(2)
 		if s[i] != escape || i+1 < len(s) && s[i+1] == escape {
 			if first != 0 {
 				return fail("invalid Unicode surrogate pair", i)

@@ -15,6 +15,7 @@
 package parser
 
 import (
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -44,9 +45,12 @@ func Parse(sql string) (Result, error) { return ParseWith(sql, Strings{}) }
 
 // ParseWith parses a whole message, which may contain any number of statements. If any of them has a syntax error,
 // none of them may run. The error is a *sqlstate.Error.
-func ParseWith(sql string, strings Strings) (Result, error) {
-	var r Result
-	p, err := newParser(sql)
+func ParseWith(sql string, strings Strings) (Result, error) { return ParseMetered(nil, sql, strings) }
+
+// ParseMetered is like ParseWith, but can be canceled through m.
+func ParseMetered(m *meter.Meter, sql string, strings Strings) (r Result, stopped error) {
+	defer meter.Catch(&stopped)
+	p, err := newParser(m, sql)
 	if err == nil {
 		p.strings = strings
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
@@ -63,7 +67,7 @@ func ParseWith(sql string, strings Strings) (Result, error) {
 // position, because the text is a value rather than part of the message.
 func ParseTypeName(s string) (TypeName, error) {
 	var t TypeName
-	p, err := newParser(s)
+	p, err := newParser(nil, s)
 	if err == nil {
 		err = p.run(func() {
 			if p.tok.kind == tokEOF {
@@ -99,8 +103,8 @@ type parser struct {
 	high  int // height of the highest tree finished since the innermost mark (see mark)
 }
 
-func newParser(sql string) (*parser, *sqlstate.Error) {
-	l, err := newLexer(sql)
+func newParser(m *meter.Meter, sql string) (*parser, *sqlstate.Error) {
+	l, err := newLexer(m, sql)
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ func (s *ViewStmt) makeRecursive() {
 // views whose syntax seqd does not support, such as those in a dump from a newer PostgreSQL. It also tolerates
 // the newer syntax that lenient.go describes.
 func ParseWithoutViews(sql string, literals Strings) (r Result, ok bool) {
-	p, err := newParser(sql)
+	p, err := newParser(nil, sql)
 	if err == nil {
 		p.strings, p.skipViews = literals, true
 		err = p.run(func() { r.Stmts = p.stmtMulti() })

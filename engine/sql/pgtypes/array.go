@@ -1,9 +1,11 @@
 package pgtypes
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -13,12 +15,13 @@ const MaxDims = 6
 // MaxArraySize is the maximum number of elements in an array.
 const MaxArraySize = 134217727
 
-func appendVector(dst []byte, a *Array) []byte {
+func appendVector(m *meter.Meter, dst []byte, a *Array) []byte {
 	for i, e := range a.Elems {
 		if i > 0 {
 			dst = append(dst, ' ')
 		}
-		dst = strconv.AppendInt(dst, e.num, 10)
+		m.Tick(meter.Step)
+		dst = strconv.AppendInt(meter.Reserve(m, dst, scalarText), e.num, 10)
 	}
 	return dst
 }
@@ -37,9 +40,9 @@ func parseVector(elem OID, s string) (Value, error) {
 }
 
 // appendArray is array_out.
-func (s *Style) appendArray(dst []byte, a *Array) []byte {
+func (s *Style) appendArray(m *meter.Meter, dst []byte, a *Array) []byte {
 	if len(a.Dims) == 0 {
-		return append(dst, "{}"...)
+		return m.Write(dst, "{}")
 	}
 	for _, d := range a.Dims {
 		if d.Lower != 1 {
@@ -55,28 +58,31 @@ func (s *Style) appendArray(dst []byte, a *Array) []byte {
 		}
 	}
 	at := 0
-	return s.appendDim(dst, a, a.Dims, &at)
+	return s.appendDim(m, dst, a, a.Dims, &at)
 }
 
-func (s *Style) appendDim(dst []byte, a *Array, dims []Dim, at *int) []byte {
-	dst = append(dst, '{')
+func (s *Style) appendDim(m *meter.Meter, dst []byte, a *Array, dims []Dim, at *int) []byte {
+	dst = meter.Append(m, dst, '{')
 	for i := range int(dims[0].Len) {
 		if i > 0 {
-			dst = append(dst, delimiter(a.Elem))
+			dst = meter.Append(m, dst, delimiter(a.Elem))
 		}
 		if len(dims) > 1 {
-			dst = s.appendDim(dst, a, dims[1:], at)
+			dst = s.appendDim(m, dst, a, dims[1:], at)
 			continue
 		}
 		v := a.Elems[*at]
 		*at++
 		if v.IsNull() {
-			dst = append(dst, "NULL"...)
+			dst = m.Write(dst, "NULL")
 			continue
 		}
-		dst = appendQuoted(dst, s.TextOf(a.Elem, v), delimiter(a.Elem))
+		start := len(dst)
+		dst = s.appendPart(m, dst, a.Elem, v)
+		null := len(dst)-start == 4 && bytes.EqualFold(dst[start:], []byte("null"))
+		dst = quote(m, dst, start, null, [3]byte{'{', '}', delimiter(a.Elem)}, false)
 	}
-	return append(dst, '}')
+	return meter.Append(m, dst, '}')
 }
 
 // delimiter returns the character that separates the elements of an array (pg_type.typdelim).
@@ -87,49 +93,61 @@ func delimiter(elem OID) byte {
 	return ','
 }
 
-func appendQuoted(dst []byte, s string, delim byte) []byte {
-	if s != "" && !strings.EqualFold(s, "null") && strings.IndexByte(s, delim) < 0 && !strings.ContainsAny(s, "{}\"\\ \t\n\v\f\r") {
-		return append(dst, s...)
-	}
-	dst = append(dst, '"')
-	for i := 0; i < len(s); i++ {
-		if s[i] == '"' || s[i] == '\\' {
-			dst = append(dst, '\\')
+// quote puts dst[start:] in double quotes if force is set, or if it is empty or contains white space or a special
+// character. It escapes quotes and backslashes by doubling them if double is set, and otherwise with a backslash.
+func quote(m *meter.Meter, dst []byte, start int, force bool, special [3]byte, double bool) []byte {
+	escapes := 0
+	for _, c := range dst[start:] {
+		m.Tick(1)
+		if c == '"' || c == '\\' {
+			escapes++
+		} else if c == special[0] || c == special[1] || c == special[2] || isSpaceByte(c) {
+			force = true
 		}
-		dst = append(dst, s[i])
 	}
-	return append(dst, '"')
+	if !force && escapes == 0 && len(dst) > start {
+		return dst
+	}
+	end := len(dst)
+	dst = meter.Reserve(m, dst, escapes+2)[:end+escapes+2]
+	to := len(dst) - 1
+	dst[to] = '"'
+	for from := end - 1; from >= start; from-- {
+		m.Tick(1)
+		c := dst[from]
+		to--
+		dst[to] = c
+		if c == '"' || c == '\\' {
+			to--
+			if dst[to] = '\\'; double {
+				dst[to] = c
+			}
+		}
+	}
+	dst[start] = '"'
+	return dst
 }
 
 // appendRecord is record_out.
-func (s *Style) appendRecord(dst []byte, r *RecordValue) []byte {
-	dst = append(dst, '(')
+func (s *Style) appendRecord(m *meter.Meter, dst []byte, r *RecordValue) []byte {
+	dst = meter.Append(m, dst, '(')
 	for i, v := range r.Fields {
 		if i > 0 {
-			dst = append(dst, ',')
+			dst = meter.Append(m, dst, ',')
 		}
 		if v.IsNull() {
 			continue
 		}
-		text := s.TextOf(r.Types[i], v)
-		if text != "" && !strings.ContainsAny(text, "(),\"\\ \t\n\v\f\r") {
-			dst = append(dst, text...)
-			continue
-		}
-		dst = append(dst, '"')
-		for j := 0; j < len(text); j++ {
-			if text[j] == '"' || text[j] == '\\' {
-				dst = append(dst, text[j])
-			}
-			dst = append(dst, text[j])
-		}
-		dst = append(dst, '"')
+		start := len(dst)
+		dst = quote(m, s.appendPart(m, dst, r.Types[i], v), start, false, [3]byte{'(', ')', ','}, true)
 	}
-	return append(dst, ')')
+	return meter.Append(m, dst, ')')
 }
 
 // arrayReader is array_in: a recursive reader of {…} with quoting.
 type arrayReader struct {
+	m     *meter.Meter
+	buf   []byte // Text of the current element.
 	src   string
 	off   int
 	elem  OID
@@ -138,9 +156,17 @@ type arrayReader struct {
 	lens  []int32 // length of each depth, -1 while unknown
 }
 
-// ParseArrayWith parses an array literal, calling parse for each element.
+// ParseArrayWith is Style.ParseArray in the default style.
 func ParseArrayWith(elem OID, s string, parse func(string) (Value, error)) (Value, error) {
-	r := &arrayReader{src: s, elem: elem, parse: parse}
+	return Default.ParseArray(elem, s, parse)
+}
+
+// ParseArray parses an array literal, calling parse for each element.
+func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error)) (_ Value, err error) {
+	m := st.meter()
+	defer m.Release(m.Mark())
+	defer meter.Catch(&err)
+	r := &arrayReader{m: m, src: s, elem: elem, parse: parse}
 	lowers, err := r.bounds()
 	if err != nil {
 		return Null(), err
@@ -176,15 +202,16 @@ func ParseArrayWith(elem OID, s string, parse func(string) (Value, error)) (Valu
 }
 
 func (st *Style) parseArray(elem OID, s string) (Value, error) {
-	return ParseArrayWith(elem, s, func(t string) (Value, error) { return st.ParseText(elem, t) })
+	return st.ParseArray(elem, s, func(t string) (Value, error) { return st.ParseText(elem, t) })
 }
 
 func (r *arrayReader) malformed(detail string) error {
-	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed array literal: "%s"`, r.src).WithDetail("%s", detail)
+	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed array literal: "%s"`, meter.Excerpt(r.src)).WithDetail("%s", detail)
 }
 
 func (r *arrayReader) space() {
 	for r.off < len(r.src) && strings.IndexByte(spaces, r.src[r.off]) >= 0 {
+		r.m.Tick(1)
 		r.off++
 	}
 }
@@ -211,7 +238,7 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 		if end < 0 {
 			return nil, r.malformed(`Missing "]" after array dimensions.`)
 		}
-		spec := r.src[r.off+1 : r.off+end]
+		spec := meter.Excerpt(r.src[r.off+1 : r.off+end])
 		r.off += end + 1
 		lo, hi, ok := strings.Cut(spec, ":")
 		if !ok {
@@ -256,6 +283,7 @@ func (r *arrayReader) level(depth int) error {
 	r.off++
 	count := int32(0)
 	for {
+		r.m.Tick(meter.Step)
 		r.space()
 		switch c := r.peek(); {
 		case c == 0 && r.off >= len(r.src):
@@ -309,51 +337,52 @@ func (r *arrayReader) closed(depth int, count int32) error {
 
 // item reads one element, quoted or not.
 func (r *arrayReader) item() error {
-	var b strings.Builder
+	r.buf = r.buf[:0]
 	quoted := false
 	end := 0 // length up to the last character that is not trailing space
 	for r.off < len(r.src) {
+		r.m.Tick(1)
 		c := r.src[r.off]
 		switch {
 		case c == '"':
-			if quoted || b.Len() > 0 {
+			if quoted || len(r.buf) > 0 {
 				return r.malformed("Unexpected array element.")
 			}
 			quoted = true
-			if err := r.quotedItem(&b); err != nil {
+			if err := r.quotedItem(); err != nil {
 				return err
 			}
-			end = b.Len()
+			end = len(r.buf)
 			continue
 		case c == '\\':
 			if r.off+1 >= len(r.src) {
 				return r.malformed("Unexpected end of input.")
 			}
-			b.WriteByte(r.src[r.off+1])
+			r.buf = meter.Append(r.m, r.buf, r.src[r.off+1])
 			r.off += 2
-			end = b.Len()
+			end = len(r.buf)
 			continue
 		case c == '{':
 			return r.malformed(`Unexpected "{" character.`)
 		case c == delimiter(r.elem) || c == '}':
-			return r.store(b.String()[:end], quoted)
+			return r.store(r.buf[:end], quoted)
 		case strings.IndexByte(spaces, c) >= 0:
 			if !quoted {
-				b.WriteByte(c)
+				r.buf = meter.Append(r.m, r.buf, c)
 			}
 		default:
 			if quoted {
 				return r.malformed("Unexpected array element.")
 			}
-			b.WriteByte(c)
-			end = b.Len()
+			r.buf = meter.Append(r.m, r.buf, c)
+			end = len(r.buf)
 		}
 		r.off++
 	}
 	return r.malformed("Unexpected end of input.")
 }
 
-func (r *arrayReader) quotedItem(b *strings.Builder) error {
+func (r *arrayReader) quotedItem() error {
 	for r.off++; r.off < len(r.src); r.off++ {
 		switch c := r.src[r.off]; c {
 		case '"':
@@ -364,17 +393,19 @@ func (r *arrayReader) quotedItem(b *strings.Builder) error {
 			if r.off >= len(r.src) {
 				return r.malformed("Unexpected end of input.")
 			}
-			b.WriteByte(r.src[r.off])
+			r.buf = meter.Append(r.m, r.buf, r.src[r.off])
 		default:
-			b.WriteByte(c)
+			r.buf = meter.Append(r.m, r.buf, c)
 		}
 	}
 	return r.malformed("Unexpected end of input.")
 }
 
-func (r *arrayReader) store(s string, quoted bool) error {
+func (r *arrayReader) store(text []byte, quoted bool) error {
+	r.m.Grow(len(text))
+	s := string(text)
 	if !quoted && strings.EqualFold(s, "null") {
-		r.elems = append(r.elems, Null())
+		r.elems = meter.Append(r.m, r.elems, Null())
 		return nil
 	}
 	if !quoted && s == "" {
@@ -384,6 +415,8 @@ func (r *arrayReader) store(s string, quoted bool) error {
 	if err != nil {
 		return err
 	}
-	r.elems = append(r.elems, v)
+	r.m.Tick(v.Size())
+	r.m.Grow(max(0, heapSize(v)-len(s)))
+	r.elems = meter.Append(r.m, r.elems, v)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 )
@@ -17,6 +18,22 @@ func AppendBinary(dst []byte, typ OID, v Value) ([]byte, error) {
 // encoding enc; nil means UTF-8. As in PostgreSQL, a type without a send function fails with 42883
 // (undefined_function).
 func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, error) {
+	return Default.AppendBinary(enc, dst, typ, v)
+}
+
+// AppendBinary is AppendBinaryIn with the limits of the style.
+func (s *Style) AppendBinary(enc *charset.Encoding, dst []byte, typ OID, v Value) (_ []byte, err error) {
+	if v.Size() < meter.ChunkSize {
+		return appendBinary(nil, enc, dst, typ, v)
+	}
+	m := s.meter()
+	defer m.Release(m.Mark())
+	defer meter.Catch(&err)
+	m.Grow(cap(dst))
+	return appendBinary(m, enc, dst, typ, v)
+}
+
+func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte, error) {
 	be := binary.BigEndian
 	switch typ {
 	case Int8, Timestamp, Timestamptz, Time, XID8, PgLSN:
@@ -40,11 +57,11 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 	case Numeric:
 		return appendNumericBinary(dst, v.Numeric()), nil
 	case JSONB, jsonpath:
-		return appendEncoded(enc, append(dst, 1), v.str)
+		return appendEncoded(m, enc, append(dst, 1), v.str)
 	case Bytea, UUID:
-		return append(dst, v.str...), nil
+		return m.Write(dst, v.str), nil
 	case Bit, Varbit:
-		return appendBitsBinary(dst, v.str), nil
+		return appendBitsBinary(m, dst, v.str), nil
 	case Inet, Cidr:
 		return appendInetBinary(dst, typ, v.Inet()), nil
 	case Interval:
@@ -57,7 +74,7 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 		dst = be.AppendUint64(dst, uint64(t.Micros))
 		return be.AppendUint32(dst, uint32(t.Zone)), nil
 	case Record:
-		return appendRecordBinary(enc, dst, v.Record())
+		return appendRecordBinary(m, enc, dst, v.Record())
 	case AclItem:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary output function available for type %s", Format(typ))
 	case Void:
@@ -70,19 +87,26 @@ func AppendBinaryIn(enc *charset.Encoding, dst []byte, typ OID, v Value) ([]byte
 		return t.appendBinary(dst, v.str)
 	}
 	if a := v.Array(); a != nil {
-		return appendArrayBinary(dst, a, encoderFor(enc))
+		return appendArrayBinary(dst, a, encoderFor(m, enc))
 	}
 	if IsOpaque(typ) {
-		return appendOpaqueBinary(enc, dst, typ, v.str)
+		return appendOpaqueBinary(m, enc, dst, typ, v.str)
 	}
-	return appendEncoded(enc, dst, v.str)
+	return appendEncoded(m, enc, dst, v.str)
 }
 
-func appendEncoded(enc *charset.Encoding, dst []byte, text string) ([]byte, error) {
+func appendEncoded(m *meter.Meter, enc *charset.Encoding, dst []byte, text string) ([]byte, error) {
 	if enc == nil || charset.IsASCII(text) {
-		return append(dst, text...), nil
+		return m.Write(dst, text), nil
 	}
-	return enc.Encode(dst, []byte(text))
+	for chunk := range m.Chunks(text) {
+		encoded, err := enc.Encode(nil, meter.Bytes(chunk))
+		if err != nil {
+			return nil, err
+		}
+		dst = m.Write(dst, meter.String(encoded))
+	}
+	return dst, nil
 }
 
 // encoder appends a non-NULL value in some format.
@@ -91,8 +115,14 @@ type encoder func(dst []byte, typ OID, v Value) ([]byte, error)
 // decoder is the inverse of an encoder.
 type decoder func(typ OID, b []byte) (Value, error)
 
-func encoderFor(enc *charset.Encoding) encoder {
-	return func(dst []byte, typ OID, v Value) ([]byte, error) { return AppendBinaryIn(enc, dst, typ, v) }
+func encoderFor(m *meter.Meter, enc *charset.Encoding) encoder {
+	return func(dst []byte, typ OID, v Value) ([]byte, error) {
+		if v.Depth() == 0 {
+			m.Tick(meter.Step + v.Size())
+			dst = meter.Reserve(m, dst, scalarText+v.Size())
+		}
+		return appendBinary(m, enc, dst, typ, v)
+	}
 }
 
 func appendSized(dst []byte, typ OID, v Value, encode encoder) ([]byte, error) {
@@ -133,7 +163,7 @@ func appendArrayBinary(dst []byte, a *Array, encode encoder) ([]byte, error) {
 	return dst, nil
 }
 
-func appendRecordBinary(enc *charset.Encoding, dst []byte, r *RecordValue) ([]byte, error) {
+func appendRecordBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, r *RecordValue) ([]byte, error) {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(r.Fields)))
 	var err error
 	for i, v := range r.Fields {
@@ -142,7 +172,7 @@ func appendRecordBinary(enc *charset.Encoding, dst []byte, r *RecordValue) ([]by
 			typ = Unknown
 		}
 		dst = binary.BigEndian.AppendUint32(dst, typ)
-		if dst, err = appendSized(dst, r.Types[i], v, encoderFor(enc)); err != nil {
+		if dst, err = appendSized(dst, r.Types[i], v, encoderFor(m, enc)); err != nil {
 			return nil, err
 		}
 	}
@@ -164,6 +194,21 @@ func ParseBinary(typ OID, b []byte) (Value, error) { return ParseBinaryIn(nil, t
 // means UTF-8. The error is 08P01 (protocol_violation) if the input is too short, ErrBinaryLength if it is too
 // long, and 22P03 (invalid_binary_representation) or a type-specific error if it is invalid.
 func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
+	return parseBinary(nil, enc, typ, b)
+}
+
+// ParseBinary is ParseBinaryIn with the limits of the style.
+func (s *Style) ParseBinary(enc *charset.Encoding, typ OID, b []byte) (_ Value, err error) {
+	if fixedSize(typ) > 0 {
+		return parseBinary(nil, enc, typ, b)
+	}
+	m := s.meter()
+	defer m.Release(m.Mark())
+	defer meter.Catch(&err)
+	return parseBinary(m, enc, typ, b)
+}
+
+func parseBinary(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	be := binary.BigEndian
 	if n := fixedSize(typ); n > 0 {
 		if len(b) < n {
@@ -209,6 +254,7 @@ func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	case Timetz:
 		return NewTimetz(TimetzValue{Micros: int64(be.Uint64(b)), Zone: int32(be.Uint32(b[8:]))}), nil
 	case UUID, Bytea:
+		m.Grow(len(b))
 		return NewBytes(b), nil
 	case Char:
 		return NewChar(b[0]), nil
@@ -217,13 +263,13 @@ func ParseBinaryIn(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	case Numeric:
 		return parseNumericBinary(b)
 	}
-	return parseBinaryRest(enc, typ, b)
+	return parseBinaryRest(m, enc, typ, b)
 }
 
-func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
+func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 	switch typ {
 	case Text, Varchar, BPChar, Unknown, Name, JSON, XML, Cstring, Refcursor, Citext, CitextUnicode:
-		s, err := validText(enc, b)
+		s, err := validText(m, enc, b)
 		if err != nil {
 			return Null(), err
 		}
@@ -232,21 +278,22 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 				WithDetail("Identifier must be less than %d characters.", 64)
 		}
 		if typ == JSON {
-			return parseJSON(s)
+			return parseJSON(m, s)
 		}
 		return NewText(s), nil
 	case JSONB, jsonpath:
-		return parseVersionedBinary(enc, typ, b)
+		return parseVersionedBinary(m, enc, typ, b)
 	case PgSnapshot, TxidSnapshot:
 		return parseSnapshotBinary(b)
 	case Bit, Varbit:
-		return parseBitsBinary(b)
+		m.Grow(8 * len(b))
+		return parseBitsBinary(m, b)
 	case Inet, Cidr:
 		return parseInetBinary(typ, b)
 	case macaddr, macaddr8:
 		return parseMacaddrBinary(typ, b)
 	case Hstore:
-		return parseHstoreBinary(enc, b)
+		return parseHstoreBinary(m, enc, b)
 	case Void:
 		return NewText(""), nil
 	case Record:
@@ -256,14 +303,14 @@ func parseBinaryRest(enc *charset.Encoding, typ OID, b []byte) (Value, error) {
 		return NewReg(binary.BigEndian.Uint32(b), ""), nil
 	}
 	if IsEnum(typ) { // only the catalog knows which label that is
-		s, err := validText(enc, b)
+		s, err := validText(m, enc, b)
 		return NewText(s), err
 	}
 	if t := rangeTypeOf(typ); t.subtype != 0 {
 		return t.parseBinary(b)
 	}
 	if e := ElemOf(typ); e != 0 {
-		return parseArrayBinary(e, b, func(typ OID, b []byte) (Value, error) { return ParseBinaryIn(enc, typ, b) })
+		return parseArrayBinary(m, e, b, func(typ OID, b []byte) (Value, error) { return parseBinary(m, enc, typ, b) })
 	}
 	if IsOpaque(typ) {
 		return Null(), errBinaryFormat(typ)
@@ -296,7 +343,9 @@ func fixedSize(typ OID) int {
 }
 
 // validText returns a text in UTF-8. It refuses what is invalid in the client's encoding.
-func validText(enc *charset.Encoding, b []byte) (string, error) {
+func validText(m *meter.Meter, enc *charset.Encoding, b []byte) (string, error) {
+	m.Tick(len(b))
+	m.Grow(len(b))
 	if enc != nil {
 		text, err := enc.Decode(nil, b)
 		return string(text), err
@@ -305,7 +354,7 @@ func validText(enc *charset.Encoding, b []byte) (string, error) {
 }
 
 // parseArrayBinary is array_recv.
-func parseArrayBinary(elem OID, b []byte, decode decoder) (Value, error) {
+func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value, error) {
 	be := binary.BigEndian
 	if len(b) < 12 {
 		return Null(), tooShort()
@@ -347,11 +396,16 @@ func parseArrayBinary(elem OID, b []byte, decode decoder) (Value, error) {
 		}
 		return NewArray(a), nil
 	}
+	a.Elems = meter.Reserve(m, a.Elems, min(int(count), len(b)/4))
 	for range count {
+		mark := m.Mark()
 		v, rest, err := parseSized(elem, b, decode)
 		if err != nil {
 			return Null(), err
 		}
+		m.Release(mark)
+		m.Grow(heapSize(v))
+		m.Tick(meter.Step + v.Size())
 		a.Elems, b = append(a.Elems, v), rest
 	}
 	if len(b) > 0 {

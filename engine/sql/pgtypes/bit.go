@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -13,7 +14,7 @@ import (
 const maxBits = 1<<31 - 1 - 8 + 1
 
 // parseBits is bit_in and varbit_in without a length: binary digits, or hexadecimal ones after x.
-func parseBits(s string) (Value, error) {
+func parseBits(m *meter.Meter, s string) (Value, error) {
 	hex := false
 	if s != "" {
 		switch s[0] {
@@ -23,7 +24,7 @@ func parseBits(s string) (Value, error) {
 			s = s[1:]
 		}
 	}
-	out := make([]byte, 0, len(s))
+	out := meter.Reserve[byte](m, nil, len(s))
 	for i := 0; i < len(s); i++ {
 		d, size, what := digit(s[i]), 1, "binary"
 		if hex {
@@ -33,9 +34,10 @@ func parseBits(s string) (Value, error) {
 			r, n := utf8.DecodeRuneInString(s[i:])
 			return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `"%s" is not a valid %s digit`, string(r)[:n], what)
 		}
-		out = appendBits(out, d, size)
+		m.Tick(4)
+		out = appendBits(meter.Reserve(m, out, size), d, size)
 	}
-	return NewText(string(out)), nil
+	return NewText(meter.String(out)), nil
 }
 
 func appendBits(dst []byte, v uint64, size int) []byte {
@@ -45,9 +47,10 @@ func appendBits(dst []byte, v uint64, size int) []byte {
 	return dst
 }
 
-func appendBitsBinary(dst []byte, s string) []byte {
+func appendBitsBinary(m *meter.Meter, dst []byte, s string) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(s)))
 	for at := 0; at < len(s); at += 8 {
+		m.Tick(8)
 		var b byte
 		for i := at; i < at+8; i++ {
 			b <<= 1
@@ -61,7 +64,7 @@ func appendBitsBinary(dst []byte, s string) []byte {
 }
 
 // parseBitsBinary is bit_recv and varbit_recv.
-func parseBitsBinary(b []byte) (Value, error) {
+func parseBitsBinary(m *meter.Meter, b []byte) (Value, error) {
 	if len(b) < 4 {
 		return Null(), tooShort()
 	}
@@ -77,7 +80,8 @@ func parseBitsBinary(b []byte) (Value, error) {
 	}
 	out := make([]byte, 0, 8*len(b))
 	for _, x := range b {
+		m.Tick(8)
 		out = appendBits(out, uint64(x), 8)
 	}
-	return NewText(string(out[:n])), nil
+	return NewText(meter.String(out[:n])), nil
 }

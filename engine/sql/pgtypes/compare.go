@@ -4,14 +4,21 @@ import (
 	"cmp"
 	"math"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/cockroachdb/apd/v3"
+
+	"seqd/engine/sql/meter"
 )
 
 // Compare compares two non-NULL values of the same type as the type's default B-tree operator class does. Strings
 // are compared bytewise (collation "C"). Types without an ordering are compared by their text. Compare
 // panics if it has to compare two opaque values (see ThrowOpaque).
-func Compare(typ OID, a, b Value) int {
+func Compare(typ OID, a, b Value) int { return CompareMetered(nil, typ, a, b) }
+
+// CompareMetered is Compare for values that may be large.
+func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 	switch typ {
 	case Bool, Int2, Int4, Int8, Date, Timestamp, Timestamptz, Time, Oid, XID, CID, TID:
 		return cmp.Compare(a.num, b.num)
@@ -20,13 +27,15 @@ func Compare(typ OID, a, b Value) int {
 	case Float4, Float8:
 		return compareFloat(a.Float(), b.Float())
 	case Numeric:
+		m.Tick(a.Size() + b.Size())
 		return CompareNumeric(a.Numeric(), b.Numeric())
 	case BPChar:
-		return strings.Compare(strings.TrimRight(a.str, " "), strings.TrimRight(b.str, " "))
+		m.Tick(min(len(a.str), len(b.str)))
+		return strings.Compare(m.TrimPadding(a.str), m.TrimPadding(b.str))
 	case Char:
 		return cmp.Compare(a.Char(), b.Char())
 	case Citext, CitextUnicode:
-		return strings.Compare(FoldCitext(typ, a.str), FoldCitext(typ, b.str))
+		return compareCitext(m, typ, a.str, b.str)
 	case Interval:
 		return compareInterval(a.Interval(), b.Interval())
 	case Timetz:
@@ -38,20 +47,21 @@ func Compare(typ OID, a, b Value) int {
 	case Inet, Cidr:
 		return compareInet(a.Inet(), b.Inet())
 	case Record:
-		return compareRecord(a.Record(), b.Record())
+		return compareRecord(m, a.Record(), b.Record())
 	case JSONB:
-		return compareJSONB(a.str, b.str)
+		return compareJSONB(m, a.str, b.str)
 	}
 	if IsReg(typ) || IsEnum(typ) || typ == AnyEnum {
 		return cmp.Compare(a.num, b.num)
 	}
 	if x, y := a.Array(), b.Array(); x != nil && y != nil {
-		return compareArray(x, y)
+		return compareArray(m, x, y)
 	}
 	if x, y := a.Record(), b.Record(); x != nil && y != nil {
-		return compareRecord(x, y)
+		return compareRecord(m, x, y)
 	}
 	mustBeComparable(typ)
+	m.Tick(min(len(a.str), len(b.str)))
 	return strings.Compare(a.str, b.str)
 }
 
@@ -102,7 +112,8 @@ func splitSpan(i IntervalValue) (days, micros int64) {
 }
 
 // compareNullable is Compare for parts of arrays and records, which may be NULL. NULL comes last.
-func compareNullable(typ OID, a, b Value) int {
+func compareNullable(m *meter.Meter, typ OID, a, b Value) int {
+	m.Tick(meter.Step)
 	switch {
 	case a.IsNull() && b.IsNull():
 		return 0
@@ -111,12 +122,12 @@ func compareNullable(typ OID, a, b Value) int {
 	case b.IsNull():
 		return -1
 	}
-	return Compare(typ, a, b)
+	return CompareMetered(m, typ, a, b)
 }
 
-func compareArray(a, b *Array) int {
+func compareArray(m *meter.Meter, a, b *Array) int {
 	for i := 0; i < len(a.Elems) && i < len(b.Elems); i++ {
-		if c := compareNullable(a.Elem, a.Elems[i], b.Elems[i]); c != 0 {
+		if c := compareNullable(m, a.Elem, a.Elems[i], b.Elems[i]); c != 0 {
 			return c
 		}
 	}
@@ -137,9 +148,9 @@ func compareArray(a, b *Array) int {
 	return 0
 }
 
-func compareRecord(a, b *RecordValue) int {
+func compareRecord(m *meter.Meter, a, b *RecordValue) int {
 	for i := 0; i < len(a.Fields) && i < len(b.Fields); i++ {
-		if c := compareNullable(a.Types[i], a.Fields[i], b.Fields[i]); c != 0 {
+		if c := compareNullable(m, a.Types[i], a.Fields[i], b.Fields[i]); c != 0 {
 			return c
 		}
 	}
@@ -148,7 +159,28 @@ func compareRecord(a, b *RecordValue) int {
 
 // AppendKey appends a key for hashing and grouping. Two keys are equal if and only if Compare considers the values
 // equal. NULLs are equal to each other. AppendKey panics if v contains an opaque value (see ThrowOpaque).
-func AppendKey(dst []byte, typ OID, v Value) []byte {
+func AppendKey(dst []byte, typ OID, v Value) []byte { return appendKey(nil, dst, typ, v) }
+
+// AppendKeyMetered is AppendKey for values that may be large. It counts all of dst, because a key can have many
+// columns.
+func AppendKeyMetered(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
+	if len(dst)+v.Size() < meter.ChunkSize {
+		return appendKey(nil, dst, typ, v)
+	}
+	defer m.Release(m.Mark())
+	m.Grow(cap(dst))
+	return appendKey(m, dst, typ, v)
+}
+
+func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
+	if m != nil {
+		size := scalarText
+		if v.Depth() == 0 {
+			size += v.Size()
+		}
+		m.Tick(size)
+		dst = meter.Reserve(m, dst, size)
+	}
 	if v.IsNull() {
 		return append(dst, 0)
 	}
@@ -158,20 +190,25 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 	case typ == Float4 || typ == Float8:
 		dst = appendFloat(dst, v.Float()+0, 64) // Adding 0 turns -0 into 0, so that both have the same key.
 	case typ == Numeric:
-		dst = appendNumeric(dst, trimNumeric(v.Numeric()))
+		dst = appendNumeric(dst, v.Numeric())
+		dst = dst[:at+5+len(trimFraction(meter.String(dst[at+5:])))]
 	case typ == BPChar:
-		dst = append(dst, strings.TrimRight(v.str, " ")...)
+		dst = append(dst, m.TrimPadding(v.str)...)
 	case IsCitext(typ):
-		dst = append(dst, FoldCitext(typ, v.str)...)
+		for chunk := range m.Chunks(v.str) {
+			dst = m.Write(dst, FoldCitext(typ, chunk))
+		}
+	case typ == Bytea && len(v.str) >= meter.ChunkSize: // The prefix differs from that of the hex format.
+		dst = m.Write(append(dst, 'b'), v.str)
 	case typ == JSONB:
-		dst = appendJSONBKey(dst, v.str)
+		dst = appendJSONBKey(m, dst, v.str)
 	case typ == Interval:
 		days, us := splitSpan(v.Interval())
 		dst = AppendText(dst, Int8, NewInt(days))
 		dst = AppendText(append(dst, ' '), Int8, NewInt(us))
 	case v.Record() != nil:
 		for i, f := range v.Record().Fields {
-			dst = AppendKey(dst, v.Record().Types[i], f)
+			dst = appendKey(m, dst, v.Record().Types[i], f)
 		}
 	case v.Array() != nil:
 		a := v.Array()
@@ -180,7 +217,7 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 			dst = AppendText(append(dst, ':'), Int8, NewInt(int64(d.Lower)))
 		}
 		for _, e := range a.Elems {
-			dst = AppendKey(dst, a.Elem, e)
+			dst = appendKey(m, dst, a.Elem, e)
 		}
 	case IsReg(typ):
 		dst = AppendText(dst, Oid, v)
@@ -195,14 +232,29 @@ func AppendKey(dst []byte, typ OID, v Value) []byte {
 	return dst
 }
 
-func trimNumeric(d *apd.Decimal) *apd.Decimal {
-	if d.Form != apd.Finite || d.Exponent == 0 {
-		return d
+// trimFraction removes the trailing zeros after the decimal point of a number that has no exponent.
+func trimFraction(number string) string {
+	if !strings.Contains(number, ".") {
+		return number
 	}
-	var r apd.Decimal
-	r.Reduce(d)
-	if r.Exponent > 0 {
-		return NumericFromBig(NumericBig(NumericTrunc(d, 0)), 0)
+	return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
+}
+
+// compareCitext compares the lowercase forms of two strings.
+func compareCitext(m *meter.Meter, typ OID, a, b string) int {
+	for a != "" && b != "" {
+		m.Tick(4)
+		x, i := utf8.DecodeRuneInString(a)
+		y, k := utf8.DecodeRuneInString(b)
+		if x != y {
+			if typ == CitextUnicode || x < utf8.RuneSelf && y < utf8.RuneSelf {
+				x, y = unicode.ToLower(x), unicode.ToLower(y)
+			}
+			if x != y {
+				return cmp.Compare(x, y)
+			}
+		}
+		a, b = a[i:], b[k:]
 	}
-	return &r
+	return cmp.Compare(len(a), len(b))
 }

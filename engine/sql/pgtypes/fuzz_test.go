@@ -42,7 +42,7 @@ func FuzzParseText(f *testing.F) {
 
 // isUTF8Type reports whether the text could have come from a client at all.
 func isUTF8Type(_ OID, s string) bool {
-	_, err := validText(nil, []byte(s))
+	_, err := validText(nil, nil, []byte(s))
 	return err == nil
 }
 

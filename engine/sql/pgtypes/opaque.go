@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 )
@@ -37,12 +38,14 @@ var opaqueShapes = sync.OnceValue(func() map[string]*regexp.Regexp {
 
 // parseOpaque returns the text unchanged, unless it clearly cannot be a value of the type. Only an hstore is
 // parsed completely and normalized.
-func parseOpaque(typ OID, s string) (Value, error) {
+func parseOpaque(m *meter.Meter, typ OID, s string) (Value, error) {
 	if typ == Hstore {
-		return parseHstore(s)
+		return parseHstore(m, s)
 	}
 	t, _ := TypeByOID(typ)
-	matches := func(family string) bool { return opaqueShapes()[family].MatchString(strings.Trim(s, spaces)) }
+	matches := func(family string) bool {
+		return opaqueShapes()[family].MatchReader(m.Reader(trimSpaces(m, s), meter.Step))
+	}
 	switch {
 	case t.Category == 'G' && !matches("geometry"), strings.HasPrefix(t.Name, "macaddr") && !matches("macaddr"):
 		return Null(), invalidSyntax(t.Name, s)
@@ -72,12 +75,12 @@ func errBinaryFormat(typ OID) error {
 }
 
 // appendOpaqueBinary converts the text of an opaque value to the binary format, which only some types support.
-func appendOpaqueBinary(enc *charset.Encoding, dst []byte, typ OID, s string) ([]byte, error) {
+func appendOpaqueBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, s string) ([]byte, error) {
 	switch typ {
 	case XML:
-		return appendEncoded(enc, dst, xmlOutput(s))
+		return appendEncoded(m, enc, dst, xmlOutput(s))
 	case Hstore:
-		return appendHstoreBinary(enc, dst, s)
+		return appendHstoreBinary(m, enc, dst, s)
 	case macaddr, macaddr8:
 		return appendMacaddrBinary(dst, typ, s)
 	}
@@ -108,24 +111,16 @@ func mustBeComparable(typ OID) {
 	}
 }
 
-// opaquePanic is the value with which ThrowOpaque panics.
-type opaquePanic struct{ err error }
-
 // ThrowOpaque panics with an OpaqueError. It is for functions that cannot return an error, such as the comparison
 // function of a sort. CatchOpaque converts the panic back to an error.
 //
 // The check cannot be made when a statement is analyzed. The type of a row value does not identify its fields, and
 // the views of earlier releases can sort and group by opaque columns that contain only NULL.
-func ThrowOpaque(operation string, typ OID) { panic(opaquePanic{OpaqueError(operation, typ)}) }
+func ThrowOpaque(operation string, typ OID) { meter.Throw(OpaqueError(operation, typ)) }
 
-// CatchOpaque recovers from a panic of ThrowOpaque, and stores its error in *err. It must be called with defer. Any
-// other panic continues.
+// CatchOpaque is meter.Catch. It recovers from ThrowOpaque, and from a Meter that ends the statement.
 func CatchOpaque(err *error) {
-	switch p := recover().(type) {
-	case nil:
-	case opaquePanic:
-		*err = p.err
-	default:
-		panic(p)
+	if p := recover(); p != nil {
+		*err = meter.Thrown(p)
 	}
 }

@@ -161,7 +161,7 @@ func (t rangeType) appendBinary(dst []byte, stored string) ([]byte, error) {
 			}
 			if b.value.IsNull() {
 				data[0] |= lowerUnbounded << i
-			} else if data, err = appendSized(data, t.subtype, b.value, encoderFor(nil)); err != nil {
+			} else if data, err = appendSized(data, t.subtype, b.value, encoderFor(nil, nil)); err != nil {
 				return nil, err
 			}
 		}

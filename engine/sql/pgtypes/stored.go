@@ -44,10 +44,12 @@ func ParseStored(typ OID, b []byte) (Value, error) {
 	switch {
 	case typ == TID:
 		return parseTID(string(b))
-	case storedAsText(typ):
+	case storedAsText(typ), typ == JSON:
 		return NewText(string(b)), nil
+	case typ == JSONB && len(b) > 0 && b[0] == 1: // The text after the version byte is already normalized.
+		return NewText(string(b[1:])), nil
 	case fixedSize(typ) == 0 && typ != Text && storedAsText(ElemOf(typ)):
-		return parseArrayBinary(ElemOf(typ), b, ParseStored)
+		return parseArrayBinary(nil, ElemOf(typ), b, ParseStored)
 	}
 	return ParseBinary(typ, b)
 }

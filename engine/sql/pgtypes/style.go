@@ -3,6 +3,8 @@ package pgtypes
 import (
 	"strings"
 	"time"
+
+	"seqd/engine/sql/meter"
 )
 
 // DateOrder is the order of day, month and year in a date.
@@ -18,17 +20,28 @@ const (
 // Style holds the session settings that control how values are parsed and formatted. Functions of this package that
 // take no Style use Default.
 type Style struct {
-	Dates     string // ISO, Postgres, SQL or German
-	Order     DateOrder
+	Dates string // ISO, Postgres, SQL or German
+	Order DateOrder
+	// Escape selects the legacy escape format for bytea output.
+	Escape    bool
 	Intervals string // postgres, postgres_verbose, sql_standard or iso_8601
 	// FloatDigits is extra_float_digits. A value above 0 selects the shortest exact representation.
 	FloatDigits int
-	// Escape selects the legacy escape format for bytea output.
-	Escape bool
-	Zone   *time.Location
+	Zone        *time.Location
 	// Now returns the transaction's start time in microseconds since 2000-01-01, for special inputs such as "now"
 	// and "today". If Now is nil, those inputs are not accepted.
 	Now func() int64
+	// Limits provides the Meter for the input and output of large values. If it is nil, there are no limits. The
+	// methods that return no error panic when the Meter ends the statement (see meter.Catch). Every method releases
+	// its memory when it returns, so the caller must account for a result that it keeps.
+	Limits meter.Source
+}
+
+func (s *Style) meter() *meter.Meter {
+	if s.Limits == nil {
+		return nil
+	}
+	return s.Limits.Meter()
 }
 
 // Default is the Style of PostgreSQL's default settings, with UTC as the time zone.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -18,6 +19,9 @@ const spaces = " \t\n\v\f\r"
 // ParseText parses a value as the type's input function does. For a reg… type it accepts only a number or "-",
 // because resolving a name requires the catalog (see namespace.InputText).
 func (st *Style) ParseText(typ OID, s string) (Value, error) {
+	if len(s) > meter.MaxUnmetered && !hasLargeValues(typ) {
+		return Null(), meter.TooLong("input for type "+Format(typ), len(s))
+	}
 	switch typ {
 	case Int8:
 		return parseInt(s, 64, "bigint")
@@ -56,8 +60,6 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 			return Null(), sqlstate.New(sqlstate.NumericValueOutOfRange, "value overflows numeric format")
 		}
 		return NewNumeric(d), nil
-	case Bytea:
-		return parseBytea(s)
 	case UUID:
 		return parseUUID(s)
 	case Date, Time, Timetz, Timestamp, Timestamptz, Interval:
@@ -66,9 +68,26 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 	return st.parseOther(typ, s)
 }
 
-// parseOther is ParseText for the types that are seldom read.
-func (st *Style) parseOther(typ OID, s string) (Value, error) {
+// hasLargeValues reports whether the input routine of a type accepts text of any length. Such a routine must use a
+// Meter, unless it only returns the text.
+func hasLargeValues(typ OID) bool {
 	switch typ {
+	case Text, Varchar, Unknown, Cstring, BPChar, Refcursor, Citext, CitextUnicode, Name, Char, Bytea, JSON, JSONB, Bit, Varbit:
+		return true
+	case Int2Vector, OidVector:
+		return false
+	}
+	return ElemOf(typ) != 0 || IsOpaque(typ) && rangeTypeOf(typ).subtype == 0
+}
+
+// parseOther is ParseText for the types that are seldom read, or that need a Meter.
+func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
+	m := st.meter()
+	defer m.Release(m.Mark())
+	defer meter.Catch(&err)
+	switch typ {
+	case Bytea:
+		return ParseBytea(m, s)
 	case Void:
 		return NewText(""), nil
 	case TID:
@@ -76,13 +95,13 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 	case PgLSN:
 		return parseLSN(s)
 	case Bit, Varbit:
-		return parseBits(s)
+		return parseBits(m, s)
 	case Inet, Cidr:
 		return parseInet(typ, s)
 	case JSON:
-		return parseJSON(s)
+		return parseJSON(m, s)
 	case JSONB:
-		return parseJSONB(s)
+		return ParseJSONB(m, s)
 	case Record:
 		return Null(), sqlstate.New(sqlstate.FeatureNotSupported, "input of anonymous composite types is not implemented")
 	case Int2Vector:
@@ -94,7 +113,7 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 		return t.parseText(st, s)
 	}
 	if IsOpaque(typ) {
-		return parseOpaque(typ, s)
+		return parseOpaque(m, typ, s)
 	}
 	if IsReg(typ) {
 		return ParseReg(typ, s)
@@ -109,7 +128,7 @@ func (st *Style) parseOther(typ OID, s string) (Value, error) {
 }
 
 func invalidSyntax(typ, s string) error {
-	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: "%s"`, typ, s)
+	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: "%s"`, typ, meter.Excerpt(s))
 }
 
 func outOfRange(typ, s string) error {
@@ -296,12 +315,14 @@ func ClipName(s string) string {
 	return s[:n]
 }
 
-func parseBytea(s string) (Value, error) {
+// ParseBytea parses a bytea in the hex format or the escape format.
+func ParseBytea(m *meter.Meter, s string) (Value, error) {
 	if strings.HasPrefix(s, `\x`) {
-		return parseHex(s[2:])
+		return ParseHex(m, s[2:])
 	}
-	out := make([]byte, 0, len(s))
+	out := meter.Reserve[byte](m, nil, len(s))
 	for i := 0; i < len(s); i++ {
+		m.Tick(1)
 		switch {
 		case s[i] != '\\':
 			out = append(out, s[i])
@@ -315,35 +336,50 @@ func parseBytea(s string) (Value, error) {
 			return Null(), sqlstate.New(sqlstate.InvalidTextRepresentation, "invalid input syntax for type bytea")
 		}
 	}
-	return NewBytes(out), nil
+	return NewText(meter.String(out)), nil
 }
 
 func isOctal(c byte) bool { return c >= '0' && c <= '7' }
 
-func parseHex(s string) (Value, error) {
-	var clean []byte
-	for i := 0; i < len(s); {
-		if c := s[i]; c == ' ' || c == '\t' || c == '\n' || c == '\r' {
-			if len(clean)%2 == 0 {
-				i++
-				continue
-			}
-		}
-		if !isHex(s[i]) {
+// ParseHex parses a bytea from pairs of hexadecimal digits.
+func ParseHex(m *meter.Meter, s string) (Value, error) {
+	out, half := meter.Reserve[byte](m, nil, (len(s)+1)/2), false
+	for i := range len(s) {
+		m.Tick(1)
+		switch c := s[i]; {
+		case !half && (c == ' ' || c == '\t' || c == '\n' || c == '\r'):
+		case !isHex(c):
 			r, _ := utf8.DecodeRuneInString(s[i:])
 			return Null(), sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid hexadecimal digit: "%c"`, r)
+		case half:
+			out[len(out)-1] |= byte(digit(c))
+			half = false
+		default:
+			out, half = append(out, byte(digit(c))<<4), true
 		}
-		clean = append(clean, s[i])
-		i++
 	}
-	if len(clean)%2 != 0 {
+	if half {
 		return Null(), sqlstate.New(sqlstate.InvalidParameterValue, "invalid hexadecimal data: odd number of digits")
 	}
-	out := make([]byte, len(clean)/2)
-	if _, err := hex.Decode(out, clean); err != nil {
-		return Null(), invalidSyntax("bytea", s)
+	return NewText(meter.String(out)), nil
+}
+
+func isSpaceByte(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
+
+// skipSpaces removes leading white space.
+func skipSpaces(m *meter.Meter, s string) string {
+	for ; s != "" && isSpaceByte(s[0]); s = s[1:] {
+		m.Tick(1)
 	}
-	return NewBytes(out), nil
+	return s
+}
+
+// trimSpaces removes leading and trailing white space.
+func trimSpaces(m *meter.Meter, s string) string {
+	for ; s != "" && isSpaceByte(s[len(s)-1]); s = s[:len(s)-1] {
+		m.Tick(1)
+	}
+	return skipSpaces(m, s)
 }
 
 func isHex(c byte) bool {

@@ -7,6 +7,8 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"seqd/engine/sql/meter"
 )
 
 // AppendText appends v as the type's output function formats it. It appends nothing for NULL, because each caller
@@ -37,17 +39,11 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	case Void:
 		return dst
 	case Bytea:
-		if s.Escape {
-			return appendEscaped(dst, v.str)
-		}
-		dst = append(dst, `\x`...)
-		return hex.AppendEncode(dst, []byte(v.str))
+		return s.appendLarge(dst, typ, v)
 	case UUID:
 		return appendUUID(dst, v.str)
 	case Date, Time, Timetz, Timestamp, Timestamptz, Interval:
 		return s.appendDateTime(dst, typ, v)
-	case Record:
-		return s.appendRecord(dst, v.Record())
 	}
 	if IsReg(typ) {
 		if v.str != "" {
@@ -58,14 +54,8 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		}
 		return strconv.AppendInt(dst, v.num, 10)
 	}
-	if a := v.Array(); a != nil {
-		if typ == Int2Vector || typ == OidVector {
-			return appendVector(dst, a)
-		}
-		return s.appendArray(dst, a)
-	}
-	if r := v.Record(); r != nil { // a row of a relation
-		return s.appendRecord(dst, r)
+	if v.Depth() > 0 {
+		return s.appendLarge(dst, typ, v)
 	}
 	if isDateTimeRange(typ) {
 		return rangeTypeOf(typ).appendInStyle(s, dst, v.str)
@@ -78,8 +68,42 @@ func (s *Style) TextOf(typ OID, v Value) string {
 	if v.ref == nil && v.num == 0 && v.str != "" && typ != Bytea && typ != UUID && typ != XML && !isDateTimeRange(typ) {
 		return v.str
 	}
-	return string(s.AppendText(nil, typ, v))
+	return meter.String(s.AppendText(nil, typ, v))
 }
+
+// appendLarge is AppendText for the values whose text can be much larger than the value. It counts all of dst,
+// because a row with many columns is written to one buffer.
+func (s *Style) appendLarge(dst []byte, typ OID, v Value) []byte {
+	m := s.meter()
+	defer m.Release(m.Mark())
+	m.Grow(cap(dst))
+	return s.appendPart(m, dst, typ, v)
+}
+
+// appendPart appends a value that is not NULL, and counts it.
+func (s *Style) appendPart(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
+	switch a, r := v.Array(), v.Record(); {
+	case r != nil:
+		return s.appendRecord(m, dst, r)
+	case typ == Int2Vector, typ == OidVector:
+		return appendVector(m, dst, a)
+	case a != nil:
+		return s.appendArray(m, dst, a)
+	case typ == Bytea && s.Escape:
+		return m.Write(dst, m.Map(v.str, func(chunk string) string { return meter.String(appendEscaped(nil, chunk)) }))
+	case typ == Bytea:
+		dst = append(meter.Reserve(m, dst, 2+2*len(v.str)), `\x`...)
+		for chunk := range m.Chunks(v.str) {
+			dst = hex.AppendEncode(dst, meter.Bytes(chunk))
+		}
+		return dst
+	}
+	m.Tick(meter.Step + v.Size())
+	return s.AppendText(meter.Reserve(m, dst, scalarText+v.Size()), typ, v)
+}
+
+// scalarText is about the longest text of a value of fixed size, in bytes.
+const scalarText = 64
 
 // appendEscaped is bytea_output escape.
 func appendEscaped(dst []byte, raw string) []byte {

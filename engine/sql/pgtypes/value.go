@@ -19,7 +19,8 @@ import (
 //   - A reg… value has its OID in num and its display name in str.
 //   - An enum value has its label's OID in the lower half of num, the label's sort order in the upper half, and the
 //     label in str.
-//   - Numeric, interval, timetz, array and record values are in ref.
+//   - Numeric, interval, timetz, array and record values are in ref. Arrays and records also have their expanded
+//     size and their nesting depth in num (see Size).
 type Value struct {
 	num   int64
 	str   string
@@ -100,11 +101,11 @@ func NewReg(oid OID, display string) Value {
 // WithText returns v with its string set to s. reg… values and enums have a string in addition to their number.
 func (v Value) WithText(s string) Value { v.str = s; return v }
 
-// NewArray returns an array value.
-func NewArray(a *Array) Value { return Value{ref: a, valid: true} }
+// NewArray returns an array value. The caller must not modify the elements afterward.
+func NewArray(a *Array) Value { return Value{num: measure(a.Elems), ref: a, valid: true} }
 
-// NewRecord returns a row value.
-func NewRecord(r *RecordValue) Value { return Value{ref: r, valid: true} }
+// NewRecord returns a row value. The caller must not modify the fields afterward.
+func NewRecord(r *RecordValue) Value { return Value{num: measure(r.Fields), ref: r, valid: true} }
 
 // NewInterval returns an interval value.
 func NewInterval(i IntervalValue) Value { return Value{ref: &i, valid: true} }

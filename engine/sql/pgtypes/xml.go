@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"seqd/engine/sql/meter"
 )
 
 // xmlDeclaration matches an XML declaration. Its groups are the quoted version and the quoted value of standalone.
@@ -18,7 +20,7 @@ func xmlOutput(s string) string {
 	if !strings.HasPrefix(s, "<?xml") {
 		return s
 	}
-	match := xmlDeclaration().FindStringSubmatch(s)
+	match := xmlDeclaration().FindStringSubmatch(s[:min(len(s), meter.ChunkSize)])
 	if match == nil {
 		return s
 	}

@@ -3,6 +3,7 @@ package query
 import (
 	"seqd/engine/sql/builtin"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
@@ -242,10 +243,13 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 		mod = typmod
 	}
 	v, err := value{}, error(nil)
-	if target == pgtypes.Interval {
+	if target == pgtypes.Interval && len(c.v.Text()) <= meter.MaxUnmetered {
 		v, err = a.s.Style().ParseInterval(c.v.Text(), typmod)
 	} else {
 		v, err = namespace.InputText(a.s, target, c.v.Text())
+	}
+	if growth := v.Size() - c.v.Size(); err == nil && growth > 0 { // An array is much larger than its text.
+		err = a.grow(growth)
 	}
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.at))

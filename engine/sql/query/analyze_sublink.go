@@ -207,7 +207,7 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 			elems[i] = r[0]
 		}
 		if pgtypes.ElemOf(e.q.cols[0].Type) != 0 {
-			return f.made(function.AccumulateArrays(pgtypes.ElemOf(e.t), elems))
+			return f.stacked(function.AccumulateArrays, pgtypes.ElemOf(e.t), elems)
 		}
 		return f.made(pgtypes.List(e.q.cols[0].Type, elems), nil)
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"seqd/engine/sql/parser"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -358,12 +357,3 @@ func (it *convertRows) next() ([]value, error) {
 }
 
 func (it *convertRows) close() { it.in.close() }
-
-// rowKey appends the key that a row has in a hash table. Rows whose columns are equal have equal
-// keys.
-func rowKey(dst []byte, cols []Column, row []value) []byte {
-	for i := range cols {
-		dst = pgtypes.AppendKey(dst, cols[i].Type, row[i])
-	}
-	return dst
-}

@@ -24,6 +24,9 @@ func (e *aggExpr) feed(f *frame, acc function.Accumulator) error {
 	defer func() { f.stack = f.stack[:base] }()
 	for _, a := range e.args {
 		v, err := a.eval(f)
+		if err == nil {
+			err = f.Meter().Check(v.Size())
+		}
 		if err != nil {
 			return err
 		}
@@ -70,7 +73,7 @@ func (s *sortedAcc) Result() (value, error) {
 	}
 	compare := func(a, b []value) int {
 		for i := range keys {
-			if c := keys[i].compare(a[at[i]], b[at[i]]); c != 0 {
+			if c := keys[i].compareMetered(s.f.Meter(), a[at[i]], b[at[i]]); c != 0 {
 				return c
 			}
 		}
@@ -82,6 +85,9 @@ func (s *sortedAcc) Result() (value, error) {
 	for i, row := range s.rows {
 		if s.agg.distinct && i > 0 && compare(s.rows[i-1], row) == 0 {
 			continue
+		}
+		if err := s.f.tick(); err != nil {
+			return value{}, err
 		}
 		if err := s.in.Add(row[:n]); err != nil {
 			return value{}, err

@@ -1,7 +1,9 @@
 package query
 
 import (
+	"seqd/engine/sql/budget"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
 	"seqd/engine/sql/pgtypes"
 )
@@ -43,29 +45,33 @@ func (e *callExpr) eval(f *frame) (value, error) {
 
 // apply runs the function on arguments that were computed. The result of a strict function is
 // NULL if one of them is.
-func (e *callExpr) apply(f *frame, args []value) (value, error) {
-	long := false
+func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
+	size := 0
 	for i := range args {
 		if args[i].IsNull() && e.Fn.Strict {
 			return value{}, nil
 		}
-		long = long || isLong(args[i])
+		size += args[i].Size()
 	}
-	if long || e.impl.Size != nil {
-		return e.applyLong(f, args)
+	if size >= budget.Long {
+		_, err = e.admit(f, args)
+	} else if size > 0 {
+		err = f.Meter().Check(meter.Step + size)
 	}
-	v, err := e.run(f, args)
-	if isLong(v) {
+	switch {
+	case err != nil:
+		return value{}, err
+	case e.impl.Pure != nil:
+		v, err = e.impl.Pure(args)
+	case e.impl.AnySize:
+		v, err = e.runMetered(f, args)
+	default:
+		v, err = e.impl.Func(f.execution, &e.Call, args)
+	}
+	if v.Size() >= budget.Long && !isAny(v, args) {
 		return f.made(v, err)
 	}
 	return v, err
-}
-
-func (e *callExpr) run(f *frame, args []value) (value, error) {
-	if e.impl.Pure != nil {
-		return e.impl.Pure(args)
-	}
-	return e.impl.Func(f.execution, &e.Call, args)
 }
 
 // compare runs a comparison on two values that are not NULL.
@@ -221,7 +227,9 @@ func (e *minMaxExpr) eval(f *frame) (value, error) {
 		if v.IsNull() {
 			continue
 		}
-		if best.IsNull() || (pgtypes.Compare(e.t, v, best) < 0) == e.least && pgtypes.Compare(e.t, v, best) != 0 {
+		if best.IsNull() {
+			best = v
+		} else if c := pgtypes.CompareMetered(f.Meter(), e.t, v, best); c != 0 && (c < 0) == e.least {
 			best = v
 		}
 	}
@@ -278,7 +286,7 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		}
 		r.Types[i], r.Fields[i] = a.typ(), v
 	}
-	return pgtypes.NewRecord(r), nil
+	return f.made(pgtypes.NewRecord(r), nil)
 }
 
 func (e *rowCompareExpr) eval(f *frame) (value, error) {

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"cmp"
+
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/function"
 	"seqd/engine/sql/pgtypes"
@@ -21,15 +23,18 @@ func (e *arrayCastExpr) eval(f *frame) (value, error) {
 	}
 	old := f.cell(e.cell.slot)
 	defer f.setCell(e.cell.slot, old)
+	share := f.memory.Share()
+	defer share.Free()
 	for i, x := range in.Elems {
 		f.setCell(e.cell.slot, x)
 		if out.Elems[i], err = e.elem.eval(f); err == nil {
-			err = f.tick()
+			err = cmp.Or(holdElement(&share, out.Elems[i]), f.tick())
 		}
 		if err != nil {
 			return value{}, err
 		}
 	}
+	share.Free()
 	return f.made(pgtypes.NewArray(out), nil)
 }
 
@@ -85,8 +90,13 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 
 func (e *arrayExpr) eval(f *frame) (value, error) {
 	elems := make([]value, len(e.args))
+	share := f.memory.Share()
+	defer share.Free()
 	for i, a := range e.args {
 		v, err := a.eval(f)
+		if err == nil {
+			err = holdElement(&share, v)
+		}
 		if err != nil {
 			return value{}, err
 		}
@@ -95,7 +105,7 @@ func (e *arrayExpr) eval(f *frame) (value, error) {
 	if !e.nested {
 		return f.made(pgtypes.List(e.elem, elems), nil)
 	}
-	return f.made(function.StackArrays(e.elem, elems))
+	return f.stacked(function.StackArrays, e.elem, elems)
 }
 
 func (e *subscriptExpr) eval(f *frame) (value, error) {
@@ -117,7 +127,7 @@ func (e *subscriptExpr) eval(f *frame) (value, error) {
 	if err != nil || null {
 		return value{}, err
 	}
-	return slice(v.Array(), lower, upper), nil
+	return f.made(slice(v.Array(), lower, upper), nil)
 }
 
 // bounds computes subscripts: nil where one was left out. null tells that one of them is NULL.

@@ -64,12 +64,6 @@ func (f *frame) up(n int) *frame {
 	return f
 }
 
-// Room implements function.Session.
-func (r *execution) Room(bytes int64) error { return r.memory.Room(bytes) }
-
-// Made implements function.Session.
-func (r *execution) Made(v pgtypes.Value) error { return r.memory.Made(v) }
-
 // PrettyCheck implements function.Session.
 func (r *execution) PrettyCheck(text string, d *engine.Domain) string {
 	return prettyCheck(r.Session, text, d)

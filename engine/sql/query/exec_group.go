@@ -112,7 +112,7 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 	it.key = append(it.key[:0], byte(set), byte(set>>8))
 	for _, k := range gr.sets[set] {
 		if k < len(gr.keys)-gr.determined {
-			it.key = pgtypes.AppendKey(it.key, gr.keys[k].typ(), all[k])
+			it.key = pgtypes.AppendKeyMetered(it.f.Meter(), it.key, gr.keys[k].typ(), all[k])
 		}
 	}
 	g := it.byKey[string(it.key)]
@@ -127,6 +127,11 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 		var err error
 		if g, err = it.newGroup(set, keys); err != nil {
 			return nil, err
+		}
+		if len(it.key) >= budget.Long { // Only the keys of small values are included in the size of a group.
+			if err := it.share.Take(len(it.key)); err != nil {
+				return nil, err
+			}
 		}
 		it.byKey[string(it.key)] = g
 		it.groups = append(it.groups, g)
@@ -191,7 +196,7 @@ func (it *groupRows) finish() error {
 		}
 		g.aggs = make([]value, len(g.accs))
 		for i, acc := range g.accs {
-			v, err := acc.Result()
+			v, err := it.f.result(acc)
 			if err != nil {
 				return err
 			}
@@ -206,7 +211,7 @@ func (it *groupRows) finish() error {
 		}
 		for i, e := range keys {
 			k := sortKey{typ: e.typ()}
-			if c := k.compare(a.keys[i], b.keys[i]); c != 0 {
+			if c := k.compareMetered(it.f.Meter(), a.keys[i], b.keys[i]); c != 0 {
 				return c
 			}
 		}

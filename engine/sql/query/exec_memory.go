@@ -1,112 +1,126 @@
 package query
 
 import (
-	"cmp"
-	"slices"
-	"strings"
-
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/function"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/namespace"
+	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
-// The memory of what functions make is counted here: after the call, and before it if a function
-// can make much of little. Arguments are not counted, because others hold them.
+// This file connects function calls and conversions to the session's Meter, and charges their results. Arguments are
+// not charged, because their owners hold them.
+//
+// The expanded size of every value (see pgtypes.Value.Size) fits into the statement's memory limit. Code that
+// compares, hashes or stores a value therefore never sees an exponential number of shared parts.
 
-// isLong reports whether a value is so long that its memory is counted by itself. A function of
-// such values may take long, too.
-func isLong(v value) bool {
-	if len(v.Text()) >= budget.Long {
-		return true
-	}
-	if !v.Refers() {
-		return false
-	}
-	a := v.Array()
-	return a != nil && len(a.Elems)*budget.ValueSize >= budget.Long
-}
+// Meter implements function.Session.
+func (r *execution) Meter() *meter.Meter { return r.timeSlice.Meter() }
 
-// made counts a value that was computed.
+// Made implements function.Session.
+func (r *execution) Made(v value) error { return r.memory.Made(v) }
+
+// made charges a value that was computed.
 func (r *execution) made(v value, err error) (value, error) {
-	if err == nil && isLong(v) {
-		err = r.memory.Made(v)
-	}
-	if err != nil {
-		return value{}, err
-	}
-	return v, nil
-}
-
-// applyLong is apply for a call that may take much time or memory.
-func (e *callExpr) applyLong(f *frame, args []value) (value, error) {
-	if heavy, err := e.admit(f, args); err != nil {
-		return value{}, err
-	} else if !heavy {
-		return f.made(e.run(f, args))
-	}
-	v, err := e.runLong(f, args)
-	if err == nil && isLong(v) && !isAny(v, args) {
-		err = f.memory.Made(v)
-	}
-	if err == nil {
-		err = f.Interrupted()
-	}
-	if err != nil {
-		return value{}, err
-	}
-	return v, nil
-}
-
-// veryLong is how many bytes of arguments can keep a function running for longer than a cancelled
-// statement may take to end.
-const veryLong = 256 << 10
-
-// runLong runs the function. If the statement is cancelled meanwhile, it returns at once, and the
-// function ends by itself.
-func (e *callExpr) runLong(f *frame, args []value) (v value, err error) {
-	if e.impl.Pure == nil || function.ArgumentSize(args) < veryLong {
-		return e.run(f, args)
-	}
-	own := slices.Clone(args) // the caller reuses args, which may be before the function has ended
-	var result struct {
-		v   value
-		err error
-	}
-	if !f.timeSlice.Do(func() { result.v, result.err = e.impl.Pure(own) }) {
-		return value{}, cmp.Or(f.Interrupted(), errStopped)
-	}
-	return result.v, result.err
-}
-
-var errStopped error = sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to user request")
-
-// admit rejects a call that needs more memory than is available. A call that may be slow first waits for a slot for
-// long-running statements, and sets heavy.
-func (e *callExpr) admit(f *frame, args []value) (heavy bool, err error) {
-	in := function.ArgumentSize(args)
-	need := int64(0)
-	if e.impl.Size != nil && in >= veryLong { // Size reads all arguments, which may take as long as the call
-		own := slices.Clone(args)
-		sized := make(chan int64, 1)
-		if !f.timeSlice.Do(func() { sized <- e.impl.Size(own) }) {
-			return true, cmp.Or(f.Interrupted(), errStopped)
+	if err == nil && v.Size() >= budget.Long {
+		if err = r.memory.Made(v); err == nil {
+			err = r.checkExpanded(v)
 		}
-		need = <-sized
-	} else if e.impl.Size != nil {
-		need = e.impl.Size(args)
-	} else if strings.HasPrefix(e.Fn.Source, "json") {
-		need = jsonTree * in
 	}
-	if max(in, need) < budget.Long {
-		return false, nil
+	if err != nil {
+		return value{}, err
 	}
-	f.timeSlice.Enter()
-	if err := f.Interrupted(); err != nil {
-		return true, err
+	return v, nil
+}
+
+// checkExpanded rejects an array or a row that is nested too deeply, or that would not fit into the statement's
+// memory if its parts were not shared. It counts the size of any value as work.
+func (r *execution) checkExpanded(v value) error {
+	size := v.Size()
+	if v.Depth() > parser.MaxDepth {
+		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
+			WithHint("Rows and arrays can be nested at most %d levels deep.", parser.MaxDepth)
 	}
-	return true, f.memory.Room(need)
+	if v.Depth() > 0 && size >= budget.Long {
+		// The parts may already be charged, so only the excess needs room.
+		if err := r.memory.Room(max(0, int64(size)-r.memory.Held())); err != nil {
+			return err
+		}
+	}
+	return r.Meter().Check(size)
+}
+
+// holdElement charges an element of an array that is being computed. Large elements are already charged.
+func holdElement(share *budget.Share, v value) error {
+	if size := v.Size(); size < budget.Long || v.Numeric() != nil {
+		return share.Take(size)
+	}
+	return nil
+}
+
+// stacked calls a function that copies arrays into one with more dimensions, if there is room for the result.
+func (r *execution) stacked(stack func(pgtypes.OID, []value) (value, error), elem pgtypes.OID, parts []value) (value, error) {
+	if err := r.memory.Room(int64(function.StackedSize(parts))); err != nil {
+		return value{}, err
+	}
+	return r.made(stack(elem, parts))
+}
+
+// unmeteredGrowth is the memory that a function without a Meter is assumed to need, as a multiple of its arguments.
+const unmeteredGrowth = 32
+
+// admit counts the arguments of a call as work, and rejects them if they are too large for the function. It returns
+// their size.
+func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
+	bounded := 0 // Size of the numeric arguments, which their type limits.
+	for i := range args {
+		if size += args[i].Size(); args[i].Numeric() != nil {
+			bounded += args[i].Size()
+		}
+	}
+	switch n := size - bounded; {
+	case e.impl.AnySize:
+	case n > meter.MaxUnmetered:
+		err = meter.TooLong("argument of function "+e.Fn.Name, n)
+	case n >= budget.Long:
+		err = f.memory.Room(int64(unmeteredGrowth * n))
+	}
+	if err != nil {
+		return size, err
+	}
+	return size, f.Meter().Check(meter.Step + size)
+}
+
+// runMetered runs a function that uses the Meter. The function's temporary memory is charged to the statement.
+func (e *callExpr) runMetered(f *frame, args []value) (v value, err error) {
+	m := f.Meter()
+	defer m.Finish(m.Enter(f.memory), &err)
+	if e.impl.Metered != nil {
+		return e.impl.Metered(m, args)
+	}
+	return e.impl.Func(f.execution, &e.Call, args)
+}
+
+// open starts a set-returning function.
+func (e *callExpr) open(f *frame, args []value) (set function.Set, err error) {
+	if _, err := e.admit(f, args); err != nil {
+		return nil, err
+	}
+	m := f.Meter()
+	defer m.Finish(m.Enter(f.memory), &err)
+	return e.impl.Set(f.execution, &e.Call, args)
+}
+
+// result returns the result of an aggregate.
+func (r *execution) result(acc function.Accumulator) (v value, err error) {
+	m := r.Meter()
+	defer m.Finish(m.Enter(r.memory), &err)
+	if v, err = acc.Result(); err != nil {
+		return value{}, err
+	}
+	return v, r.checkExpanded(v)
 }
 
 // isAny reports whether a function has returned an argument as it was.
@@ -121,23 +135,29 @@ func isAny(v value, args []value) bool {
 
 // converted converts a value to another type through its text.
 func (f *frame) converted(to, from pgtypes.OID, v value) (value, error) {
-	text := f.Style().TextOf(from, v)
-	if len(text) < budget.Long {
-		return namespace.InputText(f.Session, to, text)
+	v, err := f.convert(to, from, v)
+	if a := v.Array(); a != nil && v.Size() >= budget.Long {
+		for i := 0; i < len(a.Elems) && err == nil; i++ {
+			err = f.memory.Made(a.Elems[i]) // Large elements are new too, and are charged separately.
+		}
 	}
-	f.timeSlice.Enter()
-	need := int64(len(text))
-	switch {
-	case pgtypes.ElemOf(to) != 0:
-		need += function.ElementsSize(text, ",")
-	case to == pgtypes.JSONB:
-		need *= jsonTree
-	}
-	if err := f.memory.Room(need); err != nil {
-		return value{}, err
-	}
-	return f.made(namespace.InputText(f.Session, to, text))
+	return f.made(v, err)
 }
 
-// jsonTree is how much memory a JSON value takes while it is read, as a multiple of its text.
-const jsonTree = 24
+func (f *frame) convert(to, from pgtypes.OID, v value) (_ value, err error) {
+	m := f.Meter()
+	defer m.Finish(m.Enter(f.memory), &err)
+	text := f.Style().TextOf(from, v)
+	if m.Tick(meter.Step + len(text)); len(text) != len(v.Text()) {
+		m.Grow(len(text))
+	}
+	return namespace.InputText(f.Session, to, text)
+}
+
+// rowKey appends the key that a row has in a hash table. Rows whose columns are equal have equal keys.
+func (r *execution) rowKey(dst []byte, cols []Column, row []value) []byte {
+	for i := range cols {
+		dst = pgtypes.AppendKeyMetered(r.Meter(), dst, cols[i].Type, row[i])
+	}
+	return dst
+}

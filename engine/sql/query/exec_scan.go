@@ -213,10 +213,7 @@ func openSet(f *frame, c *callExpr) (function.Set, error) {
 		}
 		args[i] = v
 	}
-	if _, err := c.admit(f, args); err != nil {
-		return nil, err
-	}
-	return c.impl.Set(f.execution, &c.Call, args)
+	return c.open(f, args)
 }
 
 func (it *functionIterator) next() (bool, error) {

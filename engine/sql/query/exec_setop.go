@@ -35,7 +35,7 @@ func (q *query) openSetOp(f *frame) (tableIterator, error) {
 }
 
 func (it *setOpRows) keyOf(row []value) string {
-	it.key = rowKey(it.key[:0], it.cols, row)
+	it.key = it.f.rowKey(it.key[:0], it.cols, row)
 	return string(it.key)
 }
 

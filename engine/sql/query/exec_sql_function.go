@@ -39,7 +39,7 @@ func (a *analyzer) sqlBody(c *callExpr) error {
 		known, _ = sqlFunctions.LoadOrStore(key, fn)
 	}
 	fn := known.(*sqlFunction)
-	c.impl = &function.Implementation{Func: fn.call, Set: fn.open}
+	c.impl = &function.Implementation{Func: fn.call, Set: fn.open, AnySize: true}
 	return nil
 }
 

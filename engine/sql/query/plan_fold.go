@@ -140,6 +140,15 @@ func (f *constFolder) replace(e *expr) {
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		return // too long to lie in a plan: it is computed when it is asked for
 	}
+	if err == nil && v.Size() > nodeSize {
+		growth := v.Size() // The result replaces its inputs in the plan.
+		(*e).children(func(input *expr) {
+			if c, ok := (*input).(*constExpr); ok {
+				growth -= c.v.Size()
+			}
+		})
+		err = f.a.grow(max(0, growth))
+	}
 	if err != nil {
 		f.err = err
 		return

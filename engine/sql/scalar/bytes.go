@@ -5,75 +5,98 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	add(map[string]Func{
-		"binary_encode": encode,
-		"binary_decode": decode,
-		"byteaGetByte":  getBits(8),
-		"byteaGetBit":   getBits(1),
-		"byteaSetByte":  setBits(8),
-		"byteaSetBit":   setBits(1),
+	addAnySize(map[string]Func{
+		"byteaGetByte": getBits(8),
+		"byteaGetBit":  getBits(1),
 		"bytea_substr": func(a []Value) (Value, error) {
 			return byteSubstr(a[0].Text(), a[1].Int(), a[2].Int(), true)
 		},
 		"bytea_substr_no_len": func(a []Value) (Value, error) { return byteSubstr(a[0].Text(), a[1].Int(), 0, false) },
 	})
+	addMetered(map[string]MeteredFunc{
+		"binary_encode": encode,
+		"binary_decode": decode,
+		"byteaSetByte":  setBits(8),
+		"byteaSetBit":   setBits(1),
+	})
 }
 
-func encode(a []Value) (Value, error) {
-	b := []byte(a[0].Text())
-	switch strings.ToLower(a[1].Text()) {
+func encode(m *meter.Meter, a []Value) (Value, error) {
+	s := a[0].Text()
+	switch strings.ToLower(meter.Bounded(a[1].Text())) {
 	case "hex":
-		return text(hex.EncodeToString(b))
+		out := meter.Reserve[byte](m, nil, 2*len(s))
+		for chunk := range m.Chunks(s) {
+			out = hex.AppendEncode(out, meter.Bytes(chunk))
+		}
+		return text(meter.String(out))
 	case "base64":
-		s := base64.StdEncoding.EncodeToString(b)
-		var out strings.Builder
-		for len(s) > 76 { // lines of 76 characters, as in MIME
-			out.WriteString(s[:76] + "\n")
-			s = s[76:]
+		const line = 57 // Bytes in a line of 76 characters, as in MIME.
+		out := meter.Reserve[byte](m, nil, base64.StdEncoding.EncodedLen(len(s))+len(s)/line)
+		for ; len(s) > line; s = s[line:] {
+			m.Tick(line)
+			out = append(base64.StdEncoding.AppendEncode(out, meter.Bytes(s[:line])), '\n')
 		}
-		return text(out.String() + s)
+		return text(meter.String(base64.StdEncoding.AppendEncode(out, meter.Bytes(s))))
 	case "escape":
-		var out strings.Builder
-		for _, c := range b {
-			switch {
-			case c == 0 || c >= 0x80:
-				out.WriteString(`\` + string([]byte{'0' + c>>6, '0' + c>>3&7, '0' + c&7}))
-			case c == '\\':
-				out.WriteString(`\\`)
-			default:
-				out.WriteByte(c)
-			}
-		}
-		return text(out.String())
+		return text(m.Map(s, escapeBytes))
 	}
 	return Value{}, unknownEncoding(a[1].Text())
+}
+
+func escapeBytes(s string) string {
+	out := make([]byte, 0, len(s))
+	for _, c := range meter.Bytes(s) {
+		switch {
+		case c == 0 || c >= 0x80:
+			out = append(out, '\\', '0'+c>>6, '0'+c>>3&7, '0'+c&7)
+		case c == '\\':
+			out = append(out, `\\`...)
+		default:
+			out = append(out, c)
+		}
+	}
+	return meter.String(out)
 }
 
 func unknownEncoding(name string) error {
 	return sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized encoding: "%s"`, name)
 }
 
-func decode(a []Value) (Value, error) {
+func decode(m *meter.Meter, a []Value) (Value, error) {
 	s := a[0].Text()
-	switch strings.ToLower(a[1].Text()) {
+	switch strings.ToLower(meter.Bounded(a[1].Text())) {
 	case "hex":
-		return pgtypes.ParseText(pgtypes.Bytea, `\x`+s)
+		return pgtypes.ParseHex(m, s)
 	case "base64":
-		b, err := base64.StdEncoding.DecodeString(strings.NewReplacer("\n", "", "\r", "", " ", "", "\t", "").Replace(s))
-		if err != nil {
+		return decodeBase64(m, m.Map(s, base64Spaces.Replace))
+	case "escape":
+		return pgtypes.ParseBytea(m, s)
+	}
+	return Value{}, unknownEncoding(a[1].Text())
+}
+
+var base64Spaces = strings.NewReplacer("\n", "", "\r", "", " ", "", "\t", "")
+
+func decodeBase64(m *meter.Meter, s string) (Value, error) {
+	out := meter.Reserve[byte](m, nil, base64.StdEncoding.DecodedLen(len(s)))
+	for s != "" {
+		chunk := s[:min(len(s), meter.ChunkSize)] // The chunk size is a multiple of 4.
+		m.Tick(len(chunk))
+		var err error
+		out, err = base64.StdEncoding.AppendDecode(out, meter.Bytes(chunk))
+		if s = s[len(chunk):]; err != nil || s != "" && strings.HasSuffix(chunk, "=") {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "invalid base64 end sequence").
 				WithHint("Input data is missing padding, is truncated, or is otherwise corrupted.")
 		}
-		return pgtypes.NewBytes(b), nil
-	case "escape":
-		return pgtypes.ParseText(pgtypes.Bytea, s)
 	}
-	return Value{}, unknownEncoding(a[1].Text())
+	return text(meter.String(out))
 }
 
 func byteSubstr(s string, start, n int64, limited bool) (Value, error) {
@@ -113,8 +136,8 @@ func getBits(width int64) Func {
 }
 
 // setBits returns the implementation of set_byte (width 8) or set_bit (width 1).
-func setBits(width int64) Func {
-	return func(a []Value) (Value, error) {
+func setBits(width int64) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
 		at, shift, mask, err := locateBits(a[0].Text(), a[1].Int(), width)
 		if err != nil {
 			return Value{}, err
@@ -122,8 +145,8 @@ func setBits(width int64) Func {
 		if width == 1 && a[2].Int()&^1 != 0 {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "new bit must be 0 or 1")
 		}
-		b := []byte(a[0].Text())
+		b := m.Write(nil, a[0].Text())
 		b[at] = b[at]&^mask | byte(a[2].Int())<<shift
-		return pgtypes.NewBytes(b), nil
+		return text(meter.String(b))
 	}
 }

@@ -1,6 +1,7 @@
 package scalar
 
 import (
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -39,15 +40,18 @@ var compared = []struct {
 func init() {
 	for _, f := range compared {
 		for name, test := range Tests {
-			add(map[string]Func{f.prefix + name: comparison(f.typ, test)})
+			if f.typ == pgtypes.BPChar || f.typ == pgtypes.OidVector {
+				addMetered(map[string]MeteredFunc{f.prefix + name: MeteredComparison(f.typ, test)})
+			} else {
+				addAnySize(map[string]Func{f.prefix + name: comparison(f.typ, test)})
+			}
 		}
 	}
 	for name, test := range Tests {
-		add(map[string]Func{
+		addMetered(map[string]MeteredFunc{"record_" + name: recordComparison(test), "array_" + name: arrayComparison(test)})
+		addAnySize(map[string]Func{
 			"name" + name + "text": comparison(pgtypes.Text, test),
 			"text" + name + "name": comparison(pgtypes.Text, test),
-			"record_" + name:       recordComparison(test),
-			"array_" + name:        arrayComparison(test),
 			// Dates become timestamps at midnight.
 			"date_" + name + "_timestamp": mixed(test, true, false),
 			"timestamp_" + name + "_date": mixed(test, false, true),
@@ -65,18 +69,25 @@ func comparison(typ pgtypes.OID, test func(int) bool) Func {
 	return func(a []Value) (Value, error) { return boolean(test(pgtypes.Compare(typ, a[0], a[1]))) }
 }
 
+// MeteredComparison returns a comparison operator for a type whose values can be slow to compare.
+func MeteredComparison(typ pgtypes.OID, test func(int) bool) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		return boolean(test(pgtypes.CompareMetered(m, typ, a[0], a[1])))
+	}
+}
+
 // recordComparison compares rows up to the first fields that differ. Only now is it known whether
 // they can be compared.
-func recordComparison(test func(int) bool) Func {
-	return func(a []Value) (Value, error) {
-		order, err := compareFields(a[0].Record(), a[1].Record())
+func recordComparison(test func(int) bool) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		order, err := compareFields(m, a[0].Record(), a[1].Record())
 		return pgtypes.NewBool(test(order)), err
 	}
 }
 
 // arrayComparison compares arrays. Rows in them are checked as those that stand alone.
-func arrayComparison(test func(int) bool) Func {
-	return func(a []Value) (Value, error) {
+func arrayComparison(test func(int) bool) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
 		x, y := a[0].Array(), a[1].Array()
 		for i := 0; x.Elem == pgtypes.Record && i < min(len(x.Elems), len(y.Elems)); i++ {
 			l, r := x.Elems[i], y.Elems[i]
@@ -86,16 +97,17 @@ func arrayComparison(test func(int) bool) Func {
 			if l.IsNull() {
 				continue
 			}
-			if order, err := compareFields(l.Record(), r.Record()); order != 0 || err != nil {
+			if order, err := compareFields(m, l.Record(), r.Record()); order != 0 || err != nil {
 				return pgtypes.NewBool(test(order)), err
 			}
 		}
-		return boolean(test(pgtypes.Compare(pgtypes.AnyArray, a[0], a[1])))
+		return boolean(test(pgtypes.CompareMetered(m, pgtypes.AnyArray, a[0], a[1])))
 	}
 }
 
-func compareFields(x, y *pgtypes.RecordValue) (order int, err error) {
+func compareFields(m *meter.Meter, x, y *pgtypes.RecordValue) (order int, err error) {
 	for i := range min(len(x.Fields), len(y.Fields)) {
+		m.Tick(meter.Step)
 		switch a, b := x.Fields[i], y.Fields[i]; {
 		case x.Types[i] != y.Types[i]:
 			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot compare dissimilar column types %s and %s at record column %d",
@@ -106,9 +118,9 @@ func compareFields(x, y *pgtypes.RecordValue) (order int, err error) {
 		case b.IsNull():
 			order = -1
 		case a.Record() != nil:
-			order, err = compareFields(a.Record(), b.Record())
+			order, err = compareFields(m, a.Record(), b.Record())
 		default:
-			order = pgtypes.Compare(x.Types[i], a, b)
+			order = pgtypes.CompareMetered(m, x.Types[i], a, b)
 		}
 		if order != 0 || err != nil {
 			return order, err

@@ -3,17 +3,18 @@ package scalar
 import (
 	"slices"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	add(map[string]Func{
-		"hstore_from_text": func(a []Value) (Value, error) {
+	addMetered(map[string]MeteredFunc{
+		"hstore_from_text": func(m *meter.Meter, a []Value) (Value, error) {
 			if a[0].IsNull() {
 				return pgtypes.Null(), nil
 			}
-			return pgtypes.HstoreOf(a[:2])
+			return pgtypes.HstoreOf(m, a[:2])
 		},
 		"hstore_from_array":  hstoreFromArray,
 		"hstore_from_arrays": hstoreFromArrays,
@@ -21,7 +22,7 @@ func init() {
 }
 
 // hstoreFromArray implements hstore(text[]). Keys and values alternate, or the array has one row for each pair.
-func hstoreFromArray(a []Value) (Value, error) {
+func hstoreFromArray(m *meter.Meter, a []Value) (Value, error) {
 	array := a[0].Array()
 	switch dims := array.Dims; {
 	case len(dims) == 1 && dims[0].Len%2 != 0:
@@ -31,11 +32,11 @@ func hstoreFromArray(a []Value) (Value, error) {
 	case len(dims) > 2:
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")
 	}
-	return pgtypes.HstoreOf(array.Elems)
+	return pgtypes.HstoreOf(m, array.Elems)
 }
 
 // hstoreFromArrays implements hstore(keys text[], values text[]). If values is NULL, every value is NULL.
-func hstoreFromArrays(a []Value) (Value, error) {
+func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return pgtypes.Null(), nil
 	}
@@ -46,7 +47,7 @@ func hstoreFromArrays(a []Value) (Value, error) {
 	case values != nil && !slices.Equal(keys.Dims, values.Dims):
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "arrays must have same bounds")
 	}
-	items := make([]Value, 0, 2*len(keys.Elems))
+	items := meter.Reserve[Value](m, nil, 2*len(keys.Elems))
 	for i, key := range keys.Elems {
 		value := pgtypes.Null()
 		if values != nil {
@@ -54,5 +55,5 @@ func hstoreFromArrays(a []Value) (Value, error) {
 		}
 		items = append(items, key, value)
 	}
-	return pgtypes.HstoreOf(items)
+	return pgtypes.HstoreOf(m, items)
 }

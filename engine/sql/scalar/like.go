@@ -4,17 +4,18 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	match := func(fold, want bool) Func {
-		return func(a []Value) (Value, error) {
+	match := func(fold, want bool) MeteredFunc {
+		return func(m *meter.Meter, a []Value) (Value, error) {
 			s, p := a[0].Text(), a[1].Text()
 			if fold {
-				s, p = asciiMap(s, 'A', 'Z', 'a'-'A'), asciiMap(p, 'A', 'Z', 'a'-'A')
+				s, p = m.Map(s, lowerASCII), m.Map(p, lowerASCII)
 			}
-			ok, err := like(s, p)
+			ok, err := like(m, s, p)
 			if err != nil {
 				return Value{}, err
 			}
@@ -22,7 +23,7 @@ func init() {
 		}
 	}
 	for _, t := range []string{"text", "name", "bytea"} {
-		add(map[string]Func{
+		addMetered(map[string]MeteredFunc{
 			t + "like": match(false, true), t + "nlike": match(false, false),
 			t + "iclike": match(true, true), t + "icnlike": match(true, false),
 		})
@@ -38,10 +39,13 @@ func init() {
 
 // like matches % and _, with a backslash before a character taken literally. Back
 // tracking goes to the last % only: linear in the text for each % in the pattern.
-func like(s, p string) (bool, error) {
+func like(m *meter.Meter, s, p string) (bool, error) {
 	star, starText := -1, 0
 	i, j := 0, 0
-	for {
+	for steps := 1; ; steps++ {
+		if steps%1024 == 0 {
+			m.Tick(1024)
+		}
 		if j < len(p) {
 			switch p[j] {
 			case '%':

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -28,24 +29,26 @@ func floatOf(d *apd.Decimal, bits uint) *big.Float {
 func halvings(bits uint) int { return 4 + int(math.Sqrt(float64(bits)))/4 }
 
 // lnFloat returns the natural logarithm of a positive number, with so many bits behind the point.
-func lnFloat(x *big.Float, bits uint) *big.Float {
+func lnFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	n := halvings(bits)
 	bits += guardBits + 2*uint(n)
-	m := newFloat(bits)
-	exp := x.MantExp(m)
-	m.SetPrec(bits)
-	if m.Cmp(big.NewFloat(math.Sqrt2/2)) < 0 { // between 0.7 and 1.4
-		m.SetMantExp(m, 1)
+	mantissa := newFloat(bits)
+	exp := x.MantExp(mantissa)
+	mantissa.SetPrec(bits)
+	if mantissa.Cmp(big.NewFloat(math.Sqrt2/2)) < 0 { // between 0.7 and 1.4
+		mantissa.SetMantExp(mantissa, 1)
 		exp--
 	}
 	for range n {
-		m.Sqrt(m)
+		m.Tick(int(bits))
+		mantissa.Sqrt(mantissa)
 	}
 	one := newFloat(bits).SetInt64(1)
-	z := newFloat(bits).Quo(newFloat(bits).Sub(m, one), newFloat(bits).Add(m, one))
+	z := newFloat(bits).Quo(newFloat(bits).Sub(mantissa, one), newFloat(bits).Add(mantissa, one))
 	sum := newFloat(bits).Set(z) // of z^k/k for odd k: half the logarithm
 	square := newFloat(bits).Mul(z, z)
 	for k := int64(3); z.Sign() != 0; k += 2 {
+		m.Tick(int(bits))
 		z.Mul(z, square)
 		term := newFloat(bits).Quo(z, newFloat(bits).SetInt64(k))
 		if term.MantExp(nil) < -int(bits) {
@@ -54,17 +57,18 @@ func lnFloat(x *big.Float, bits uint) *big.Float {
 		sum.Add(sum, term)
 	}
 	sum.SetMantExp(sum, n+1)
-	return sum.Add(sum, newFloat(bits).Mul(ln2(bits), newFloat(bits).SetInt64(int64(exp))))
+	return sum.Add(sum, newFloat(bits).Mul(ln2(m, bits), newFloat(bits).SetInt64(int64(exp))))
 }
 
 // ln2 is 18 atanh(1/26) - 2 atanh(1/4801) + 8 atanh(1/8749).
-func ln2(bits uint) *big.Float {
+func ln2(m *meter.Meter, bits uint) *big.Float {
 	sum := new(big.Int)
 	for _, part := range [][2]int64{{18, 26}, {-2, 4801}, {8, 8749}} {
 		square := big.NewInt(part[1] * part[1])
 		power := new(big.Int).Lsh(big.NewInt(part[0]), bits+guardBits)
 		power.Quo(power, big.NewInt(part[1]))
 		for k := int64(1); power.Sign() != 0; k += 2 {
+			m.Tick(int(bits))
 			sum.Add(sum, new(big.Int).Quo(power, big.NewInt(k)))
 			power.Quo(power, square)
 		}
@@ -74,16 +78,17 @@ func ln2(bits uint) *big.Float {
 }
 
 // expFloat is e to the x, with so many bits in all.
-func expFloat(x *big.Float, bits uint) *big.Float {
+func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	n := halvings(bits)
 	bits += guardBits + 2*uint(n)
-	log := ln2(bits)
+	log := ln2(m, bits)
 	quotient, _ := newFloat(bits).Quo(x, log).Float64()
 	twos := math.Round(quotient)
 	r := newFloat(bits).Sub(x, newFloat(bits).Mul(log, big.NewFloat(twos)))
 	r.SetMantExp(r, -n)
 	sum, term := newFloat(bits).SetInt64(1), newFloat(bits).SetInt64(1)
 	for k := int64(1); ; k++ {
+		m.Tick(int(bits))
 		term.Mul(term, r)
 		term.Quo(term, newFloat(bits).SetInt64(k))
 		if term.Sign() == 0 || term.MantExp(nil) < -int(bits) {
@@ -92,16 +97,17 @@ func expFloat(x *big.Float, bits uint) *big.Float {
 		sum.Add(sum, term)
 	}
 	for range n {
+		m.Tick(int(bits))
 		sum.Mul(sum, sum)
 	}
 	return sum.SetMantExp(sum, int(twos))
 }
 
 // powFloat returns a positive number to any power.
-func powFloat(a, b *apd.Decimal, bits uint) *big.Float {
+func powFloat(m *meter.Meter, a, b *apd.Decimal, bits uint) *big.Float {
 	// The product may have six digits before the point, and is as exact as the logarithm
 	// behind what b multiplies.
 	more := bits + 32 + uint(max(0, floatOf(b, guardBits).MantExp(nil)))
-	x := lnFloat(floatOf(a, more+guardBits), more)
-	return expFloat(x.Mul(x, floatOf(b, x.Prec())), bits)
+	x := lnFloat(m, floatOf(a, more+guardBits), more)
+	return expFloat(m, x.Mul(x, floatOf(b, x.Prec())), bits)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -23,7 +24,7 @@ func TestLogarithmsAgree(t *testing.T) {
 			name string
 			got  *big.Float
 			want func(*apd.Context, *apd.Decimal, *apd.Decimal) (apd.Condition, error)
-		}{{"ln", lnFloat(x, 300), (*apd.Context).Ln}, {"exp", expFloat(x, 300), (*apd.Context).Exp}} {
+		}{{"ln", lnFloat(nil, x, 300), (*apd.Context).Ln}, {"exp", expFloat(nil, x, 300), (*apd.Context).Exp}} {
 			var want apd.Decimal
 			if _, err := c.want(ctx, &want, d); err != nil {
 				continue // beyond what apd computes
@@ -45,8 +46,8 @@ func TestLogarithmsAgree(t *testing.T) {
 // TestLogarithmsOfTinyNumbers: a thousand digits, which once took minutes.
 func TestLogarithmsOfTinyNumbers(t *testing.T) {
 	tiny := pgtypes.NumericFromBig(big.NewInt(1), maxScale)
-	for name, f := range map[string]func(*apd.Decimal) (*apd.Decimal, error){"ln": lnNumeric, "exp": expNumeric} {
-		if got, err := f(tiny); err != nil || pgtypes.NumericScale(got) != maxScale {
+	for name, f := range map[string]func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error){"ln": lnNumeric, "exp": expNumeric} {
+		if got, err := f(nil, tiny); err != nil || pgtypes.NumericScale(got) != maxScale {
 			t.Errorf("%s: %v %v", name, got, err)
 		}
 	}

@@ -7,21 +7,30 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	one := func(f func(*apd.Decimal) (*apd.Decimal, error)) Func {
-		return func(a []Value) (Value, error) { return numeric(f(a[0].Numeric())) }
+	one := func(f func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error)) MeteredFunc {
+		return func(m *meter.Meter, a []Value) (Value, error) { return numeric(f(m, a[0].Numeric())) }
 	}
+	addMetered(map[string]MeteredFunc{
+		"numeric_power": func(m *meter.Meter, a []Value) (Value, error) {
+			return numeric(powerNumeric(m, a[0].Numeric(), a[1].Numeric()))
+		},
+		"numeric_exp": one(expNumeric),
+		"numeric_ln":  one(lnNumeric),
+		"numeric_log": func(m *meter.Meter, a []Value) (Value, error) {
+			return numeric(logNumericTo(m, a[0].Numeric(), a[1].Numeric()))
+		},
+		"sql:log/1": one(func(m *meter.Meter, d *apd.Decimal) (*apd.Decimal, error) {
+			return logNumericTo(m, pgtypes.NumericFromInt(10), d)
+		}),
+	})
 	add(map[string]Func{
-		"numeric_power": func(a []Value) (Value, error) { return numeric(powerNumeric(a[0].Numeric(), a[1].Numeric())) },
-		"numeric_exp":   one(expNumeric),
-		"numeric_ln":    one(lnNumeric),
-		"numeric_log":   func(a []Value) (Value, error) { return numeric(logNumericTo(a[0].Numeric(), a[1].Numeric())) },
-		"sql:log/1":     one(func(d *apd.Decimal) (*apd.Decimal, error) { return logNumericTo(pgtypes.NumericFromInt(10), d) }),
-		"numeric_fac":   factorial,
+		"numeric_fac": factorial,
 	})
 }
 
@@ -35,7 +44,7 @@ const maxWork = 20_000
 
 // powerNumeric is power(): integer exponents exactly, others by logarithm, at the
 // scales that PostgreSQL's power_var chooses.
-func powerNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
+func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 	if a.Form == apd.NaN || b.Form == apd.NaN {
 		if b.IsZero() || isOne(a) {
 			return pgtypes.NumericFromInt(1), nil
@@ -56,14 +65,14 @@ func powerNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 		return powerInfinite(a, b), nil
 	}
 	if n := pgtypes.NumericBig(whole); integral && n.IsInt64() && n.Int64() == int64(int32(n.Int64())) {
-		return powerInt(a, n.Int64())
+		return powerInt(m, a, n.Int64())
 	}
 	if a.IsZero() {
 		return pgtypes.NumericFromBig(new(big.Int), minSigDigits), nil
 	}
 	negative := a.Negative && pgtypes.NumericBig(whole).Bit(0) == 1
 	a = new(apd.Decimal).Abs(a)
-	weight := powerWeight(a, b)
+	weight := powerWeight(m, a, b)
 	switch {
 	case weight*math.Ln10 >= maxExponent:
 		return nil, numericOverflow
@@ -72,7 +81,7 @@ func powerNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 	}
 	scale := min(max(minSigDigits-int(weight), pgtypes.NumericScale(a), pgtypes.NumericScale(b), 0), maxScale)
 	return compute(scale, weight, func(bits uint) *big.Float {
-		x := powFloat(a, b, bits)
+		x := powFloat(m, a, b, bits)
 		if negative {
 			x.Neg(x)
 		}
@@ -82,9 +91,12 @@ func powerNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 
 // powerWeight is log10 of a power, also of a number that differs from 1 in its last digit
 // alone; ±infinity if it has no float.
-func powerWeight(a, b *apd.Decimal) float64 {
-	bits := uint(a.NumDigits())*4 + 2*guardBits
-	x := lnFloat(floatOf(a, bits), bits)
+func powerWeight(m *meter.Meter, a, b *apd.Decimal) float64 {
+	bits := uint(2 * guardBits)
+	if math.Abs(approxLog10(a)) < 1 { // Only near 1 does the logarithm depend on the last digits.
+		bits += uint(a.NumDigits()) * 4
+	}
+	x := lnFloat(m, floatOf(a, bits), bits)
 	exponent, _ := x.Mul(x, floatOf(b, bits)).Float64()
 	return exponent * math.Log10E
 }
@@ -145,7 +157,7 @@ func compute(scale int, weight float64, f func(bits uint) *big.Float) (*apd.Deci
 	return pgtypes.NumericFromBig(rounded, scale), nil
 }
 
-func powerInt(a *apd.Decimal, n int64) (*apd.Decimal, error) {
+func powerInt(m *meter.Meter, a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	scale := min(max(minSigDigits, pgtypes.NumericScale(a)), maxScale)
 	switch {
 	case n == 0:
@@ -164,7 +176,7 @@ func powerInt(a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	if float64(abs)*float64(a.NumDigits()) > 200_000 {
 		// Too many digits to keep all: round on the way.
 		return compute(scale, weight, func(bits uint) *big.Float {
-			x := powFloat(new(apd.Decimal).Abs(a), pgtypes.NumericFromInt(n), bits)
+			x := powFloat(m, new(apd.Decimal).Abs(a), pgtypes.NumericFromInt(n), bits)
 			if a.Negative && n%2 != 0 {
 				x.Neg(x)
 			}
@@ -179,7 +191,7 @@ func powerInt(a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	return pgtypes.NumericRound(exact, scale), nil
 }
 
-func expNumeric(a *apd.Decimal) (*apd.Decimal, error) {
+func expNumeric(m *meter.Meter, a *apd.Decimal) (*apd.Decimal, error) {
 	switch {
 	case a.Form == apd.Infinite && a.Negative:
 		return pgtypes.NumericFromInt(0), nil
@@ -195,7 +207,7 @@ func expNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 	if x <= -maxExponent {
 		return pgtypes.NumericFromBig(new(big.Int), scale), nil
 	}
-	return compute(scale, weight, func(bits uint) *big.Float { return expFloat(floatOf(a, bits+guardBits), bits) })
+	return compute(scale, weight, func(bits uint) *big.Float { return expFloat(m, floatOf(a, bits+guardBits), bits) })
 }
 
 // checkLog refuses what has no logarithm.
@@ -210,7 +222,7 @@ func checkLog(d *apd.Decimal) error {
 }
 
 // lnNumeric returns the natural logarithm, with at least 16 significant digits.
-func lnNumeric(a *apd.Decimal) (*apd.Decimal, error) {
+func lnNumeric(m *meter.Meter, a *apd.Decimal) (*apd.Decimal, error) {
 	if err := checkLog(a); err != nil {
 		return nil, err
 	}
@@ -218,11 +230,11 @@ func lnNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 		return a, nil
 	}
 	scale := min(max(minSigDigits-logWeight(a), pgtypes.NumericScale(a), 0), maxScale)
-	return compute(scale, 8, func(bits uint) *big.Float { return lnFloat(floatOf(a, bits+guardBits), bits) })
+	return compute(scale, 8, func(bits uint) *big.Float { return lnFloat(m, floatOf(a, bits+guardBits), bits) })
 }
 
 // logNumericTo returns the logarithm to a base.
-func logNumericTo(base, a *apd.Decimal) (*apd.Decimal, error) {
+func logNumericTo(m *meter.Meter, base, a *apd.Decimal) (*apd.Decimal, error) {
 	if base.Form == apd.NaN || a.Form == apd.NaN {
 		return pgtypes.NumericNaN(), nil
 	}
@@ -243,8 +255,8 @@ func logNumericTo(base, a *apd.Decimal) (*apd.Decimal, error) {
 	scale := min(max(minSigDigits-weight, pgtypes.NumericScale(base), pgtypes.NumericScale(a), 0), maxScale)
 	return compute(scale, math.Abs(float64(weight))+8, func(bits uint) *big.Float {
 		bits += 64 // a base near to 1 has a small logarithm
-		x := lnFloat(floatOf(a, bits+guardBits), bits)
-		return x.Quo(x, lnFloat(floatOf(base, bits+guardBits), bits))
+		x := lnFloat(m, floatOf(a, bits+guardBits), bits)
+		return x.Quo(x, lnFloat(m, floatOf(base, bits+guardBits), bits))
 	})
 }
 

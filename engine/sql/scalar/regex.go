@@ -4,39 +4,41 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
 func init() {
-	match := func(flags string, want bool) Func {
-		return func(a []Value) (Value, error) {
-			re, err := compile(a[1].Text(), flags)
+	match := func(flags string, want bool) MeteredFunc {
+		return func(m *meter.Meter, a []Value) (Value, error) {
+			re, err := compile(m, a[1].Text(), flags)
 			if err != nil {
 				return Value{}, err
 			}
-			return boolean(re.MatchString(a[0].Text()) == want)
+			return boolean(re.matches(m, a[0].Text()) == want)
 		}
 	}
 	for _, t := range []string{"text", "name"} {
-		add(map[string]Func{
+		addMetered(map[string]MeteredFunc{
 			t + "regexeq": match("", true), t + "regexne": match("", false),
 			t + "icregexeq": match("i", true), t + "icregexne": match("i", false),
 		})
 	}
-	add(map[string]Func{
+	addMetered(map[string]MeteredFunc{
 		"textregexsubstr":                regexSubstr,
-		"textregexreplace_noopt":         func(a []Value) (Value, error) { return regexReplace(a, "") },
-		"textregexreplace":               func(a []Value) (Value, error) { return regexReplace(a, a[3].Text()) },
-		"regexp_match_no_flags":          func(a []Value) (Value, error) { return regexMatch(a, "") },
-		"regexp_match":                   func(a []Value) (Value, error) { return regexMatch(a, a[2].Text()) },
-		"regexp_split_to_array_no_flags": func(a []Value) (Value, error) { return regexSplit(a, "") },
-		"regexp_split_to_array":          func(a []Value) (Value, error) { return regexSplit(a, a[2].Text()) },
-		"similar_to_escape_1":            func(a []Value) (Value, error) { return similarPattern(a[0].Text(), `\`) },
-		"similar_to_escape_2":            func(a []Value) (Value, error) { return similarPattern(a[0].Text(), a[1].Text()) },
+		"textregexreplace_noopt":         func(m *meter.Meter, a []Value) (Value, error) { return regexReplace(m, a, "") },
+		"textregexreplace":               func(m *meter.Meter, a []Value) (Value, error) { return regexReplace(m, a, a[3].Text()) },
+		"regexp_match_no_flags":          func(m *meter.Meter, a []Value) (Value, error) { return regexMatch(m, a, "") },
+		"regexp_match":                   func(m *meter.Meter, a []Value) (Value, error) { return regexMatch(m, a, a[2].Text()) },
+		"regexp_split_to_array_no_flags": func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, "") },
+		"regexp_split_to_array":          func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, a[2].Text()) },
+	})
+	add(map[string]Func{
+		"similar_to_escape_1": func(a []Value) (Value, error) { return similarPattern(a[0].Text(), `\`) },
+		"similar_to_escape_2": func(a []Value) (Value, error) { return similarPattern(a[0].Text(), a[1].Text()) },
 		"similar_escape": func(a []Value) (Value, error) {
 			if a[0].IsNull() {
 				return Value{}, nil
@@ -48,66 +50,6 @@ func init() {
 			return similarPattern(a[0].Text(), esc)
 		},
 	})
-}
-
-// cache keeps compiled patterns: catalog queries match one pattern against
-// thousands of names.
-var cache struct {
-	sync.Mutex
-	m map[string]*regexp.Regexp
-}
-
-const cacheSize = 64
-
-// compile translates an advanced regular expression to Go's syntax and compiles it.
-func compile(pattern, flags string) (*regexp.Regexp, error) {
-	key := flags + "/" + pattern
-	cache.Lock()
-	re, ok := cache.m[key]
-	cache.Unlock()
-	if ok {
-		return re, nil
-	}
-	pattern, unicode := strings.CutPrefix(pattern, unicodePrefix)
-	whole := pattern
-	if before, rest, ok := strings.Cut(strings.TrimPrefix(pattern, "^(?:"), beforePart); ok {
-		whole = "^(?U:" + before + ")(" + rest // Go asks each repetition in a group, PostgreSQL the group
-	}
-	translated, err := translateRegex(whole, unicode)
-	if err != nil {
-		return nil, err
-	}
-	mode := "s" // a dot takes newlines too
-	for _, f := range flags {
-		switch f {
-		case 'i':
-			mode += "i"
-		case 'n', 'm':
-			mode = strings.ReplaceAll(mode, "s", "") + "m"
-		}
-	}
-	if mode != "" {
-		translated = "(?" + mode + ")" + translated
-	}
-	if strings.Contains(flags, behind) {
-		if translated, err = withoutStart(translated); err != nil {
-			return nil, regexError(err)
-		}
-	}
-	re, gerr := regexp.Compile(translated)
-	if gerr != nil {
-		return nil, regexError(gerr)
-	}
-	if !strings.Contains(pattern, "*?") && !strings.Contains(pattern, "+?") && !strings.Contains(pattern, "??") && !strings.Contains(pattern, "}?") {
-		re.Longest() // POSIX's rule, unless the pattern asks for short matches
-	}
-	cache.Lock()
-	if cache.m == nil || len(cache.m) >= cacheSize {
-		cache.m = map[string]*regexp.Regexp{}
-	}
-	cache.m[key] = re
-	cache.Unlock()
-	return re, nil
 }
 
 func invalidRegex(what string) error {
@@ -137,6 +79,9 @@ func regexError(err error) error {
 	}
 	return invalidRegex(e.Code.String())
 }
+
+// longestClass is an upper bound for the length of a character class such as [:alpha:].
+const longestClass = 64
 
 // translateRegex maps what the two dialects spell differently. What Go has no like
 // of (back references, look-around) is 0A000.
@@ -175,7 +120,7 @@ func translateRegex(p string, unicode bool) (string, error) {
 			}
 			continue
 		case c == '[' && i+1 < len(p) && p[i+1] == ':':
-			if end := strings.Index(p[i:], ":]"); end > 0 {
+			if end := strings.Index(p[i:min(i+longestClass, len(p))], ":]"); end > 0 {
 				class := p[i : i+end+2]
 				if members, ok := unicodeClasses[class]; ok && unicode {
 					class = members
@@ -231,26 +176,26 @@ func translateEscape(b *strings.Builder, p string) (int, error) {
 }
 
 // regexSubstr gives the first group if there is one, else the whole match.
-func regexSubstr(a []Value) (Value, error) {
-	re, err := compile(a[1].Text(), "")
+func regexSubstr(m *meter.Meter, a []Value) (Value, error) {
+	re, err := compile(m, a[1].Text(), "")
 	if err != nil {
 		return Value{}, err
 	}
-	m := re.FindStringSubmatchIndex(a[0].Text())
-	if m == nil {
+	match := re.find(m, a[0].Text(), 0)
+	if match == nil {
 		return Value{}, nil
 	}
-	if len(m) > 2 {
-		m = m[2:]
+	if len(match) > 2 {
+		match = match[2:]
 	}
-	if m[0] < 0 {
+	if match[0] < 0 {
 		return Value{}, nil
 	}
-	return text(a[0].Text()[m[0]:m[1]])
+	return text(a[0].Text()[match[0]:match[1]])
 }
 
 func regexFlags(flags string, allowGlobal bool) (global bool, rest string, err error) {
-	for _, f := range flags {
+	for _, f := range meter.Bounded(flags) {
 		switch f {
 		case 'g':
 			if !allowGlobal {
@@ -259,7 +204,9 @@ func regexFlags(flags string, allowGlobal bool) (global bool, rest string, err e
 			}
 			global = true
 		case 'i', 'n', 'm':
-			rest += string(f)
+			if !strings.ContainsRune(rest, f) {
+				rest += string(f)
+			}
 		case 'c':
 			rest = strings.ReplaceAll(rest, "i", "")
 		case 's', 'e', 't':
@@ -270,123 +217,121 @@ func regexFlags(flags string, allowGlobal bool) (global bool, rest string, err e
 	return global, rest, nil
 }
 
-func regexReplace(a []Value, flags string) (Value, error) {
+func regexReplace(m *meter.Meter, a []Value, flags string) (Value, error) {
 	global, rest, err := regexFlags(flags, true)
 	if err != nil {
 		return Value{}, err
 	}
-	re, err := compile(a[1].Text(), rest)
+	re, err := compile(m, a[1].Text(), rest)
 	if err != nil {
 		return Value{}, err
 	}
-	s, n := a[0].Text(), 1
+	n := int64(1)
 	if global {
-		n = -1
+		n = 0
 	}
-	var b strings.Builder
-	at := 0
-	for _, m := range re.FindAllStringSubmatchIndex(s, n) {
-		b.WriteString(s[at:m[0]])
-		expand(&b, a[2].Text(), s, m)
-		at = m[1]
-		if b.Len() > maxText {
-			return Value{}, tooLong
-		}
-	}
-	b.WriteString(s[at:])
-	return text(b.String())
+	return text(re.replace(m, a[0].Text(), 0, a[2].Text(), n))
 }
 
 // expand writes a replacement: \1 … \9 are groups, \& the match, \\ a backslash.
-func expand(b *strings.Builder, with, s string, m []int) {
-	for i := 0; i < len(with); i++ {
-		if with[i] != '\\' || i+1 == len(with) {
-			b.WriteByte(with[i])
-			continue
+func expand(m *meter.Meter, b []byte, with, s string, match []int) []byte {
+	for {
+		i := m.Index(with, `\`)
+		if i < 0 || i+1 == len(with) {
+			return m.Write(b, with)
 		}
-		i++
-		switch c := with[i]; {
+		b = m.Write(b, with[:i])
+		switch c := with[i+1]; {
 		case c >= '1' && c <= '9':
-			if g := 2 * int(c-'0'); g < len(m) && m[g] >= 0 {
-				b.WriteString(s[m[g]:m[g+1]])
+			if g := 2 * int(c-'0'); g < len(match) && match[g] >= 0 {
+				b = m.Write(b, s[match[g]:match[g+1]])
 			}
 		case c == '&':
-			b.WriteString(s[m[0]:m[1]])
+			b = m.Write(b, s[match[0]:match[1]])
 		case c == '\\':
-			b.WriteByte('\\')
+			b = m.Write(b, `\`)
 		default:
-			b.WriteByte('\\')
-			b.WriteByte(c)
+			b = m.Write(b, with[i:i+2])
 		}
+		with = with[i+2:]
 	}
 }
 
 // groups returns a match's groups as a text array, or the match if it has none.
-func groups(s string, m []int) Value {
-	if len(m) > 2 {
-		m = m[2:]
+func groups(s string, match []int) Value {
+	if len(match) > 2 {
+		match = match[2:]
 	}
 	var elems []Value
-	for i := 0; i < len(m); i += 2 {
-		if m[i] < 0 {
+	for i := 0; i < len(match); i += 2 {
+		if match[i] < 0 {
 			elems = append(elems, Value{})
 		} else {
-			elems = append(elems, pgtypes.NewText(s[m[i]:m[i+1]]))
+			elems = append(elems, pgtypes.NewText(s[match[i]:match[i+1]]))
 		}
 	}
 	return pgtypes.List(pgtypes.Text, elems)
 }
 
-func regexMatch(a []Value, flags string) (Value, error) {
+func regexMatch(m *meter.Meter, a []Value, flags string) (Value, error) {
 	_, rest, err := regexFlags(flags, false)
 	if err != nil {
 		return Value{}, err
 	}
-	re, err := compile(a[1].Text(), rest)
+	re, err := compile(m, a[1].Text(), rest)
 	if err != nil {
 		return Value{}, err
 	}
-	m := re.FindStringSubmatchIndex(a[0].Text())
-	if m == nil {
+	match := re.find(m, a[0].Text(), 0)
+	if match == nil {
 		return Value{}, nil
 	}
-	return groups(a[0].Text(), m), nil
+	return groups(a[0].Text(), match), nil
 }
+
+// matchSize is about how many bytes an array or one of its elements takes.
+const matchSize = 96
 
 // RegexMatches returns the rows of regexp_matches: one for each match with the flag g, and otherwise only the first
 // match.
-func RegexMatches(s, pattern, flags string) ([]Value, error) {
+func RegexMatches(m *meter.Meter, s, pattern, flags string) ([]Value, error) {
 	global, rest, err := regexFlags(flags, true)
 	if err != nil {
 		return nil, err
 	}
-	re, err := compile(pattern, rest)
+	re, err := compile(m, pattern, rest)
 	if err != nil {
 		return nil, err
 	}
-	n := 1
-	if global {
-		n = -1
-	}
 	var out []Value
-	for _, m := range re.FindAllStringSubmatchIndex(s, n) {
-		out = append(out, groups(s, m))
+	for match := range re.all(m, s) {
+		m.Grow(matchSize + matchSize*len(match)/4)
+		if out = meter.Append(m, out, groups(s, match)); !global {
+			break
+		}
 	}
 	return out, nil
 }
 
-func regexSplit(a []Value, flags string) (Value, error) {
+func regexSplit(m *meter.Meter, a []Value, flags string) (Value, error) {
 	_, rest, err := regexFlags(flags, true)
 	if err != nil {
 		return Value{}, err
 	}
-	re, err := compile(a[1].Text(), rest)
+	re, err := compile(m, a[1].Text(), rest)
 	if err != nil {
 		return Value{}, err
 	}
 	var elems []Value
-	for _, p := range re.Split(a[0].Text(), -1) {
-		elems = append(elems, pgtypes.NewText(p))
+	s, begin, end := a[0].Text(), 0, 0
+	for match := range re.all(m, s) {
+		if end = match[0]; match[1] != 0 {
+			elems = meter.Append(m, elems, pgtypes.NewText(s[begin:end]))
+		}
+		begin = match[1]
+	}
+	if end != len(s) || s == "" {
+		elems = meter.Append(m, elems, pgtypes.NewText(s[begin:]))
 	}
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
@@ -444,38 +389,4 @@ func similarPattern(p, esc string) (Value, error) {
 	}
 	b.WriteString(")$")
 	return text(b.String())
-}
-
-// matchSize is about what a match takes, with its place and as a value.
-const matchSize = 256
-
-// SizeOfMatches estimates the bytes needed to find the matches of the pattern a[1] in a[0] and replace each with
-// the string with. It counts the actual matches only if the worst case is large.
-func SizeOfMatches(a []Value, with, flags string) int64 {
-	s := a[0].Text()
-	each := int64(matchSize + len(with))
-	n := int64(len(s)) + 1
-	if !strings.Contains(flags, "g") {
-		n = 1
-	}
-	if n*each > 1<<20 {
-		re, err := compile(a[1].Text(), strings.Map(keepFlags, flags))
-		if err != nil {
-			return 0 // the function itself refuses the pattern
-		}
-		n = 0
-		re.ReplaceAllStringFunc(s, func(string) string {
-			n++
-			return ""
-		})
-	}
-	return int64(len(s)) + n*each
-}
-
-// keepFlags drops the flags that compile does not know.
-func keepFlags(r rune) rune {
-	if strings.ContainsRune("inm", r) {
-		return r
-	}
-	return -1
 }

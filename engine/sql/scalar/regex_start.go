@@ -13,13 +13,9 @@ func behindStart(start int64) string {
 	return ""
 }
 
-// withoutStart returns the expression with a part that never matches in place of the start of the
-// text.
-func withoutStart(translated string) (string, error) {
-	tree, err := syntax.Parse(translated, syntax.Perl)
-	if err != nil {
-		return "", err
-	}
+// removeStart replaces each anchor for the start of the text with a part that never matches. It returns the text of
+// the changed expression.
+func removeStart(tree *syntax.Regexp) string {
 	var walk func(*syntax.Regexp)
 	walk = func(re *syntax.Regexp) {
 		if re.Op == syntax.OpBeginText {
@@ -30,5 +26,5 @@ func withoutStart(translated string) (string, error) {
 		}
 	}
 	walk(tree)
-	return tree.String(), nil
+	return tree.String()
 }

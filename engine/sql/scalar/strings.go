@@ -1,14 +1,11 @@
 package scalar
 
 import (
-	"crypto/md5"
-	"crypto/sha256"
-	"crypto/sha512"
-	"encoding/hex"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
@@ -20,43 +17,56 @@ const maxText = 1<<30 - 5
 var tooLong = sqlstate.New(sqlstate.ProgramLimitExceeded, "requested length too large")
 
 func init() {
-	add(map[string]Func{
-		"textcat":  func(a []Value) (Value, error) { return concat(a[0].Text(), a[1].Text()) },
-		"byteacat": func(a []Value) (Value, error) { return concat(a[0].Text(), a[1].Text()) },
-		"textlen":  func(a []Value) (Value, error) { return integer(utf8.RuneCountInString(a[0].Text())) },
-		"bpcharlen": func(a []Value) (Value, error) {
-			return integer(utf8.RuneCountInString(strings.TrimRight(a[0].Text(), " ")))
+	addMetered(map[string]MeteredFunc{
+		"textcat":  func(m *meter.Meter, a []Value) (Value, error) { return concat(m, a[0].Text(), a[1].Text()) },
+		"byteacat": func(m *meter.Meter, a []Value) (Value, error) { return concat(m, a[0].Text(), a[1].Text()) },
+		"textlen":  func(m *meter.Meter, a []Value) (Value, error) { return integer(m.RuneCount(a[0].Text())) },
+		"bpcharlen": func(m *meter.Meter, a []Value) (Value, error) {
+			return integer(m.RuneCount(m.TrimPadding(a[0].Text())))
 		},
+		"lower":   func(m *meter.Meter, a []Value) (Value, error) { return text(m.Map(a[0].Text(), lowerASCII)) },
+		"upper":   func(m *meter.Meter, a []Value) (Value, error) { return text(m.Map(a[0].Text(), upperASCII)) },
+		"initcap": func(m *meter.Meter, a []Value) (Value, error) { return text(initcap(m, a[0].Text())) },
+		"text_substr": func(m *meter.Meter, a []Value) (Value, error) {
+			return substr(m, a[0].Text(), a[1].Int(), a[2].Int(), true)
+		},
+		"text_substr_no_len": func(m *meter.Meter, a []Value) (Value, error) {
+			return substr(m, a[0].Text(), a[1].Int(), 0, false)
+		},
+		"btrim": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(trim(m, a[0].Text(), a[1].Text(), true, true))
+		},
+		"ltrim": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(trim(m, a[0].Text(), a[1].Text(), true, false))
+		},
+		"rtrim": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(trim(m, a[0].Text(), a[1].Text(), false, true))
+		},
+		"btrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(trim(m, a[0].Text(), " ", true, true)) },
+		"ltrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(trim(m, a[0].Text(), " ", true, false)) },
+		"rtrim1":       func(m *meter.Meter, a []Value) (Value, error) { return text(m.TrimPadding(a[0].Text())) },
+		"replace_text": replaceText,
+		"text_reverse": func(m *meter.Meter, a []Value) (Value, error) { return text(reverse(m, a[0].Text())) },
+		"textpos":      textPos,
+		"text_left":    func(m *meter.Meter, a []Value) (Value, error) { return text(left(m, a[0].Text(), a[1].Int())) },
+		"text_right":   func(m *meter.Meter, a []Value) (Value, error) { return text(right(m, a[0].Text(), a[1].Int())) },
+		"lpad": func(m *meter.Meter, a []Value) (Value, error) {
+			return pad(m, a[0].Text(), a[1].Int(), a[2].Text(), true)
+		},
+		"rpad": func(m *meter.Meter, a []Value) (Value, error) {
+			return pad(m, a[0].Text(), a[1].Int(), a[2].Text(), false)
+		},
+		"sql:lpad/2": func(m *meter.Meter, a []Value) (Value, error) { return pad(m, a[0].Text(), a[1].Int(), " ", true) },
+		"sql:rpad/2": func(m *meter.Meter, a []Value) (Value, error) { return pad(m, a[0].Text(), a[1].Int(), " ", false) },
+		"repeat":     repeat,
+		"split_part": splitPart,
+	})
+	addAnySize(map[string]Func{
 		"textoctetlen":  func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
 		"byteaoctetlen": func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
-		"lower":         func(a []Value) (Value, error) { return text(asciiMap(a[0].Text(), 'A', 'Z', 'a'-'A')) },
-		"upper":         func(a []Value) (Value, error) { return text(asciiMap(a[0].Text(), 'a', 'z', 'A'-'a')) },
-		"initcap":       func(a []Value) (Value, error) { return text(initcap(a[0].Text())) },
-		"text_substr":   func(a []Value) (Value, error) { return substr(a[0].Text(), a[1].Int(), a[2].Int(), true) },
-		"text_substr_no_len": func(a []Value) (Value, error) {
-			return substr(a[0].Text(), a[1].Int(), 0, false)
-		},
-		"btrim":        func(a []Value) (Value, error) { return text(strings.Trim(a[0].Text(), a[1].Text())) },
-		"ltrim":        func(a []Value) (Value, error) { return text(strings.TrimLeft(a[0].Text(), a[1].Text())) },
-		"rtrim":        func(a []Value) (Value, error) { return text(strings.TrimRight(a[0].Text(), a[1].Text())) },
-		"btrim1":       func(a []Value) (Value, error) { return text(strings.Trim(a[0].Text(), " ")) },
-		"ltrim1":       func(a []Value) (Value, error) { return text(strings.TrimLeft(a[0].Text(), " ")) },
-		"rtrim1":       func(a []Value) (Value, error) { return text(strings.TrimRight(a[0].Text(), " ")) },
-		"replace_text": replaceText,
-		"text_reverse": func(a []Value) (Value, error) { return text(reverse(a[0].Text())) },
-		"textpos":      textPos,
 		"text_starts_with": func(a []Value) (Value, error) {
 			return boolean(strings.HasPrefix(a[0].Text(), a[1].Text()))
 		},
-		"text_left":  func(a []Value) (Value, error) { return text(left(a[0].Text(), a[1].Int())) },
-		"text_right": func(a []Value) (Value, error) { return text(right(a[0].Text(), a[1].Int())) },
-		"lpad":       func(a []Value) (Value, error) { return pad(a[0].Text(), a[1].Int(), a[2].Text(), true) },
-		"rpad":       func(a []Value) (Value, error) { return pad(a[0].Text(), a[1].Int(), a[2].Text(), false) },
-		"sql:lpad/2": func(a []Value) (Value, error) { return pad(a[0].Text(), a[1].Int(), " ", true) },
-		"sql:rpad/2": func(a []Value) (Value, error) { return pad(a[0].Text(), a[1].Int(), " ", false) },
-		"repeat":     repeat,
-		"split_part": splitPart,
-		"chr":        chr,
 		"ascii": func(a []Value) (Value, error) {
 			if a[0].Text() == "" {
 				return integer(0)
@@ -64,45 +74,67 @@ func init() {
 			r, _ := utf8.DecodeRuneInString(a[0].Text())
 			return integer(int(r))
 		},
-	})
-}
-
-func init() {
-	add(map[string]Func{
-		"translate":   func(a []Value) (Value, error) { return text(translate(a[0].Text(), a[1].Text(), a[2].Text())) },
-		"textoverlay": func(a []Value) (Value, error) { return overlay(a[0].Text(), a[1].Text(), a[2].Int(), a[3].Int()) },
-		"textoverlay_no_len": func(a []Value) (Value, error) {
-			return overlay(a[0].Text(), a[1].Text(), a[2].Int(), int64(utf8.RuneCountInString(a[1].Text())))
-		},
-		"quote_ident":   func(a []Value) (Value, error) { return text(parser.QuoteIdent(a[0].Text())) },
-		"quote_literal": func(a []Value) (Value, error) { return text(QuoteLiteral(a[0].Text())) },
-		"quote_nullable": func(a []Value) (Value, error) {
-			if a[0].IsNull() {
-				return text("NULL")
-			}
-			return text(QuoteLiteral(a[0].Text()))
-		},
-		"md5_text":     md5Hex,
-		"md5_bytea":    md5Hex,
-		"sha224_bytea": func(a []Value) (Value, error) { s := sha256.Sum224([]byte(a[0].Text())); return text(string(s[:])) },
-		"sha384_bytea": func(a []Value) (Value, error) { s := sha512.Sum384([]byte(a[0].Text())); return text(string(s[:])) },
-		"sha512_bytea": func(a []Value) (Value, error) { s := sha512.Sum512([]byte(a[0].Text())); return text(string(s[:])) },
-		"sha256_bytea": func(a []Value) (Value, error) { s := sha256.Sum256([]byte(a[0].Text())); return text(string(s[:])) },
-		// Conversions among string types.
 		"name_text": same, "char_text": same, "name_bpchar": same, "char_bpchar": same,
 		"text_name":   func(a []Value) (Value, error) { return text(pgtypes.ClipName(a[0].Text())) },
 		"bpchar_name": func(a []Value) (Value, error) { return text(strings.TrimRight(pgtypes.ClipName(a[0].Text()), " ")) },
 		"text_char":   func(a []Value) (Value, error) { return pgtypes.ParseText(pgtypes.Char, a[0].Text()) },
-		"varchar":     func(a []Value) (Value, error) { return lengthCoercion(a, false) },
-		"bpchar":      func(a []Value) (Value, error) { return lengthCoercion(a, true) },
+	})
+	add(map[string]Func{
+		"chr": chr,
 	})
 }
 
-func concat(a, b string) (Value, error) {
+func init() {
+	addMetered(map[string]MeteredFunc{
+		"translate": func(m *meter.Meter, a []Value) (Value, error) {
+			return text(translate(m, a[0].Text(), a[1].Text(), a[2].Text()))
+		},
+		"textoverlay": func(m *meter.Meter, a []Value) (Value, error) {
+			return overlay(m, a[0].Text(), a[1].Text(), a[2].Int(), a[3].Int())
+		},
+		"textoverlay_no_len": func(m *meter.Meter, a []Value) (Value, error) {
+			return overlay(m, a[0].Text(), a[1].Text(), a[2].Int(), int64(m.RuneCount(a[1].Text())))
+		},
+		"quote_ident":   func(m *meter.Meter, a []Value) (Value, error) { return text(QuoteIdent(m, a[0].Text())) },
+		"quote_literal": func(m *meter.Meter, a []Value) (Value, error) { return text(QuoteLiteral(m, a[0].Text())) },
+		"quote_nullable": func(m *meter.Meter, a []Value) (Value, error) {
+			if a[0].IsNull() {
+				return text("NULL")
+			}
+			return text(QuoteLiteral(m, a[0].Text()))
+		},
+		"varchar": func(m *meter.Meter, a []Value) (Value, error) { return lengthCoercion(m, a, false) },
+		"bpchar":  func(m *meter.Meter, a []Value) (Value, error) { return lengthCoercion(m, a, true) },
+	})
+}
+
+func concat(m *meter.Meter, a, b string) (Value, error) {
 	if len(a)+len(b) > maxText {
 		return Value{}, tooLong
 	}
-	return text(a + b)
+	return text(m.Join(a, b))
+}
+
+func lowerASCII(s string) string { return asciiMap(s, 'A', 'Z', 'a'-'A') }
+func upperASCII(s string) string { return asciiMap(s, 'a', 'z', 'A'-'a') }
+
+// trim removes the characters in cutset from the start of s, from its end, or from both.
+func trim(m *meter.Meter, s, cutset string, start, end bool) string {
+	for start && s != "" {
+		_, n := utf8.DecodeRuneInString(s)
+		if m.Index(cutset, s[:n]) < 0 {
+			break
+		}
+		s = s[n:]
+	}
+	for end && s != "" {
+		_, n := utf8.DecodeLastRuneInString(s)
+		if m.Index(cutset, s[len(s)-n:]) < 0 {
+			break
+		}
+		s = s[:len(s)-n]
+	}
+	return s
 }
 
 // asciiMap shifts letters of a range: collation "C" knows no others.
@@ -121,10 +153,11 @@ func asciiMap(s string, from, to byte, by int) string {
 	return s
 }
 
-func initcap(s string) string {
-	b := []byte(s)
+func initcap(m *meter.Meter, s string) string {
+	b := m.Write(nil, s)
 	word := false
 	for i, c := range b {
+		m.Tick(1)
 		switch {
 		case c >= 'a' && c <= 'z':
 			if !word {
@@ -140,11 +173,11 @@ func initcap(s string) string {
 			word = c >= '0' && c <= '9'
 		}
 	}
-	return string(b)
+	return meter.String(b)
 }
 
 // substr counts characters from 1; a start before the text uses up length.
-func substr(s string, start, n int64, limited bool) (Value, error) {
+func substr(m *meter.Meter, s string, start, n int64, limited bool) (Value, error) {
 	end := int64(len(s)) + 1
 	if limited {
 		if n < 0 {
@@ -160,70 +193,82 @@ func substr(s string, start, n int64, limited bool) (Value, error) {
 	if end <= start {
 		return text("")
 	}
-	return text(cut(s, start-1, end-1))
+	return text(cut(m, s, start-1, end-1))
 }
 
 // cut returns the characters from (inclusive) to (exclusive), counted from 0.
-func cut(s string, from, to int64) string {
-	at, begin := int64(0), -1
-	for i := range s {
-		if at == from {
-			begin = i
-		}
-		if at == to {
-			return s[begin:i]
-		}
-		at++
-	}
-	if begin < 0 {
-		return ""
-	}
-	return s[begin:]
+func cut(m *meter.Meter, s string, from, to int64) string {
+	s = s[offset(m, s, from):]
+	return s[:offset(m, s, to-from)]
 }
 
-func replaceText(a []Value) (Value, error) {
+// offset returns the length in bytes of the first n characters of s.
+func offset(m *meter.Meter, s string, n int64) int {
+	if n >= int64(len(s)) {
+		return len(s)
+	}
+	for i := range s {
+		if n <= 0 {
+			return i
+		}
+		m.Tick(1)
+		n--
+	}
+	return len(s)
+}
+
+func replaceText(m *meter.Meter, a []Value) (Value, error) {
 	s, old, with := a[0].Text(), a[1].Text(), a[2].Text()
 	if old == "" || s == "" {
 		return a[0], nil
 	}
-	if grown := strings.Count(s, old) * (len(with) - len(old)); grown > maxText-len(s) {
+	size := len(s) - (len(with) - len(old)) // Split yields one more part than there are matches.
+	for range m.Split(s, old) {
+		size += len(with) - len(old)
+	}
+	if size > maxText {
 		return Value{}, tooLong
 	}
-	return text(strings.ReplaceAll(s, old, with))
+	out, between := meter.Reserve[byte](m, nil, size), ""
+	for part := range m.Split(s, old) {
+		out, between = m.Write(m.Write(out, between), part), with
+	}
+	return text(meter.String(out))
 }
 
-func reverse(s string) string {
-	out := make([]byte, len(s))
+func reverse(m *meter.Meter, s string) string {
+	out := meter.Reserve[byte](m, nil, len(s))[:len(s)]
 	at := len(s)
 	for i := 0; i < len(s); {
 		_, n := utf8.DecodeRuneInString(s[i:])
+		m.Tick(4)
 		at -= n
 		copy(out[at:], s[i:i+n])
 		i += n
 	}
-	return string(out)
+	return meter.String(out)
 }
 
-func textPos(a []Value) (Value, error) {
-	i := strings.Index(a[0].Text(), a[1].Text())
+func textPos(m *meter.Meter, a []Value) (Value, error) {
+	i := m.Index(a[0].Text(), a[1].Text())
 	if i < 0 {
 		return integer(0)
 	}
-	return integer(utf8.RuneCountInString(a[0].Text()[:i]) + 1)
+	return integer(m.RuneCount(a[0].Text()[:i]) + 1)
 }
 
-func left(s string, n int64) string {
+func left(m *meter.Meter, s string, n int64) string {
 	if n < 0 {
-		n += int64(utf8.RuneCountInString(s))
+		n += int64(m.RuneCount(s))
 	}
 	if n <= 0 {
 		return ""
 	}
-	return cut(s, 0, n)
+	return cut(m, s, 0, n)
 }
 
-func right(s string, n int64) string {
-	length := int64(utf8.RuneCountInString(s))
+func right(m *meter.Meter, s string, n int64) string {
+	length := int64(m.RuneCount(s))
 	skip := length - n
 	if n < 0 {
 		skip = -n
@@ -234,51 +279,39 @@ func right(s string, n int64) string {
 	if skip >= length {
 		return ""
 	}
-	return cut(s, skip, length)
+	return cut(m, s, skip, length)
 }
 
-func pad(s string, n int64, fill string, before bool) (Value, error) {
-	length := int64(utf8.RuneCountInString(s))
+func pad(m *meter.Meter, s string, n int64, fill string, before bool) (Value, error) {
+	length := int64(m.RuneCount(s))
 	n = max(n, 0)
 	if n <= length || fill == "" {
-		return text(cut0(s, min(n, length)))
+		return text(cut(m, s, 0, min(n, length)))
 	}
 	if n*int64(utf8.UTFMax) > maxText {
 		return Value{}, tooLong
 	}
-	whole, part := (n-length)/int64(utf8.RuneCountInString(fill)), (n-length)%int64(utf8.RuneCountInString(fill))
-	padding := cut0(fill, part)
-	var b strings.Builder
-	b.Grow(len(s) + len(fill)*int(whole) + len(padding))
+	whole, part := (n-length)/int64(m.RuneCount(fill)), (n-length)%int64(m.RuneCount(fill))
+	padding := cut(m, fill, 0, part)
+	b := meter.Reserve[byte](m, nil, len(s)+len(fill)*int(whole)+len(padding))
 	if !before {
-		b.WriteString(s)
+		b = m.Write(b, s)
 	}
-	for range whole {
-		b.WriteString(fill)
+	if b = m.Write(m.Repeat(b, fill, int(whole)), padding); before {
+		b = m.Write(b, s)
 	}
-	b.WriteString(padding)
-	if before {
-		b.WriteString(s)
-	}
-	return text(b.String())
+	return text(meter.String(b))
 }
 
-func cut0(s string, n int64) string {
-	if n == 0 {
-		return ""
-	}
-	return cut(s, 0, n)
-}
-
-func repeat(a []Value) (Value, error) {
+func repeat(m *meter.Meter, a []Value) (Value, error) {
 	s, n := a[0].Text(), max(a[1].Int(), 0)
 	if int64(len(s))*n > maxText {
 		return Value{}, tooLong
 	}
-	return text(strings.Repeat(s, int(n)))
+	return text(meter.String(m.Repeat(nil, s, int(n))))
 }
 
-func splitPart(a []Value) (Value, error) {
+func splitPart(m *meter.Meter, a []Value) (Value, error) {
 	s, sep, n := a[0].Text(), a[1].Text(), a[2].Int()
 	if n == 0 {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "field position must not be zero")
@@ -286,17 +319,24 @@ func splitPart(a []Value) (Value, error) {
 	if s == "" {
 		return text("")
 	}
-	parts := []string{s}
-	if sep != "" {
-		parts = strings.Split(s, sep)
-	}
-	if n < 0 {
-		n += int64(len(parts)) + 1
-	}
-	if n < 1 || n > int64(len(parts)) {
+	if sep == "" {
+		if n == 1 || n == -1 {
+			return a[0], nil
+		}
 		return text("")
 	}
-	return text(parts[n-1])
+	if n < 0 {
+		for range m.Split(s, sep) {
+			n++
+		}
+		n++
+	}
+	for part := range m.Split(s, sep) {
+		if n--; n == 0 {
+			return text(part)
+		}
+	}
+	return text("")
 }
 
 func chr(a []Value) (Value, error) {
@@ -314,25 +354,31 @@ func chr(a []Value) (Value, error) {
 	return text(string(rune(n)))
 }
 
-func translate(s, from, to string) string {
-	f, t := []rune(from), []rune(to)
-	var b strings.Builder
-next:
-	for _, r := range s {
-		for i, x := range f {
-			if x == r {
-				if i < len(t) {
-					b.WriteRune(t[i])
-				}
-				continue next
-			}
+func translate(m *meter.Meter, s, from, to string) string {
+	const deleted = -1
+	replacements := map[rune]rune{}
+	for _, r := range from {
+		m.Tick(meter.Step)
+		with, size := utf8.DecodeRuneInString(to)
+		if to = to[size:]; size == 0 {
+			with = deleted
 		}
-		b.WriteRune(r)
+		if _, ok := replacements[r]; !ok {
+			m.Grow(32)
+			replacements[r] = with
+		}
 	}
-	return b.String()
+	return m.Map(s, func(chunk string) string {
+		return strings.Map(func(r rune) rune {
+			if with, ok := replacements[r]; ok {
+				return with
+			}
+			return r
+		}, chunk)
+	})
 }
 
-func overlay(s, with string, start, n int64) (Value, error) {
+func overlay(m *meter.Meter, s, with string, start, n int64) (Value, error) {
 	if start <= 0 {
 		return Value{}, sqlstate.New(sqlstate.SubstringError, "negative substring length not allowed")
 	}
@@ -340,52 +386,62 @@ func overlay(s, with string, start, n int64) (Value, error) {
 	if end != int64(int32(end)) {
 		return Value{}, outOfRange("integer")
 	}
-	before, err := substr(s, 1, start-1, true)
+	before, err := substr(m, s, 1, start-1, true)
 	if err != nil {
 		return before, err
 	}
-	after, err := substr(s, end, 0, false)
+	after, err := substr(m, s, end, 0, false)
 	if err != nil {
 		return after, err
 	}
-	return text(before.Text() + with + after.Text())
+	return text(m.Join(before.Text(), with, after.Text()))
 }
 
 // QuoteLiteral quotes s as a SQL string literal.
-func QuoteLiteral(s string) string {
-	q := "'" + strings.ReplaceAll(s, "'", "''") + "'"
-	if strings.ContainsRune(s, '\\') {
-		q = "E" + strings.ReplaceAll(q, `\`, `\\`)
+func QuoteLiteral(m *meter.Meter, s string) string {
+	open := "'"
+	if m.Index(s, `\`) >= 0 {
+		open = "E'"
 	}
-	return q
+	return m.Join(open, m.Map(s, func(chunk string) string {
+		return strings.ReplaceAll(strings.ReplaceAll(chunk, "'", "''"), `\`, `\\`)
+	}), "'")
 }
 
-func md5Hex(a []Value) (Value, error) {
-	s := md5.Sum([]byte(a[0].Text()))
-	return text(hex.EncodeToString(s[:]))
+// QuoteIdent is parser.QuoteIdent for a string of any length.
+func QuoteIdent(m *meter.Meter, s string) string {
+	if len(s) <= meter.ChunkSize {
+		return parser.QuoteIdent(s)
+	}
+	for chunk := range m.Chunks(s) {
+		if s[0] >= '0' && s[0] <= '9' || strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
+			return m.Join(`"`, m.Map(s, func(chunk string) string { return strings.ReplaceAll(chunk, `"`, `""`) }), `"`)
+		}
+	}
+	return s
 }
 
 // lengthCoercion is varchar(n) and char(n): an explicit cast cuts, an assignment
 // refuses what is more than spaces.
-func lengthCoercion(a []Value, blankPadded bool) (Value, error) {
+func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) {
 	s, n, explicit := a[0].Text(), a[1].Int()-4, a[2].Bool()
 	if n < 0 {
 		return a[0], nil
 	}
-	length := int64(utf8.RuneCountInString(s))
+	length := int64(m.RuneCount(s))
 	if length > n {
-		rest := cut(s, n, length)
-		if !explicit && strings.Trim(rest, " ") != "" {
+		rest := cut(m, s, n, length)
+		if !explicit && m.TrimPadding(rest) != "" {
 			name := "character varying"
 			if blankPadded {
 				name = "character"
 			}
 			return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation, "value too long for type %s(%d)", name, n)
 		}
-		return text(cut0(s, n))
+		return text(cut(m, s, 0, n))
 	}
 	if blankPadded {
-		return text(s + strings.Repeat(" ", int(n-length)))
+		return text(meter.String(m.Repeat(m.Write(nil, s), " ", int(n-length))))
 	}
 	return a[0], nil
 }

@@ -36,7 +36,7 @@ func toNumber(a []Value) (Value, error) {
 	if err != nil || !f.isMulti {
 		return numeric(d, err)
 	}
-	by, err := powerNumeric(pgtypes.NumericFromInt(10), pgtypes.NumericFromInt(int64(-f.multi)))
+	by, err := powerNumeric(nil, pgtypes.NumericFromInt(10), pgtypes.NumericFromInt(int64(-f.multi)))
 	if err != nil {
 		return Value{}, err
 	}

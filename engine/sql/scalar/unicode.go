@@ -3,33 +3,36 @@ package scalar
 import (
 	"strings"
 	"unicode"
+
+	"seqd/engine/sql/meter"
 )
 
-// UnicodeFunctions replaces entries of Functions in a database whose LC_CTYPE is not C. The functions that take a
+// UnicodeFunctions replaces entries of Metered in a database whose LC_CTYPE is not C. The functions that take a
 // regular expression are not listed; see UnicodePattern.
-var UnicodeFunctions = map[string]Func{
-	"lower":       func(a []Value) (Value, error) { return text(strings.ToLower(a[0].Text())) },
-	"upper":       func(a []Value) (Value, error) { return text(strings.ToUpper(a[0].Text())) },
+var UnicodeFunctions = map[string]MeteredFunc{
+	"lower":       func(m *meter.Meter, a []Value) (Value, error) { return text(m.Map(a[0].Text(), strings.ToLower)) },
+	"upper":       func(m *meter.Meter, a []Value) (Value, error) { return text(m.Map(a[0].Text(), strings.ToUpper)) },
 	"initcap":     unicodeInitcap,
 	"texticlike":  unicodeILike(true),
 	"texticnlike": unicodeILike(false),
 }
 
-func unicodeInitcap(a []Value) (Value, error) {
+func unicodeInitcap(m *meter.Meter, a []Value) (Value, error) {
 	inWord := false
-	return text(strings.Map(func(r rune) rune {
+	letter := func(r rune) rune {
 		convert := unicode.ToUpper
 		if inWord {
 			convert = unicode.ToLower
 		}
 		inWord = unicode.IsLetter(r) || unicode.IsDigit(r)
 		return convert(r)
-	}, a[0].Text()))
+	}
+	return text(m.Map(a[0].Text(), func(chunk string) string { return strings.Map(letter, chunk) }))
 }
 
-func unicodeILike(want bool) Func {
-	return func(a []Value) (Value, error) {
-		matches, err := like(strings.ToLower(a[0].Text()), strings.ToLower(a[1].Text()))
+func unicodeILike(want bool) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		matches, err := like(m, m.Map(a[0].Text(), strings.ToLower), m.Map(a[1].Text(), strings.ToLower))
 		if err != nil {
 			return Value{}, err
 		}
@@ -45,7 +48,7 @@ const unicodePrefix = "\x00"
 // classes of the pattern, which is always the second argument, cover all of Unicode.
 func UnicodePattern(a []Value) []Value {
 	a = append([]Value(nil), a...)
-	a[1] = a[1].WithText(unicodePrefix + a[1].Text())
+	a[1] = a[1].WithText(unicodePrefix + a[1].Text()[:min(len(a[1].Text()), maxPattern+1)])
 	return a
 }
 
