@@ -56,7 +56,7 @@ func jsonEach(jsonb, text bool) SetFunc {
 		}
 		var rows []Value
 		for i, item := range n.Items {
-			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewText(n.Keys[i]), jsonPart(item, text)}))
+			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewText(detached(n.Keys[i])), jsonPart(item, text)}))
 		}
 		return fromNewList(s, rows)
 	}
@@ -74,7 +74,7 @@ func jsonKeys(s Session, c *Call, a []Value) (Set, error) {
 	}
 	var out []Value
 	for _, k := range n.Keys {
-		out = meter.Append(s.Meter(), out, pgtypes.NewText(k))
+		out = meter.Append(s.Meter(), out, pgtypes.NewText(detached(k)))
 	}
 	return fromNewList(s, out)
 }

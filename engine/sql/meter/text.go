@@ -100,8 +100,14 @@ func (m *Meter) Join(parts ...string) string {
 	return String(out)
 }
 
-// String converts b to a string without copying it. The caller must not modify b afterward.
-func String(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// String converts b to a string. The caller must not modify b afterward. String copies b only if most of its
+// capacity is unused, because a value is charged for its length.
+func String(b []byte) string {
+	if cap(b) > 2*len(b)+64 {
+		return string(b)
+	}
+	return unsafe.String(unsafe.SliceData(b), len(b))
+}
 
 // Bytes converts s to a slice without copying it. The slice must not be modified.
 func Bytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -98,6 +99,9 @@ func invalidName() error { return sqlstate.New(sqlstate.InvalidName, "invalid na
 // splitNames reads identifiers between separators, with spaces around them. Names
 // are folded unless quoted, and cut to 63 bytes without a notice.
 func splitNames(s string, separator byte) ([]string, bool) {
+	if len(s) > meter.MaxUnmetered {
+		return nil, false
+	}
 	s = strings.TrimLeft(s, " \t\n\r\f")
 	if s == "" {
 		return nil, true

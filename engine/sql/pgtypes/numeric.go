@@ -181,7 +181,7 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 	if zero && scale < 0 {
 		scale = 0
 	}
-	coeff, _ := new(big.Int).SetString(string(digits), 10)
+	coeff := parseDigits(digits)
 	if scale < 0 {
 		coeff.Mul(coeff, Pow10(-scale))
 		scale = 0
@@ -190,6 +190,17 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 		coeff.Neg(coeff)
 	}
 	return NumericFromBig(coeff, scale), true, false
+}
+
+// parseDigits converts decimal digits. It splits a long number, for which big.Int.SetString takes quadratic time.
+func parseDigits(digits []byte) *big.Int {
+	if len(digits) <= 4096 {
+		n, _ := new(big.Int).SetString(string(digits), 10)
+		return n
+	}
+	half := len(digits) / 2
+	n := parseDigits(digits[:half])
+	return n.Add(n.Mul(n, Pow10(len(digits)-half)), parseDigits(digits[half:]))
 }
 
 // appendNumeric is numeric_out: never an exponent, always the display scale.

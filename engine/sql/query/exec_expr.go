@@ -54,13 +54,11 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 		size += args[i].Size()
 	}
 	if size >= budget.Long {
-		_, err = e.admit(f, args)
-	} else if size > 0 {
-		err = f.Meter().Check(meter.Step + size)
+		if _, err = e.admit(f, args); err != nil {
+			return value{}, err
+		}
 	}
 	switch {
-	case err != nil:
-		return value{}, err
 	case e.impl.Pure != nil:
 		v, err = e.impl.Pure(args)
 	case e.impl.AnySize:
@@ -68,8 +66,10 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 	default:
 		v, err = e.impl.Func(f.execution, &e.Call, args)
 	}
-	if v.Size() >= budget.Long && !isAny(v, args) {
+	if result := v.Size(); result >= budget.Long && !isAny(v, args) {
 		return f.made(v, err)
+	} else if size+result > 0 && err == nil {
+		err = f.Meter().Check(meter.Step + size + result)
 	}
 	return v, err
 }

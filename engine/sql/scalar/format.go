@@ -19,7 +19,7 @@ type formatNode struct {
 // parseFormat cuts a format into key words, the longest that fits first, and text.
 // prefixes and suffixes are those that a key word of dates may have.
 func parseFormat(s string, keys []string, dates bool) []formatNode {
-	var out []formatNode
+	out := make([]formatNode, 0, len(s))
 	for s != "" {
 		n := formatNode{}
 		if dates {
@@ -34,7 +34,7 @@ func parseFormat(s string, keys []string, dates bool) []formatNode {
 			}
 		}
 		for _, k := range keys {
-			if strings.HasPrefix(s, k) && len(k) > len(n.key) {
+			if k[0] == s[0] && strings.HasPrefix(s, k) && len(k) > len(n.key) {
 				n.key = k
 			}
 		}
