@@ -246,7 +246,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT length(array_fill(repeat('x', 100000), ARRAY[20000])::text)",
 		"SELECT array_fill('x'::text, ARRAY[2000])::char(16000)[]",
-		"SELECT ARRAY[" + strings.Repeat("repeat('x', 16000), ", 1000) + "'']",
+		"SELECT ARRAY[" + strings.Repeat("repeat('x', 16000), ", p.memory/4000) + "'']",
 		"SELECT array_agg(x) FROM repeat('x', 100000) x, generate_series(1, 20000)",
 		"SELECT ARRAY(SELECT x FROM array_fill(1, ARRAY[5000]) x, generate_series(1, 2000))",
 		`SELECT regexp_replace(repeat('x', 50000), '.*', repeat('\&', 50000))`,
