@@ -1,3 +1,5 @@
+//go:build !race
+
 package query
 
 import (
@@ -143,7 +145,7 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 }
 
 func TestEveryFunctionIsBounded(t *testing.T) {
-	sc := testScale(t)
+	sc := testScale()
 	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool { return internal(fn) && fn.Kind != 'a' })
 	large, medium := newShapes(sc.argument, sc.digits), newShapes(sc.unmetered/2-1024, sc.digits)
 	for _, fn := range functions {
@@ -179,7 +181,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 
 // A function without a Meter must never see a large argument.
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
-	p, long := newProbe(t, testScale(t)), pgtypes.NewText(strings.Repeat("x", meter.MaxUnmetered+1))
+	p, long := newProbe(t, testScale()), pgtypes.NewText(strings.Repeat("x", meter.MaxUnmetered+1))
 	for _, fn := range allFunctions() {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))
@@ -192,7 +194,7 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 
 // TestEveryTypeIsBounded checks the input of every type, and the output, comparison and hashing of large values.
 func TestEveryTypeIsBounded(t *testing.T) {
-	sc := testScale(t)
+	sc := testScale()
 	types := []pgtypes.OID{pgtypes.Citext, pgtypes.CitextUnicode, pgtypes.Hstore}
 	for typ := range pgtypes.OID(10000) {
 		if _, ok := pgtypes.TypeByOID(typ); ok {
@@ -242,7 +244,7 @@ func doubling(next string) string {
 
 // Each of these statements needs far more time or memory than its text suggests.
 func TestExpensiveStatementsAreStopped(t *testing.T) {
-	p := newProbe(t, testScale(t))
+	p := newProbe(t, testScale())
 	for _, sql := range []string{
 		"SELECT length(array_fill(repeat('x', 100000), ARRAY[20000])::text)",
 		"SELECT array_fill('x'::text, ARRAY[2000])::char(16000)[]",
@@ -291,7 +293,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 }
 
 func TestParsingCanBeCanceled(t *testing.T) {
-	p := newProbe(t, testScale(t))
+	p := newProbe(t, testScale())
 	p.pauses = 12 // More than the check of the encoding needs.
 	for _, part := range []string{"1,", " ", "/**/", "'a'\n"} {
 		p.slice.Begin()

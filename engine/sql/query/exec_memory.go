@@ -135,6 +135,9 @@ func isAny(v value, args []value) bool {
 
 // converted converts a value to another type through its text.
 func (f *frame) converted(to, from pgtypes.OID, v value) (value, error) {
+	if v.Depth() == 0 && v.Size() == 0 { // A value of fixed size has a short text.
+		return namespace.InputText(f.Session, to, f.Style().TextOf(from, v))
+	}
 	v, err := f.convert(to, from, v)
 	if a := v.Array(); a != nil && v.Size() >= budget.Long {
 		for i := 0; i < len(a.Elems) && err == nil; i++ {

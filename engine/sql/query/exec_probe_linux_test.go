@@ -1,3 +1,6 @@
+// The race detector distorts CPU time and allocations, and these tests use only one goroutine.
+//go:build !race
+
 package query
 
 import (
@@ -5,9 +8,7 @@ import (
 	"math/big"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -34,10 +35,7 @@ type scale struct {
 }
 
 // testScale returns the quick sizes, or realistic ones if SEQD_LARGE_VALUES is set.
-func testScale(t *testing.T) scale {
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("SKIPPED: the race detector distorts CPU time and allocations, and this test has only one goroutine")
-	}
+func testScale() scale {
 	if os.Getenv("SEQD_LARGE_VALUES") != "" {
 		return scale{argument: 16 << 20, unmetered: meter.MaxUnmetered, digits: 131000, memory: 32 << 20, pauses: 1200, samples: 3}
 	}
