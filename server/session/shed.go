@@ -95,7 +95,7 @@ func (s *Session) dropCaches() {
 
 // reparse restores the syntax tree that dropCaches has discarded.
 func (s *Session) reparse(p *prepared) error {
-	statements, err := s.cache.parse(*p.source, s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
+	statements, err := s.cache.parse(*p.source, s.parseMeter(*p.source), s.admitText, func(*sqlstate.Error) {}) // Parse has sent the notices.
 	if err != nil {
 		return err
 	}
