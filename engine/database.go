@@ -60,6 +60,7 @@ type Database struct {
 	indexed    pairs // (table, index on the table)
 	references pairs // (table, table with a foreign key that references it)
 	viewed     pairs // (object, view that depends on it)
+	named      pairs // (constraint, default, rule or type, table or domain whose definition contains it)
 
 	// mentions counts how often the database's objects refer to each role as an owner or in an ACL. DROP ROLE uses
 	// the counts. Built-in roles cannot be dropped, so they are not counted.
@@ -105,6 +106,7 @@ func (d *Database) fork() *Database {
 		indexed:       d.indexed.fork(),
 		references:    d.references.fork(),
 		viewed:        d.viewed.fork(),
+		named:         d.named.fork(),
 		mentions:      d.mentions.fork(),
 	}
 }

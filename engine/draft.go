@@ -149,6 +149,7 @@ func (v *draft) link(o Object) {
 	if r, ok := o.(Relation); ok {
 		v.d.relationNames.put(v.d.RelationByOID, r)
 	}
+	eachNamed(o, v.d.named.add)
 	v.mention(o, +1)
 	v.c.sawOID(ownOID(o))
 }
@@ -156,6 +157,7 @@ func (v *draft) link(o Object) {
 // unlink removes an object from the lookup indexes. The object must still be stored, because the name index reads
 // names from the stored relations.
 func (v *draft) unlink(o Object) {
+	eachNamed(o, v.d.named.remove)
 	v.mention(o, -1)
 	if r, ok := o.(Relation); ok {
 		v.d.relationNames.delete(v.d.RelationByOID, r)

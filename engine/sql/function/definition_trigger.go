@@ -45,7 +45,7 @@ func triggerDefinition(s Session, call *Call, a []Value) (Value, error) {
 
 // findTrigger returns the trigger with the given OID, or nil if there is none.
 func findTrigger(db *engine.Database, oid engine.OID) *syscat.Trigger {
-	for t := range db.Tables {
+	for t := range db.TablesNaming(oid / syscat.TriggersPerConstraint) {
 		for i := range t.Constraints {
 			c := &t.Constraints[i]
 			if oid-c.OID*syscat.TriggersPerConstraint >= syscat.TriggersPerConstraint {

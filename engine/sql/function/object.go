@@ -130,7 +130,7 @@ func relationText(s Session, oid engine.OID, column int64) string {
 
 // defaultOwner describes a column's default.
 func defaultOwner(s Session, oid engine.OID) (text string) {
-	s.Database().Tables(func(t *engine.Table) bool {
+	s.Database().TablesNaming(oid)(func(t *engine.Table) bool {
 		for i := range t.Columns {
 			if d := t.Columns[i].Default; d != nil && d.OID == oid {
 				text = "default value for " + relationText(s, t.OID, int64(i+1))

@@ -19,7 +19,7 @@ func userView(s Session, oid uint32) (*engine.Table, bool) {
 
 // viewOfRule returns the view that a row of pg_rewrite makes, or nil.
 func viewOfRule(s Session, rule uint32) *engine.Table {
-	for t := range s.Database().Tables {
+	for t := range s.Database().TablesNaming(engine.OID(rule)) {
 		if t.View != nil && t.View.Rule == engine.OID(rule) {
 			return t
 		}

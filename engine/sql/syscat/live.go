@@ -10,13 +10,17 @@ type finder = map[string]func(env Env, key value) Rows
 var lives = map[string]live{
 	"pg_class":     {rows: classRows, size: relationCount, by: finder{"oid": classByOID, "relname": classByName}},
 	"pg_attribute": {rows: attributeRows, size: attributeCount, by: finder{"attrelid": attributesOf}},
-	"pg_attrdef": {rows: allTables(defaultRows), by: finder{
-		"adrelid": func(env Env, key value) Rows { return each(flat(tableOf(env, key), defaultRows), fillRow) },
+	"pg_attrdef": {rows: func(env Env) Rows { return defaultRows(collect(env.Database().Tables)) }, size: perTable(1), by: finder{
+		"adrelid": func(env Env, key value) Rows { return defaultRows(tableOf(env, key)) },
+		"oid":     func(env Env, key value) Rows { return withOID(defaultRows(tablesNaming(env, key)), 0, keyOID(key)) },
 	}},
-	"pg_rewrite": {rows: allTables(ruleRows), by: finder{
+	"pg_rewrite": {rows: allTables(ruleRows), size: perTable(1), by: finder{
 		"ev_class": func(env Env, key value) Rows { return each(flat(tableOf(env, key), ruleRows), fillRow) },
+		"oid": func(env Env, key value) Rows {
+			return withOID(each(flat(tablesNaming(env, key), ruleRows), fillRow), 0, keyOID(key))
+		},
 	}},
-	"pg_index": {rows: indexRows, by: finder{
+	"pg_index": {rows: indexRows, size: func(env Env) int { return env.Database().IndexCount() }, by: finder{
 		"indexrelid": func(env Env, key value) Rows {
 			return indexes(env, found(env.Database().IndexByOID(keyOID(key))))
 		},
@@ -25,17 +29,19 @@ var lives = map[string]live{
 		},
 	}},
 	"pg_constraint": {rows: func(env Env) Rows {
-		rows := flat(collect(env.Database().Tables), constraintRows(env))
-		return each(append(rows, flat(collect(env.Database().Types), domainConstraints)...), fillRow)
-	}, by: finder{
-		"conrelid": func(env Env, key value) Rows { return each(flat(tableOf(env, key), constraintRows(env)), fillRow) },
+		return constraintRows(env, collect(env.Database().Tables), collect(env.Database().Types))
+	}, size: perTable(3), by: finder{
+		"conrelid":  func(env Env, key value) Rows { return constraintRows(env, tableOf(env, key), nil) },
+		"confrelid": constraintsReferencing,
+		"conname":   constraintsNamed,
 		"contypid": func(env Env, key value) Rows {
 			return each(flat(found(env.Database().TypeByOID(keyOID(key))), domainConstraints), fillRow)
 		},
 		"oid": constraintByOID,
 	}},
-	"pg_trigger": {rows: func(env Env) Rows { return triggerRows(env, collect(env.Database().Tables)) }, by: finder{
+	"pg_trigger": {rows: func(env Env) Rows { return triggerRows(env, collect(env.Database().Tables)) }, size: perTable(2), by: finder{
 		"tgrelid": func(env Env, key value) Rows { return triggerRows(env, tableOf(env, key)) },
+		"oid":     triggerByOID,
 	}},
 	"pg_sequence": {
 		rows: func(env Env) Rows { return each(collect(env.Database().Sequences), sequenceRow) }, size: sequenceCount,
@@ -43,18 +49,18 @@ var lives = map[string]live{
 			return each(found(env.Database().SequenceByOID(keyOID(key))), sequenceRow)
 		}},
 	},
-	"pg_type": {rows: allTypes, by: finder{
+	"pg_type": {rows: allTypes, size: func(env Env) int { return 2 * (env.Database().TableCount() + typeCount(env)) }, by: finder{
 		"oid": typesWhere("oid", typedTable), "typelem": typesWhere("typelem", typedTable), "typarray": typesWhere("typarray", typedTable),
 		"typrelid": typesWhere("typrelid", func(key engine.OID) engine.OID { return key }), "typname": typesNamed,
 	}},
-	"pg_enum": {rows: func(env Env) Rows { return each(flat(collect(env.Database().Types), enumRows), fillRow) }, by: finder{
+	"pg_enum": {rows: func(env Env) Rows { return each(flat(collect(env.Database().Types), enumRows), fillRow) }, size: typeCount, by: finder{
 		"enumtypid": func(env Env, key value) Rows {
 			return each(flat(found(env.Database().TypeByOID(keyOID(key))), enumRows), fillRow)
 		},
 	}},
-	"pg_depend": {rows: dependRows, size: sequenceCount, by: finder{"objid": dependsOf, "refobjid": dependants}},
+	"pg_depend": {rows: dependRows, size: func(env Env) int { return 4 * relationCount(env) }, by: finder{"objid": dependsOf, "refobjid": dependants}},
 
-	"pg_namespace": {rows: func(env Env) Rows { return schemas(env, collect(env.Database().Schemas)) }, by: finder{
+	"pg_namespace": {rows: func(env Env) Rows { return schemas(env, collect(env.Database().Schemas)) }, size: schemaCount, by: finder{
 		"oid":     func(env Env, key value) Rows { return schemas(env, found(env.Database().SchemaByOID(keyOID(key)))) },
 		"nspname": func(env Env, key value) Rows { return schemas(env, found(env.Database().Schema(key.Text()))) },
 	}},
@@ -65,7 +71,7 @@ var lives = map[string]live{
 		"extname": func(env Env, key value) Rows { return each(found(env.Database().Extension(key.Text())), extensionRow) },
 	}},
 	"pg_default_acl": {rows: defaultACLRows},
-	"pg_description": {rows: func(env Env) Rows { return each(collect(env.Database().Comments), commentRow) }, by: finder{
+	"pg_description": {rows: func(env Env) Rows { return each(collect(env.Database().Comments), commentRow) }, size: perTable(1), by: finder{
 		"objoid": commentsOf,
 	}},
 	"pg_seclabel": {rows: func(env Env) Rows { return each(securityLabels(env), labelRow) }},
@@ -96,6 +102,20 @@ var lives = map[string]live{
 func keyOID(key value) engine.OID { return engine.OID(key.OID()) }
 
 func sequenceCount(env Env) int { return env.Database().SequenceCount() }
+
+func schemaCount(env Env) int { return env.Database().SchemaCount() }
+
+func typeCount(env Env) int { return env.Database().TypeCount() }
+
+// perTable estimates the size of a catalog that has about the given number of rows for each table.
+func perTable(rows int) func(Env) int {
+	return func(env Env) int { return rows * env.Database().TableCount() }
+}
+
+// tablesNaming returns the tables whose definitions contain the OID key, such as the table of a constraint.
+func tablesNaming(env Env, key value) []*engine.Table {
+	return collect(env.Database().TablesNaming(keyOID(key)))
+}
 
 // tableOf returns the table that a key names.
 func tableOf(env Env, key value) []*engine.Table {

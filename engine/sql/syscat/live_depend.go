@@ -120,61 +120,67 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 }
 
 func dependRows(env Env) Rows {
-	all := func(*dependency) bool { return true }
-	return chain(dependsWhere(env, relations(env), all), func() Rows { return typesDepend(env, all) })
+	return depends(env, relations(env), collect(env.Database().Types), func(*dependency) bool { return true })
 }
 
-// dependsOf returns the rows of one object: a relation, or a default or a constraint,
-// which only their tables know.
+// depends yields the wanted dependencies of the given relations and types, and of all extensions.
+func depends(env Env, list []engine.Relation, types []*engine.Type, want func(*dependency) bool) Rows {
+	return chain(dependsWhere(env, list, want), func() Rows { return typesDepend(env, types, want) })
+}
+
+// dependsOf returns the dependencies of one object.
 func dependsOf(env Env, key value) Rows {
-	object := keyOID(key)
+	db, object := env.Database(), keyOID(key)
 	own := func(d *dependency) bool { return d.object == object }
-	r, ok := env.Database().RelationByOID(object)
-	if !ok {
-		r, ok = env.Database().RelationByOID(typedTable(object))
-	}
-	if ok {
+	if r, ok := db.RelationByOID(object); ok {
 		return dependsWhere(env, []engine.Relation{r}, own)
 	}
-	return chain(dependsWhere(env, declared(env), own), func() Rows { return typesDepend(env, own) })
-}
-
-// declared returns the declared tables.
-func declared(env Env) (list []engine.Relation) {
-	env.Database().Tables(func(t *engine.Table) bool { list = append(list, t); return true })
-	return list
-}
-
-// dependants returns the rows that refer to an object.
-func dependants(env Env, key value) Rows {
-	ref := keyOID(key)
-	db := env.Database()
-	var list []engine.Relation
-	if _, ok := db.SchemaByOID(ref); ok {
-		db.RelationsIn(ref, func(r engine.Relation) bool { list = append(list, r); return true })
-	} else if t, ok := db.RelationByOID(typedTable(ref)); ok {
-		list = append(list, t)
-	} else {
-		list = append(list, found(db.RelationByOID(ref))...) // a table's parts refer to it
-		db.OwnedSequences(ref, func(s *engine.Sequence) bool { list = append(list, s); return true })
-		db.IndexesOf(ref, func(i *engine.Index) bool { list = append(list, i); return true })
-		db.DefaultUsers(ref, func(t *engine.Table) bool { list = append(list, t); return true })
-		db.Referencing(ref, func(t *engine.Table) bool { list = append(list, t); return true })
-		if len(list) == 0 { // a constraint, or the index of a foreign key
-			db.Indexes(func(i *engine.Index) bool { list = append(list, i); return true })
-		}
-	}
-	db.ViewsOn(ref, func(t *engine.Table) bool {
-		if !slices.Contains(list, engine.Relation(t)) {
+	list := found(db.RelationByOID(typedTable(object)))
+	types := found(db.TypeByOID(object))
+	if !droppableType(object) { // A constraint, default or rule belongs to the object that contains it.
+		for t := range db.TablesNaming(object) {
 			list = append(list, t)
 		}
-		return true
-	})
-	to := func(d *dependency) bool { return d.ref == ref }
-	if _, ok := db.TypeByOID(ref); ok || engine.IsExtensionType(ref) {
-		list = declared(env)
+		types = append(types, collect(db.DomainsNaming(object))...)
 	}
-	return chain(dependsWhere(env, list, to), func() Rows { return typesDepend(env, to) })
+	return depends(env, list, types, own)
+}
+
+// dependants returns the dependencies on one object.
+func dependants(env Env, key value) Rows {
+	db, ref := env.Database(), keyOID(key)
+	var list []engine.Relation
+	seen := map[engine.Relation]bool{}
+	add := func(r engine.Relation) bool {
+		if !seen[r] {
+			seen[r], list = true, append(list, r)
+		}
+		return true
+	}
+	addTable := func(t *engine.Table) bool { return add(t) }
+	addIndex := func(i *engine.Index) bool { return add(i) }
+	types := append(found(db.TypeByOID(ref)), collect(db.DomainsNaming(ref))...)
+	if _, ok := db.SchemaByOID(ref); ok {
+		db.RelationsIn(ref, add)
+		types = collect(func(yield func(*engine.Type) bool) { db.TypesIn(ref, yield) })
+	} else if t, ok := db.RelationByOID(typedTable(ref)); ok {
+		add(t)
+	} else if ix, ok := db.IndexByOID(ref); ok {
+		db.Referencing(ix.Table, addTable)
+	} else if r, ok := db.RelationByOID(ref); ok {
+		add(r) // The defaults and constraints of a table depend on it.
+		db.OwnedSequences(ref, func(s *engine.Sequence) bool { return add(s) })
+		db.IndexesOf(ref, addIndex)
+		db.DefaultUsers(ref, addTable)
+		db.Referencing(ref, addTable)
+	}
+	for t := range db.TablesNaming(ref) {
+		if add(t); t.ConstraintByOID(ref) != nil {
+			db.IndexesOf(t.OID, addIndex)
+		}
+	}
+	db.ViewsOn(ref, addTable)
+	return depends(env, list, types, func(d *dependency) bool { return d.ref == ref })
 }
 
 func dependsWhere(env Env, list []engine.Relation, want func(*dependency) bool) Rows {

@@ -76,10 +76,39 @@ func Triggers(db *engine.Database, t *engine.Table) (list []Trigger) {
 	return list
 }
 
+// hasTriggers reports whether Triggers returns at least one trigger. It stops at the first one.
+func hasTriggers(db *engine.Database, t *engine.Table) bool {
+	has := slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool {
+		return c.Kind == engine.ConstraintForeign && !c.NotEnforced ||
+			c.Deferrable && (c.Kind == engine.ConstraintPrimary || c.Kind == engine.ConstraintUnique)
+	})
+	if !has {
+		db.Referencing(t.OID, func(child *engine.Table) bool {
+			has = slices.ContainsFunc(child.Constraints, func(c engine.Constraint) bool { return c.References == t.OID && !c.NotEnforced })
+			return !has
+		})
+	}
+	return has
+}
+
+// triggerByOID finds a trigger on the table of its constraint, or on the table that the constraint references.
+func triggerByOID(env Env, key value) Rows {
+	db, constraint := env.Database(), keyOID(key)/TriggersPerConstraint
+	var tables []*engine.Table
+	for t := range db.TablesNaming(constraint) {
+		tables = append(tables, t)
+		if c := t.ConstraintByOID(constraint); c != nil && c.References != t.OID {
+			tables = append(tables, found(db.TableByOID(c.References))...)
+		}
+	}
+	return withOID(triggerRows(env, tables), 0, keyOID(key))
+}
+
 // triggerRows returns the rows of pg_trigger for the given tables.
 func triggerRows(env Env, tables []*engine.Table) Rows {
 	const forEachRow = 1
 	list := flat(tables, func(t *engine.Table) []Trigger { return Triggers(env.Database(), t) })
+	noColumns := vector(pgtypes.Int2, nil)
 	return each(list, func(row []value, t Trigger) {
 		c, enabled := t.Constraint, byte('O')
 		if slices.Contains(t.Table.DisabledTriggers, c.OID) {
@@ -88,7 +117,7 @@ func triggerRows(env Env, tables []*engine.Table) Rows {
 		copy(row, []value{
 			oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
 			oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),
-			vector(pgtypes.Int2, nil), pgtypes.NewBytes(nil), null, null, null,
+			noColumns, pgtypes.NewBytes(nil), null, null, null,
 		})
 	})
 }

@@ -1,7 +1,6 @@
 package syscat
 
 import (
-	"slices"
 	"strings"
 	"sync"
 
@@ -44,28 +43,41 @@ func typedTable(typ engine.OID) engine.OID {
 	return table
 }
 
-// typeRows returns a table's rows in pg_type: those that initdb made for a catalog, with the
-// table's own in place of what tells them apart.
-func typeRows(t *engine.Table) [][]value {
-	if RowType(t.OID) == 0 {
-		return nil
-	}
-	row, array := RowType(t.OID), arrayTypes+t.OID
-	return [][]value{
-		typeRow(t, "pg_class", row, t.Name, map[string]value{"typrelid": oid(t.OID), "typarray": oid(array)}),
-		typeRow(t, "_pg_class", array, pgtypes.ClipName("_"+t.Name), map[string]value{"typelem": oid(row)}),
-	}
+// typeColumn returns the zero-based index of a column of pg_type.
+func typeColumn(name string) int {
+	r, _ := builtin.FindRelation("", "pg_type")
+	return r.ColumnAt(name)
 }
 
-func typeRow(t *engine.Table, like string, typ engine.OID, name string, with map[string]value) []value {
-	r, _ := builtin.FindRelation("", "pg_type")
-	out := slices.Clone(recordedTypes()[like])
-	out[r.ColumnAt("oid")], out[r.ColumnAt("typname")] = oid(typ), text(name)
-	out[r.ColumnAt("typnamespace")], out[r.ColumnAt("typowner")] = oid(t.Schema), oid(t.Owner)
-	for column, v := range with {
-		out[r.ColumnAt(column)] = v
+// typeRows returns the rows of the tables in pg_type: a row type and an array type for each. They are modeled on the
+// types of pg_class.
+func typeRows(tables []*engine.Table) Rows {
+	if len(tables) == 0 {
+		return noRows
 	}
-	return out
+	const typeOID, name, schema, owner = 0, 1, 2, 3
+	relid, elem, array := typeColumn("typrelid"), typeColumn("typelem"), typeColumn("typarray")
+	models := [][]value{recordedTypes()["pg_class"], recordedTypes()["_pg_class"]}
+	return eachPart(tables, func(*engine.Table) int { return len(models) }, func(row []value, t *engine.Table, i int) bool {
+		rowType := RowType(t.OID)
+		if rowType == 0 {
+			return false
+		}
+		copy(row, models[i])
+		row[schema], row[owner] = oid(t.Schema), oid(t.Owner)
+		if i == 0 {
+			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name), oid(t.OID), oid(arrayTypes+t.OID)
+		} else {
+			row[typeOID], row[name], row[elem] = oid(arrayTypes+t.OID), text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
+		}
+		return true
+	})
+}
+
+// someTypes returns the rows in pg_type of the extensions and of the given tables, enums and domains.
+func someTypes(env Env, tables []*engine.Table, types []*engine.Type) Rows {
+	rows := chain(each(extensionTypes(env), fillRow), func() Rows { return typeRows(tables) })
+	return chain(rows, func() Rows { return definedTypeRows(env, types) })
 }
 
 // recordedTypes are initdb's rows of pg_type by name.
@@ -81,44 +93,39 @@ var recordedTypes = sync.OnceValue(func() map[string][]value {
 // typesWhere finds rows of pg_type by a number in a column.
 func typesWhere(column string, table func(key engine.OID) engine.OID) func(env Env, key value) Rows {
 	return func(env Env, key value) Rows {
-		r, _ := builtin.FindRelation("", "pg_type")
-		rows := slices.DeleteFunc(extensionTypes(env), func(row []value) bool { return row[r.ColumnAt(column)].OID() != key.OID() })
-		for _, t := range found(env.Database().TypeByOID(keyOID(key))) {
-			for _, row := range definedTypes(env, t) {
-				if row[r.ColumnAt(column)].OID() == key.OID() {
-					rows = append(rows, row)
-				}
-			}
+		db, want := env.Database(), keyOID(key)
+		if want < engine.FirstNormalObjectID && !engine.IsExtensionType(want) {
+			return noRows
 		}
-		for _, t := range found(env.Database().TableByOID(table(keyOID(key)))) {
-			for _, row := range typeRows(t) {
-				if row[r.ColumnAt(column)].OID() == key.OID() {
-					rows = append(rows, row)
-				}
-			}
-		}
-		return each(rows, fillRow)
+		return withOID(someTypes(env, found(db.TableByOID(table(want))), found(db.TypeByOID(want))), typeColumn(column), want)
 	}
 }
 
 func typesNamed(env Env, key value) Rows {
-	r, _ := builtin.FindRelation("", "pg_type")
-	name := key.Text()
-	tables := tablesNamed(env, name)
-	switch {
-	case len(pgtypes.ClipName("_"+name)) < len(name)+1: // as long as a name can be: maybe clipped
-		tables = collect(env.Database().Tables)
-	case strings.HasPrefix(name, "_"):
-		tables = append(tables, tablesNamed(env, name[1:])...)
+	db, name := env.Database(), key.Text()
+	tables, types := tablesNamed(env, name), definedTypesNamed(env, name)
+	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes { // The name may be clipped.
+		tables, types = collect(db.Tables), collect(db.Types)
+	} else if isArray {
+		tables, types = append(tables, tablesNamed(env, element)...), append(types, definedTypesNamed(env, element)...)
 	}
-	rows := append(extensionTypes(env), flat(tables, typeRows)...)
-	env.Database().Types(func(t *engine.Type) bool {
-		if t.Name == name || strings.HasPrefix(name, "_") {
-			rows = append(rows, definedTypes(env, t)...)
+	return withText(someTypes(env, tables, types), typeColumn("typname"), name)
+}
+
+// Maximum lengths of a name and of a UTF-8 character, in bytes.
+const (
+	maxNameBytes = 63
+	maxCharBytes = 4
+)
+
+// definedTypesNamed returns the enums and domains that have a name, in any schema.
+func definedTypesNamed(env Env, name string) (list []*engine.Type) {
+	if db := env.Database(); db.TypeCount() > 0 {
+		for s := range db.Schemas {
+			list = append(list, found(db.Type(s.OID, name))...)
 		}
-		return true
-	})
-	return each(slices.DeleteFunc(rows, func(row []value) bool { return row[r.ColumnAt("typname")].Text() != name }), fillRow)
+	}
+	return list
 }
 
 // tablesNamed looks in every schema.
