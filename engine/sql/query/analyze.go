@@ -20,6 +20,9 @@ func (a *analyzer) queryIn(stmt *parser.SelectStmt, l *level) (*query, error) {
 // analyse fills q with a statement that has the scope's level for itself.
 func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	l := s.level
+	if err := s.a.grow(querySize); err != nil {
+		return nil, err
+	}
 	if stmt.Into != nil {
 		if q.side {
 			return nil, sqlstate.New(sqlstate.SyntaxError, "INTO is only allowed on first SELECT of UNION/INTERSECT/EXCEPT").At(int(stmt.Into.Pos))
@@ -56,6 +59,10 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 // maxTargets is PostgreSQL's MaxTupleAttributeNumber: output columns and those
 // that ORDER BY and GROUP BY add.
 const maxTargets = 1664
+
+func errTooManyTargets() error {
+	return sqlstate.Errorf(sqlstate.TooManyColumns, "target lists can have at most %d entries", maxTargets)
+}
 
 // selectQuery analyses a plain SELECT, in transformSelectStmt's order.
 func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
@@ -109,7 +116,7 @@ func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, h
 	targets.finish(q)
 	q.shapes = s.shapesOf(q.targets)
 	if len(q.targets) > maxTargets {
-		return sqlstate.Errorf(sqlstate.TooManyColumns, "target lists can have at most %d entries", maxTargets)
+		return errTooManyTargets()
 	}
 	q.windows = s.wins
 	if err := s.a.orderWindows(q, groups.keys, named); err != nil {
@@ -160,7 +167,8 @@ func (a *analyzer) resolveTarget(t *target) (err error) {
 // computed for rows beyond LIMIT and their values follow the sort order (PostgreSQL's make_sort_input_target).
 // Set-returning functions advance in lockstep, so either all of them are deferred or none.
 func (q *query) deferTargets() {
-	early := func(i int) bool { return q.compares(i) || hasWindow(q.targets[i]) }
+	compared := q.compared()
+	early := func(i int) bool { return compared[i] || hasWindow(q.targets[i]) }
 	setsWait := true
 	for i, e := range q.targets {
 		setsWait = setsWait && !(returnsSet(e) && early(i))
@@ -182,6 +190,15 @@ func (q *query) deferTargets() {
 // compares reports whether ORDER BY or DISTINCT need a target.
 func (q *query) compares(target int) bool {
 	return q.distinct && len(q.on) == 0 || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
+}
+
+// compared returns the result of compares for all targets.
+func (q *query) compared() []bool {
+	list := slices.Repeat([]bool{q.distinct && len(q.on) == 0}, len(q.targets))
+	for _, k := range q.sort {
+		list[k.target] = true
+	}
+	return list
 }
 
 func (q *query) setSortTypes() {
@@ -262,6 +279,9 @@ func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtyp
 		rows = append(rows, row)
 	}
 	for c := range rows[0] {
+		if err := s.a.grow(nodeSize); err != nil {
+			return nil, nil, nil, err
+		}
 		column := make([]expr, len(rows))
 		for r := range rows {
 			column[r] = rows[r][c]

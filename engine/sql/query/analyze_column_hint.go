@@ -47,6 +47,9 @@ func (s *scope) searchColumn(rel, name string) fuzzyMatch {
 			if r.join {
 				continue
 			}
+			if s.a.growBy(len(r.columns), 0) != nil { // The statement fails in any case, so only the hint is lost.
+				return fuzzyMatch{}
+			}
 			penalty := 0
 			if rel != "" {
 				penalty = editDistance(rel, r.name, maxFuzzyDistance+1)

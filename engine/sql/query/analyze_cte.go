@@ -154,6 +154,9 @@ func (c *cte) checkRecursion(i int, left expr, typ pgtypes.OID, typmod int32) er
 func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 	lvl := 0
 	for l := s.level; l != nil; l = l.parent {
+		if err := s.a.growBy(len(l.ctes)/64, 0); err != nil {
+			return nil, nil, err
+		}
 		for i := len(l.ctes) - 1; i >= 0; i-- {
 			c := l.ctes[i]
 			if c.name != n.Name {

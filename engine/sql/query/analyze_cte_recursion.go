@@ -39,7 +39,7 @@ func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 		search.node(c.Query)
 	}
 	for i := range items {
-		if err := a.grow(nodeSize); err != nil {
+		if err := a.growBy(1+(len(items)-i)/16, 0); err != nil {
 			return err
 		}
 		ready := slices.IndexFunc(items[i:], func(c withItem) bool { return len(c.needs) == 0 })

@@ -67,6 +67,12 @@ func (s *scope) checkNames(names []*namespaceItem) error {
 
 // fromItem analyses one FROM item and the names it brings.
 func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) {
+	if _, join := ref.(*parser.JoinExpr); !join && len(s.rels) >= maxFromItems {
+		return nil, nil, errTooManyFromItems()
+	}
+	if err := s.a.growBy(1+len(s.rels)/16, 0); err != nil { // The item's name is compared with all others.
+		return nil, nil, err
+	}
 	switch n := ref.(type) {
 	case *parser.RangeVar:
 		return s.rangeVar(n)
@@ -84,6 +90,9 @@ func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) 
 func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 	r.relVisible, r.colVisible, r.pos = true, true, at
 	s.rels = append(s.rels, r)
+	if err := s.a.growBy(len(r.columns), nodeSize); err != nil {
+		return err
+	}
 	if a == nil {
 		return nil
 	}
@@ -265,7 +274,9 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 	j := &joinSource{left: left, right: right, kind: n.Type}
 	using := n.Using
 	if n.Natural {
-		using = naturalColumns(lnames, rnames)
+		if using, err = s.naturalColumns(lnames, rnames); err != nil {
+			return nil, nil, err
+		}
 	}
 	var merged *namespaceItem
 	switch {
@@ -328,16 +339,19 @@ func (s *scope) joinAlias(n *parser.JoinExpr, j *joinSource, names []*namespaceI
 	return j, []*namespaceItem{all}, nil
 }
 
-func naturalColumns(left, right []*namespaceItem) []string {
-	var out []string
+// naturalColumns returns the column names that both sides of a join have.
+func (s *scope) naturalColumns(left, right []*namespaceItem) (names []string, err error) {
 	for _, r := range left {
 		for i := range r.columns {
+			if err := s.a.growBy(len(right), 0); err != nil {
+				return nil, err
+			}
 			if c := &r.columns[i]; r.colVisible && !c.hidden && visibleColumn(right, c.name) != nil {
-				out = append(out, c.name)
+				names = append(names, c.name)
 			}
 		}
 	}
-	return out
+	return names, nil
 }
 
 func visibleColumn(list []*namespaceItem, name string) *relColumn {
@@ -371,6 +385,9 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 	merged := &namespaceItem{join: true, colVisible: true}
 	on := &boolExpr{info: typed(pgtypes.Bool, 0)}
 	for i, name := range names {
+		if err := s.a.growBy(len(left)+len(right), 0); err != nil {
+			return nil, err
+		}
 		if slices.Contains(names[:i], name) {
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" appears more than once in USING clause`, name)
 		}

@@ -147,7 +147,9 @@ func (g *grouper) rewrite(e *expr) error {
 		return g.bindGrouping(n)
 	}
 	for i, k := range g.keys {
-		if sameExpr(k, *e) {
+		if same, err := g.s.a.same(k, *e); err != nil {
+			return err
+		} else if same {
 			*e = g.read(i, (*e).pos())
 			return nil
 		}
@@ -161,6 +163,9 @@ func (g *grouper) rewrite(e *expr) error {
 			// A column with one value in every group can be a key itself.
 			g.keys = append(g.keys, c)
 			g.determined++
+			if err := g.s.a.grow(setKeySize * len(g.sets)); err != nil {
+				return err
+			}
 			for i := range g.sets {
 				g.sets[i] = append(g.sets[i], len(g.keys)-1)
 			}
@@ -218,7 +223,8 @@ func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
 		}
 		here := *g.s.origin(c)
 		here.level = 0
-		if read := expr(&here); g.rewrite(&read) != nil {
+		read := expr(&here)
+		if err = g.rewrite(&read); sqlstate.CodeOf(err) == sqlstate.GroupingError {
 			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`, here.fullName()).At(int(c.at))
 		}
 	})

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 
 	"seqd/engine/sql/parser"
@@ -11,6 +12,13 @@ import (
 // maxGroupingSets is PostgreSQL's limit.
 const maxGroupingSets = 4096
 
+// setKeySize is the size in bytes of one key in a grouping set.
+const setKeySize = 8
+
+func errTooManySets() error {
+	return sqlstate.Errorf(sqlstate.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
+}
+
 // groupBy analyses GROUP BY: its expressions, and the sets in which they group.
 func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, error) {
 	g := &grouping{sets: [][]int{{}}}
@@ -20,49 +28,70 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 			return nil, err
 		}
 		// Items next to each other multiply.
+		if len(g.sets)*len(sets) > maxGroupingSets {
+			return nil, errTooManySets()
+		}
 		var product [][]int
 		for _, a := range g.sets {
-			for _, b := range sets {
-				product = append(product, union(a, b))
+			for i, b := range sets {
+				set := a // The last product reuses the memory of a.
+				if i < len(sets)-1 {
+					set, b = nil, slices.Concat(a, b)
+				}
+				if set, err = s.a.addKeys(set, b); err != nil {
+					return nil, err
+				}
+				product = append(product, set)
 			}
 		}
-		if g.sets = product; len(g.sets) > maxGroupingSets {
-			return nil, sqlstate.Errorf(sqlstate.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
-		}
+		g.sets = product
 	}
 	if stmt.GroupByAll {
-		g.sets = distinctSets(g.sets)
+		return g, s.a.distinctSets(g)
 	}
 	return g, nil
 }
 
-func union(a, b []int) []int {
-	out := append([]int{}, a...)
-next:
-	for _, k := range b {
-		for _, have := range a {
-			if have == k {
-				continue next
-			}
-		}
-		out = append(out, k)
-	}
-	return out
+// keyBits is a set of places of grouping keys. Every key is a target, which limits their number.
+type keyBits [maxTargets/64 + 1]uint64
+
+// add adds a key and reports whether it is new.
+func (b *keyBits) add(key int) bool {
+	word, bit := &b[key/64], uint64(1)<<(key%64)
+	isNew := *word&bit == 0
+	*word |= bit
+	return isNew
 }
 
-// distinctSets drops sets that are there already (GROUP BY DISTINCT).
-func distinctSets(sets [][]int) [][]int {
-	var out [][]int
-	for _, a := range sets {
-		seen := false
-		for _, b := range out {
-			seen = seen || len(a) == len(b) && len(union(a, b)) == len(a)
-		}
-		if !seen {
-			out = append(out, a)
+// addKeys appends the keys that set does not contain yet.
+func (a *analyzer) addKeys(set, keys []int) ([]int, error) {
+	var have keyBits
+	for _, k := range set {
+		have.add(k)
+	}
+	before := len(set)
+	for _, k := range keys {
+		if have.add(k) {
+			set = append(set, k)
 		}
 	}
-	return out
+	return set, a.grow(setKeySize * (len(set) - before))
+}
+
+// distinctSets removes duplicate sets (GROUP BY DISTINCT).
+func (a *analyzer) distinctSets(g *grouping) (err error) {
+	seen := map[keyBits]bool{}
+	g.sets = slices.DeleteFunc(g.sets, func(set []int) bool {
+		var keys keyBits
+		for _, k := range set {
+			keys.add(k)
+		}
+		err = cmp.Or(err, a.grow(0))
+		duplicate := seen[keys]
+		seen[keys] = true
+		return duplicate
+	})
+	return err
 }
 
 // groupingSets returns the sets that one item of GROUP BY stands for.
@@ -82,7 +111,9 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, sets...)
+			if out = append(out, sets...); len(out) > maxGroupingSets {
+				return nil, errTooManySets()
+			}
 		}
 		return out, nil
 	}
@@ -98,32 +129,43 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 		if len(parts) > 12 {
 			return nil, sqlstate.New(sqlstate.TooManyColumns, "CUBE is limited to 12 elements").At(int(set.Pos))
 		}
-		return cube(parts), nil
+		return s.a.cube(parts)
 	}
-	out := [][]int{}
-	for n := len(parts); n >= 0; n-- { // ROLLUP
-		all := []int{}
-		for _, p := range parts[:n] {
-			all = union(all, p)
+	return s.a.rollup(parts)
+}
+
+// rollup returns every prefix of the parts, beginning with the whole.
+func (a *analyzer) rollup(parts [][]int) (out [][]int, err error) {
+	if len(parts) >= maxGroupingSets {
+		return nil, errTooManySets()
+	}
+	var all []int
+	out = append(out, all)
+	for _, p := range parts {
+		if all, err = a.addKeys(all, p); err != nil {
+			return nil, err
 		}
-		out = append(out, all)
+		out = append(out, slices.Clip(all))
 	}
+	slices.Reverse(out)
 	return out, nil
 }
 
 // cube returns every subset of the parts, beginning with the whole.
-func cube(parts [][]int) [][]int {
-	var out [][]int
+func (a *analyzer) cube(parts [][]int) (out [][]int, err error) {
 	for bits := 1<<len(parts) - 1; bits >= 0; bits-- {
-		all := []int{}
+		var all []int
 		for i, p := range parts {
-			if bits&(1<<(len(parts)-1-i)) != 0 {
-				all = union(all, p)
+			if bits&(1<<(len(parts)-1-i)) == 0 {
+				continue
+			}
+			if all, err = a.addKeys(all, p); err != nil {
+				return nil, err
 			}
 		}
 		out = append(out, all)
 	}
-	return out
+	return out, nil
 }
 
 // groupingKeys adds the expressions of an item, which may be a list in parentheses,
@@ -136,7 +178,9 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 			if err != nil {
 				return nil, err
 			}
-			out = union(out, k)
+			if out, err = s.a.addKeys(out, k); err != nil {
+				return nil, err
+			}
 		}
 		return out, nil
 	}
@@ -178,7 +222,7 @@ func (e *groupingExpr) eval(f *frame) (value, error) {
 	bits := int64(0)
 	for _, k := range e.keys {
 		bits <<= 1
-		if len(union(set, []int{k})) > len(set) {
+		if !slices.Contains(set, k) {
 			bits |= 1
 		}
 	}

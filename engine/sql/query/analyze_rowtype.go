@@ -112,6 +112,7 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 	if len(ind.Path) == 1 {
 		inner = ind.Arg
 	}
+	before := s.a.grown
 	e, err := s.expr(inner)
 	if err != nil {
 		return err
@@ -125,6 +126,10 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 	fields := s.rowFields(e)
 	if fields == nil {
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite", pgtypes.Format(e.typ())).At(int(ind.Pos))
+	}
+	// The fields share e, but every later pass over the tree visits it once for each of them.
+	if err := s.a.growBy(len(fields), s.a.grown-before); err != nil {
+		return err
 	}
 	for i, f := range fields {
 		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos()}, arg: e, index: i}})

@@ -57,25 +57,8 @@ type analyzer struct {
 	repeats int
 	// memory is what the plan takes as it grows.
 	memory budget.Account
-}
-
-// nodeSize is about what an expression takes in a plan, and slotSize a column of a relation
-// that it reads.
-const (
-	nodeSize = 128
-	slotSize = 512
-)
-
-// grow counts memory of the plan. An analysis that takes long lets others run here, and ends if
-// its statement is cancelled.
-func (a *analyzer) grow(bytes int) error {
-	if ts := a.s.TimeSlice(); ts.Tick() {
-		ts.Step()
-		if err := a.s.Interrupted(); err != nil {
-			return err
-		}
-	}
-	return a.memory.Take(bytes)
+	// grown is the number of bytes that grow has charged.
+	grown int
 }
 
 func (a *analyzer) newCell() int {
@@ -318,6 +301,9 @@ func (s *scope) columnByName(name string, at parser.Pos) (expr, error) {
 		for _, r := range l.names {
 			if !r.colVisible {
 				continue
+			}
+			if err := s.a.grow(0); err != nil {
+				return nil, err
 			}
 			if r.bare(name) == nil {
 				continue

@@ -40,6 +40,9 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	r := &namespaceItem{colVisible: true}
 	base := s.newSlots(len(q.left.cols))
 	for i := range q.left.cols {
+		if err := s.a.grow(slotSize); err != nil {
+			return err
+		}
 		typ, mod, err := s.setColumn(q, i, name)
 		if err != nil {
 			return err

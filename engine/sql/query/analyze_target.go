@@ -21,14 +21,17 @@ type target struct {
 type targetList struct{ items []target }
 
 // add appends a junk target, or finds an equal one.
-func (t *targetList) add(e expr) int {
+func (t *targetList) add(a *analyzer, e expr) (int, error) {
 	for i := range t.items {
-		if sameExpr(t.items[i].e, e) {
-			return i
+		if same, err := a.same(t.items[i].e, e); same || err != nil {
+			return i, err
 		}
 	}
+	if len(t.items) >= maxTargets {
+		return 0, errTooManyTargets()
+	}
 	t.items = append(t.items, target{e: e, junk: true})
-	return len(t.items) - 1
+	return len(t.items) - 1, nil
 }
 
 // finish moves the list into the query: visible columns first, as junk only comes last.
@@ -88,7 +91,9 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 				continue
 			}
 			found = true
-			s.spread(r, 0, c.Pos, out, false)
+			if err := s.spread(r, 0, c.Pos, out, false); err != nil {
+				return err
+			}
 		}
 		if !found {
 			return sqlstate.New(sqlstate.SyntaxError, "SELECT * with no tables specified is not valid").At(int(c.Pos))
@@ -107,8 +112,7 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 		return s.noRelation(schema, name, c.Pos)
 	}
 	s.refer(lvl)
-	s.spread(r, lvl, c.Pos, out, true)
-	return nil
+	return s.spread(r, lvl, c.Pos, out, true)
 }
 
 // starRow is rel.* inside an expression: the relation's row.
@@ -127,13 +131,17 @@ func (s *scope) starRow(c *parser.ColumnRef) (expr, error) {
 	return s.wholeRow(r, lvl, c.Pos)
 }
 
-func (s *scope) spread(r *namespaceItem, lvl int, at parser.Pos, out *targetList, all bool) {
+func (s *scope) spread(r *namespaceItem, lvl int, at parser.Pos, out *targetList, all bool) error {
+	if err := s.a.growBy(len(r.columns), 2*nodeSize); err != nil {
+		return err
+	}
 	for i := range r.columns {
 		if r.columns[i].hidden && !all {
 			continue
 		}
 		out.items = append(out.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, lvl, at)})
 	}
+	return nil
 }
 
 // figureName is FigureColname: the name of a column that was given none.
@@ -259,6 +267,12 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 // a bare number its place; anything else is an expression over FROM. GROUP BY
 // takes names from FROM first.
 func (s *scope) findTarget(x parser.Expr, t *targetList, kind exprKind, outputFirst bool) (int, error) {
+	if len(t.items) > maxTargets {
+		return 0, errTooManyTargets()
+	}
+	if err := s.a.grow(nodeSize); err != nil {
+		return 0, err
+	}
 	i, err := s.matchTarget(x, t, kind, outputFirst)
 	if err != nil {
 		return 0, err
@@ -280,7 +294,7 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 			}
 		}
 		if useName {
-			i, err := t.byName(c, clause)
+			i, err := t.byName(s.a, c, clause)
 			if i >= 0 || err != nil {
 				return i, err
 			}
@@ -308,7 +322,10 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 	if err != nil {
 		return 0, err
 	}
-	i := t.add(e)
+	i, err := t.add(s.a, e)
+	if err != nil {
+		return 0, err
+	}
 	if i < targets { // what it calls is computed once, for the target
 		s.aggs, s.wins = s.aggs[:aggs], s.wins[:wins]
 	}
@@ -333,17 +350,18 @@ func needEquality(t pgtypes.OID, at parser.Pos) error {
 }
 
 // byName finds an output column; -1 if there is none of that name.
-func (t *targetList) byName(c *parser.ColumnRef, clause string) (int, error) {
+func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (int, error) {
 	found := -1
 	for i := range t.items {
 		if t.items[i].junk || t.items[i].name != c.Fields[0] {
 			continue
 		}
-		if found >= 0 && !sameExpr(t.items[found].e, t.items[i].e) {
-			return 0, sqlstate.Errorf(sqlstate.AmbiguousColumn, `%s "%s" is ambiguous`, clause, c.Fields[0]).At(int(c.Pos))
-		}
 		if found < 0 {
 			found = i
+		} else if same, err := a.same(t.items[found].e, t.items[i].e); err != nil {
+			return 0, err
+		} else if !same {
+			return 0, sqlstate.Errorf(sqlstate.AmbiguousColumn, `%s "%s" is ambiguous`, clause, c.Fields[0]).At(int(c.Pos))
 		}
 	}
 	return found, nil
@@ -377,6 +395,10 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 
 // distinctOn analyses DISTINCT ON. Rows are sorted by its expressions before all others.
 func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
+	sorted := map[int]bool{}
+	for _, k := range q.sort {
+		sorted[k.target] = true
+	}
 	for _, x := range list {
 		i, err := s.findTarget(x, t, kindDistinctOn, true)
 		if err == nil {
@@ -385,8 +407,8 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 		if err != nil {
 			return err
 		}
-		if q.on = append(q.on, i); !q.compares(i) {
-			q.sort = append(q.sort, sortKey{target: i})
+		if q.on = append(q.on, i); !sorted[i] {
+			q.sort, sorted[i] = append(q.sort, sortKey{target: i}), true
 		}
 	}
 	other, seen := false, map[int]bool{}

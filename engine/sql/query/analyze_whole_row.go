@@ -16,6 +16,9 @@ func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error)
 	if r.scalar {
 		return columnNode(&r.columns[0], r, lvl, at), nil
 	}
+	if err := s.a.growBy(len(r.columns), nodeSize); err != nil {
+		return nil, err
+	}
 	row := &rowExpr{info: typed(pgtypes.Record, at)}
 	if r.rowType != 0 {
 		row.t = r.rowType

@@ -134,6 +134,9 @@ func namedWindow(list []parser.WindowDef, name string, at parser.Pos) (int, erro
 // windowClause analyses the windows of WINDOW. Their mistakes count even if no function uses them.
 func (s *scope) windowClause() (named []*windowSpec, err error) {
 	for i, d := range s.windowDefs {
+		if err := s.a.growBy(i/64, 0); err != nil {
+			return nil, err
+		}
 		if first, _ := namedWindow(s.windowDefs, d.Name, d.Pos); first < i {
 			return nil, sqlstate.Errorf(sqlstate.WindowingError, `window "%s" is already defined`, d.Name).At(int(d.Pos))
 		}
@@ -297,10 +300,14 @@ func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec)
 	}
 	var seen targetList
 	for _, k := range q.sort {
-		seen.add(q.targets[k.target])
+		if _, err := seen.add(a, q.targets[k.target]); err != nil {
+			return err
+		}
 	}
 	for _, e := range groupKeys {
-		seen.add(e)
+		if _, err := seen.add(a, e); err != nil {
+			return err
+		}
 	}
 	for _, c := range q.windows {
 		named = append(named, c.spec)
@@ -313,11 +320,12 @@ func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec)
 		}
 		rank := make([]int, len(keys))
 		for i, k := range keys {
-			if rank[i] = 2 * seen.add(k.e); k.desc {
-				rank[i]++
-			}
-			if err := a.grow(0); err != nil {
+			at, err := seen.add(a, k.e)
+			if err != nil {
 				return err
+			}
+			if rank[i] = 2 * at; k.desc {
+				rank[i]++
 			}
 		}
 		ranks[w] = slices.Concat(rank[len(w.order):], rank[:len(w.order)])

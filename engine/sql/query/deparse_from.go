@@ -58,6 +58,7 @@ func (w *viewWriter) nameFrom(l *writtenLevel) {
 }
 
 func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
+	w.step()
 	item := &writtenItem{syntax: ref, src: src}
 	switch n := ref.(type) {
 	case *parser.RangeVar:
@@ -218,7 +219,7 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	item.alias = n.Alias
 	using := n.Using
 	for _, c := range item.left.columns {
-		if n.Natural && item.right.known(c.then) != nil {
+		if w.step(); n.Natural && item.right.known(c.then) != nil {
 			using = append(using, c.then)
 		}
 	}
@@ -233,11 +234,10 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 		left.joined, right.joined = append(left.joined, right), append(right.joined, left)
 		item.using = append(item.using, w.merged(j, left, right))
 	}
-	columns := slices.Clone(item.using)
-	for _, c := range slices.Concat(item.left.columns, item.right.columns) {
-		if !slices.Contains(using, c.then) {
-			columns = append(columns, c)
-		}
+	columns := append(item.left.columns, item.right.columns...) // A chain of joins shares one array.
+	if using != nil {
+		others := slices.DeleteFunc(slices.Clone(columns), func(c *writtenColumn) bool { w.step(); return slices.Contains(using, c.then) })
+		columns = slices.Concat(item.using, others)
 	}
 	if n.Alias == nil {
 		item.columns = columns
@@ -285,7 +285,7 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 	var names []string
 	renamed := item.relation == 0 && item.alias != nil && item.alias.Columns != nil
 	for _, c := range item.columns {
-		if c.name != "" {
+		if w.step(); c.name != "" && (item.name != "" || item.left == nil) { // A join without an alias lists no names.
 			names, renamed = append(names, c.name), renamed || c.name != c.own
 		}
 	}

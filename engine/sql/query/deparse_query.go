@@ -101,7 +101,8 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 
 // write writes the whole query, or fails. The text as it was typed is no substitute: its names may mean
 // something else by now.
-func (w *viewWriter) write(q *query, h heading) error {
+func (w *viewWriter) write(q *query, h heading) (err error) {
+	defer catchAbandoned(&err)
 	if w.query(w.v.stmt, q, h); w.early {
 		w.b.Reset()
 		w.early = false

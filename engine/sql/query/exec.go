@@ -211,12 +211,8 @@ func (it *filterRows) next() (bool, error) {
 		if !ok || err != nil {
 			return false, err
 		}
-		v, err := it.cond.eval(it.f)
-		if err != nil {
-			return false, err
-		}
-		if v.Bool() {
-			return true, nil
+		if ok, err := holds(it.f, it.cond); ok || err != nil {
+			return ok, err
 		}
 		if err := it.f.tick(); err != nil {
 			return false, err

@@ -22,6 +22,8 @@ type execution struct {
 	kept map[int]*keptResult
 	// hashed are the tables that subqueries search again and again.
 	hashed map[*hashedSource]*hashedRows
+	// joins is what the joins of the execution share.
+	joins joinWork
 	// memory tracks the memory that all operators of the execution retain. timeSlice schedules its use of the CPU.
 	memory    *budget.Account
 	timeSlice *budget.TimeSlice

@@ -21,6 +21,11 @@ type joinSource struct {
 	origin []expr // what the keys were written as
 	// lateral tells that the right side reads the left side's row, and is opened for each.
 	lateral bool
+	// probes reports that the keys are also conditions inside the right side (see probeExpr). The join starts with
+	// one lookup for each left row, and switches to a hash table if the lookups cost too much.
+	probes bool
+	// planned points to the join itself if the planner has made it. It differs in a copy that rechecks a row.
+	planned *joinSource
 }
 
 // joinKey is an equality between an expression over the left side and one over
@@ -108,28 +113,40 @@ type joinIterator struct {
 	src         *joinSource
 	f           *frame
 	left        tableIterator
-	leftS       spans
-	rightS      spans
+	rightS      spans         // set when the first row is kept or cleared
 	right       tableIterator // lateral: the pass for the left row
-	kept        keptRows
-	at          int     // how many right rows the left row has seen
-	partners    []int32 // with keys: the rows that the left row may match
+	kept        *keptRows     // &own, or rows that an earlier run of the join has kept
+	own         keptRows
+	state       *joinState // of a join with keys
+	at          int        // how many right rows the left row has seen
+	partners    []int32    // with keys: the rows that the left row may match
 	buf         []byte
 	again       bool // the right side is opened for each left row
 	onLeft      bool // a left row is in place
 	matched     bool
-	unmatchedAt int // where the pass over unmatched right rows is, -1 before it
+	leftS       spans // set before the pass over unmatched right rows
+	unmatchedAt int   // where the pass over unmatched right rows is, -1 before it
 }
 
 func (src *joinSource) open(f *frame) (tableIterator, error) {
-	it := &joinIterator{src: src, f: f, unmatchedAt: -1, again: src.lateral || src.streams()}
-	it.kept.share = f.memory.Share()
-	it.leftS, it.rightS = spansOf(src.left), spansOf(src.right)
+	it := &joinIterator{src: src, f: f, unmatchedAt: -1, again: src.lateral || src.probes || src.streams()}
+	it.kept, it.own.share = &it.own, f.memory.Share()
+	if src.keys != nil {
+		it.resume()
+	}
 	var err error
 	if it.left, err = src.left.open(f); err != nil {
 		return nil, err
 	}
 	return it, nil
+}
+
+// rightSlots returns the slots of the right side.
+func (it *joinIterator) rightSlots() spans {
+	if it.rightS == nil {
+		it.rightS = spansOf(it.src.right)
+	}
+	return it.rightS
 }
 
 // streams reports whether the right side is as quickly computed again for each left row as
@@ -165,17 +182,15 @@ func (it *joinIterator) next() (bool, error) {
 		if !ok {
 			it.onLeft = false
 			if outerLeft && !it.matched {
-				it.rightS.clear(it.f.row)
+				it.rightSlots().clear(it.f.row)
 				return true, it.merge()
 			}
 			continue
 		}
 		if it.src.on != nil {
-			v, err := it.src.on.eval(it.f)
-			if err != nil {
+			if ok, err := holds(it.f, it.src.on); err != nil {
 				return false, err
-			}
-			if !v.Bool() {
+			} else if !ok {
 				continue
 			}
 		}
@@ -193,11 +208,17 @@ func (it *joinIterator) nextLeft() (bool, error) {
 		return false, err
 	}
 	it.onLeft, it.matched, it.at = true, false, 0
+	if it.right != nil {
+		it.right.close()
+		it.right = nil
+	}
+	if it.src.probes && it.again {
+		if err := it.hashIfCheaper(); err != nil {
+			return false, err
+		}
+	}
 	switch {
 	case it.again:
-		if it.right != nil {
-			it.right.close()
-		}
 		it.right, err = it.src.right.open(it.f)
 	case it.src.keys != nil:
 		err = it.probe()
@@ -240,6 +261,10 @@ func (it *joinIterator) nextRight() (bool, error) {
 	if err := it.f.tick(); err != nil {
 		return false, err
 	}
+	if it.again && it.src.probes {
+		return it.state.lookups.next(&it.f.joins, it.right)
+	}
+	it.f.joins.visited++
 	if it.again {
 		return it.right.next()
 	}
@@ -247,12 +272,12 @@ func (it *joinIterator) nextRight() (bool, error) {
 		if it.at == len(it.partners) {
 			return false, nil
 		}
-		it.rightS.restore(it.f.row, it.kept.rows[it.partners[it.at]])
+		it.rightSlots().restore(it.f.row, it.kept.rows[it.partners[it.at]])
 		it.at++
 		return true, nil
 	}
 	if it.at < len(it.kept.rows) {
-		it.rightS.restore(it.f.row, it.kept.rows[it.at])
+		it.rightSlots().restore(it.f.row, it.kept.rows[it.at])
 		it.at++
 		return true, nil
 	}
@@ -265,7 +290,7 @@ func (it *joinIterator) nextRight() (bool, error) {
 
 // keepNext reads one more row of the right side; it is in the frame then.
 func (it *joinIterator) keepNext() (bool, error) {
-	k := &it.kept
+	k := it.kept
 	if k.all {
 		return false, nil
 	}
@@ -283,7 +308,7 @@ func (it *joinIterator) keepNext() (bool, error) {
 		k.all = true
 		return false, nil
 	}
-	row := it.rightS.save(it.f.row)
+	row := it.rightSlots().save(it.f.row)
 	if err := k.share.Row(row); err != nil {
 		return false, err
 	}
@@ -296,7 +321,7 @@ func (it *joinIterator) keepNext() (bool, error) {
 
 // keepAll reads the right side to its end, and files its rows by their keys.
 func (it *joinIterator) keepAll() error {
-	k := &it.kept
+	k := it.kept
 	if k.all {
 		return nil
 	}
@@ -305,8 +330,12 @@ func (it *joinIterator) keepAll() error {
 	}
 	for {
 		ok, err := it.keepNext()
-		if !ok || err != nil {
+		if err != nil {
 			return err
+		}
+		if !ok {
+			it.retain()
+			return nil
 		}
 		if it.src.keys == nil {
 			continue
@@ -344,12 +373,15 @@ func (it *joinIterator) unmatched() (bool, error) {
 	if err := it.keepAll(); err != nil { // no left row at all: nobody read the right side
 		return false, err
 	}
+	if it.leftS == nil {
+		it.leftS = spansOf(it.src.left)
+	}
 	for it.unmatchedAt < len(it.kept.rows) {
 		i := it.unmatchedAt
 		it.unmatchedAt++
 		if !it.kept.hit[i] {
 			it.leftS.clear(it.f.row)
-			it.rightS.restore(it.f.row, it.kept.rows[i])
+			it.rightSlots().restore(it.f.row, it.kept.rows[i])
 			return true, it.merge()
 		}
 	}
@@ -370,10 +402,10 @@ func (it *joinIterator) merge() error {
 
 func (it *joinIterator) close() {
 	it.left.close()
-	for _, in := range []tableIterator{it.right, it.kept.in} {
+	for _, in := range []tableIterator{it.right, it.own.in} {
 		if in != nil {
 			in.close()
 		}
 	}
-	it.kept.share.Free()
+	it.own.share.Free()
 }

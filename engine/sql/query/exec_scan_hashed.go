@@ -6,16 +6,17 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// hashedSource is a table or system catalog that a correlated subquery searches by a column without an index. After
-// a few scans, its rows are read into a hash table, which replaces all later scans.
+// hashedSource is a table or system catalog that a correlated subquery searches by columns without an index. When the
+// searches have visited too many rows in vain, the rows are read into a hash table, which replaces all later searches.
 type hashedSource struct {
 	*relationSource
-	by joinKey // left is the value, right the column
+	by    []joinKey // In each key, left is the value and right is the column.
+	conds []expr    // All conditions, including that of the index.
 }
 
 // hashedRows is what an execution keeps of a hashedSource.
 type hashedRows struct {
-	scans int
+	cost  lookupCost
 	slots spans
 	byKey map[string][][]value // nil while the table is scanned
 }
@@ -27,23 +28,45 @@ const scansBeforeHash = 4
 func hashed(src *relationSource) source {
 	_, table := src.rel.(*heapRelation)
 	_, catalog := src.rel.(catalogRelation)
-	if !table && !catalog || src.key != nil || src.number > 0 {
+	if !table && !catalog || src.number > 0 || len(src.filter) == 0 {
 		return src
 	}
-	own := ownSlots(src)
-	for _, c := range src.filter {
+	by := src.correlations(src.filter)
+	if by == nil {
+		return src
+	}
+	h := &hashedSource{relationSource: src, by: by, conds: src.filter}
+	if src.key != nil {
+		h.by = append(by, src.correlations(conjuncts(src.key.cond))...)
+		h.conds = append(conjuncts(src.key.cond), src.filter...)
+	}
+	return h
+}
+
+// correlations returns the equalities between a column of the relation and a value from an outer query. Probes are
+// left out, because their join makes its own hash table.
+func (src *relationSource) correlations(conds []expr) (keys []joinKey) {
+	for _, c := range conds {
 		eq, ok := c.(*callExpr)
 		if !ok || equalityType(eq) == 0 {
 			continue
 		}
 		for i, wanted := range eq.args {
+			_, probe := wanted.(*probeExpr)
 			column, ok := bareColumn(eq.args[1-i])
-			if ok && slotsOf(column).meets(own) && innermost([]expr{wanted}) > 0 {
-				return &hashedSource{src, joinKey{left: wanted, right: column, typ: equalityType(eq)}}
+			if ok && !probe && slotsOf(column).meets(ownSlots(src)) && innermost([]expr{wanted}) > 0 {
+				keys = append(keys, joinKey{left: wanted, right: column, typ: equalityType(eq)})
 			}
 		}
 	}
-	return src
+	return keys
+}
+
+// withoutKey returns a source that scans the whole relation, with the given filter.
+func (src *relationSource) withoutKey(filter []expr) *relationSource {
+	all := *src
+	all.key, all.filter = nil, filter
+	return &all
 }
 
 func (src *hashedSource) open(f *frame) (tableIterator, error) {
@@ -55,51 +78,76 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 		h = &hashedRows{}
 		f.hashed[src] = h
 	}
-	if h.scans++; h.scans == scansBeforeHash+1 {
+	if h.byKey == nil && h.cost.exceedsRead(f.Session, src) {
 		share := f.memory.Share()
 		if err := src.fill(f, h, &share); sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
-			h.byKey = nil // scans take longer, and no memory
+			h.byKey, h.cost.noMemory = nil, true // scans take longer, and no memory
 			share.Free()
 		} else if err != nil {
 			return nil, err
 		}
 	}
 	if h.byKey == nil {
-		return src.relationSource.open(f)
+		return src.search(f, h)
 	}
-	v, err := src.by.left.eval(f)
-	if err != nil { // a scan fails only if a row gets as far as this condition
-		return src.relationSource.open(f)
+	var key []byte
+	for _, k := range src.by {
+		v, err := k.left.eval(f)
+		if err != nil { // a scan fails only if a row gets as far as this condition
+			return src.search(f, h)
+		}
+		key = pgtypes.AppendKey(key, k.typ, v)
 	}
-	found := &savedRows{f: f, slots: h.slots, rows: h.byKey[string(pgtypes.AppendKey(nil, src.by.typ, v))]}
-	return &filterIterator{tableIterator: found, f: f, conds: src.filter}, nil
+	return &filterIterator{tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]}, f: f, conds: src.conds}, nil
 }
 
+// search starts a scan or an index lookup that adds its wasted work to h.
+func (src *hashedSource) search(f *frame, h *hashedRows) (tableIterator, error) {
+	it, err := src.relationSource.open(f)
+	if err != nil {
+		return nil, err
+	}
+	return &countedSearch{tableIterator: it, work: &f.joins, cost: &h.cost}, nil
+}
+
+// countedSearch counts the rows that an iterator visits but does not return.
+type countedSearch struct {
+	tableIterator
+	work *joinWork
+	cost *lookupCost
+}
+
+func (it *countedSearch) next() (bool, error) { return it.cost.next(it.work, it.tableIterator) }
+
 func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) error {
-	all := *src.relationSource
-	all.filter = nil
-	it, err := all.open(f)
+	it, err := src.withoutKey(nil).open(f)
 	if err != nil {
 		return err
 	}
 	defer it.close()
 	h.slots, h.byKey = spansOf(src), map[string][][]value{}
+	var key []byte
 	for {
 		if ok, err := it.next(); !ok || err != nil {
 			return err
 		}
-		v, err := src.by.right.eval(f)
-		if err != nil {
-			return err
+		key = key[:0]
+		null := false
+		for _, k := range src.by {
+			v, err := k.right.eval(f)
+			if err != nil {
+				return err
+			}
+			key, null = pgtypes.AppendKey(key, k.typ, v), null || v.IsNull()
 		}
-		if v.IsNull() {
+		if null {
 			continue
 		}
-		key, row := string(pgtypes.AppendKey(nil, src.by.typ, v)), h.slots.save(f.row)
+		row := h.slots.save(f.row)
 		if err := share.Take(keySize + len(key) + budget.RowBytes(row)); err != nil {
 			return err
 		}
-		h.byKey[key] = append(h.byKey[key], row)
+		h.byKey[string(key)] = append(h.byKey[string(key)], row)
 	}
 }
 

@@ -42,9 +42,12 @@ type relationIterator struct {
 }
 
 func (src *relationSource) open(f *frame) (tableIterator, error) {
+	if src.key != nil && f.joins.suspends(src.key.cond) {
+		return src.withoutKey(src.filter).open(f)
+	}
 	it := &relationIterator{src: src, f: f}
 	if src.used != nil {
-		it.whole = make([]value, src.width)
+		it.whole = f.joins.scratchRow(src.width)
 	}
 	if src.key == nil {
 		var err error
@@ -95,6 +98,9 @@ func (it *relationIterator) next() (bool, error) {
 			if it.scan, err = src.rel.Lookup(it.f.Session, src.key.column, it.keys[0]); err != nil {
 				return false, err
 			}
+			if c, ok := src.rel.(catalogRelation); ok {
+				it.f.joins.visited += c.t.LookupOverhead(it.f.Session, src.key.column, it.keys[0])
+			}
 			it.keys = it.keys[1:]
 		}
 		ok, err := it.read()
@@ -105,6 +111,7 @@ func (it *relationIterator) next() (bool, error) {
 			it.scan = nil
 			continue
 		}
+		it.f.joins.visited++
 		if err := it.f.tick(); err != nil {
 			return false, err
 		}
@@ -144,6 +151,9 @@ func (it *relationIterator) read() (bool, error) {
 // passes reports whether all conditions are true.
 func passes(f *frame, conds []expr) (bool, error) {
 	for _, c := range conds {
+		if f.joins.suspends(c) {
+			continue
+		}
 		if v, err := c.eval(f); err != nil || !v.Bool() {
 			return false, err
 		}
@@ -200,6 +210,7 @@ func (it *filterIterator) next() (bool, error) {
 		if ok, err := it.tableIterator.next(); !ok || err != nil {
 			return false, err
 		}
+		it.f.joins.visited++
 		if ok, err := passes(it.f, it.conds); ok || err != nil {
 			return ok, err
 		}

@@ -15,8 +15,9 @@ var foldMemory = budget.NewNode(64<<10, math.MaxInt64, 1)
 // arguments, and the branches of CASE, COALESCE, AND and OR that can be decided. As in PostgreSQL, a failure is a
 // planning error, even in a branch that no row would have reached.
 type constFolder struct {
-	a   *analyzer
-	err error
+	a     *analyzer
+	err   error
+	cells []value // Shared by all evaluations.
 }
 
 // query folds a query and all that is in it.
@@ -51,6 +52,9 @@ func (f *constFolder) query(q *query) {
 // expr folds in place. Errors stop it: the first one is kept.
 func (f *constFolder) expr(e *expr) {
 	if f.err != nil || *e == nil {
+		return
+	}
+	if f.err = f.a.grow(0); f.err != nil {
 		return
 	}
 	switch n := (*e).(type) {
@@ -133,7 +137,10 @@ func immutableIO(t pgtypes.OID) bool {
 
 // replace computes a node, and puts a constant in its place.
 func (f *constFolder) replace(e *expr) {
-	r := &execution{Session: f.a.s, cells: make([]value, f.a.cells), memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
+	if len(f.cells) < f.a.cells {
+		f.cells = make([]value, f.a.cells)
+	}
+	r := &execution{Session: f.a.s, cells: f.cells, memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
 	defer r.memory.Close()
 	var v value
 	err := catchOpaque(func() (err error) { v, err = (*e).eval(&frame{execution: r}); return err })

@@ -25,6 +25,14 @@ type joinItem struct {
 	size  float64
 	outer bool
 	on    []expr
+	// The remaining fields are set by link.
+	links    []joinLink
+	rows     float64 // Estimated number of rows that pass the item's own conditions.
+	scanCost float64 // Estimated number of rows that are read to find them.
+	byKey    bool    // Whether an index finds them.
+	// anchor reports that the item's rows depend on a value that changes each time the query runs again.
+	anchor bool
+	after  []int // Indexes of the items that fill needs.
 }
 
 func (pool *joinPool) flatten(src source) {
@@ -46,7 +54,9 @@ func (pool *joinPool) flatten(src source) {
 }
 
 func (pool *joinPool) add(it *joinItem) {
+	pool.p.checkpoint()
 	it.own = ownSlots(it.src)
+	pool.p.take(2 * slotWordSize * len(it.own))
 	it.needs = outsideSlots(it.src)
 	for _, c := range it.on {
 		it.needs = it.needs.with(slotsOf(c).without(it.own))
@@ -88,69 +98,140 @@ func (p *planner) sizeOfQuery(q *query) float64 {
 	case q.from == nil || q.group != nil && len(q.group.keys) == 0:
 		return 1
 	}
+	for _, c := range conjuncts(q.where) {
+		if p.step(); comparesWithValue(c) && p.usesIndex(q.from, c) {
+			return rowsByKey
+		}
+	}
 	return p.sizeOf(q.from)
+}
+
+// comparesWithValue reports whether a condition is an equality with a constant or parameter.
+func comparesWithValue(c expr) bool {
+	eq, ok := c.(*callExpr)
+	return ok && equalityType(eq) != 0 && !comparesWithNoOID(c) && slices.ContainsFunc(eq.args, func(arg expr) bool {
+		_, param := arg.(*paramExpr)
+		return param || isConst(arg)
+	})
 }
 
 // arrange joins the items one after the other.
 func (pool *joinPool) arrange() source {
-	order := pool.order()
-	placed := pool.avail
-	var out source
-	conds := pool.conds
-	for _, it := range order {
-		placed = placed.with(it.own)
-		var ready []expr
-		conds = slices.DeleteFunc(conds, func(c expr) bool {
-			ok := slotsOf(c).within(placed)
-			if ok {
-				ready = append(ready, c)
-			}
-			return ok
-		})
-		out = pool.join(out, it, ready)
+	pool.restrictCatalogs()
+	if len(pool.items) == 1 {
+		return lookUpSubqueryResult(pool.p.leafOrTree(pool.items[0].src, pool.conds, pool.avail))
 	}
-	if len(conds) > 0 { // they read what nobody fills: kept for safety
-		out = &filterSource{in: out, conds: conds}
+	graph := pool.graph()
+	order := graph.order()
+	ready := graph.schedule(order)
+	var out joined
+	for i, item := range order {
+		pool.p.checkpoint()
+		it := pool.items[item]
+		out = joined{src: pool.join(out, it, ready[i]), own: out.own.with(it.own), size: max(out.size, it.size)}
+		if i == 0 {
+			out.size = min(pool.p.sizeOf(out.src), it.size)
+		}
 	}
-	return out
+	return out.src
+}
+
+// joined is the part of a pool that has been joined so far.
+type joined struct {
+	src  source
+	own  slotSet
+	size float64 // Estimated number of rows.
 }
 
 // join adds an item to what is joined so far, under conditions that can be checked
 // from now on.
-func (pool *joinPool) join(left source, it *joinItem, ready []expr) source {
+func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 	p := pool.p
-	if left == nil {
+	if left.src == nil {
 		return p.leafOrTree(it.src, ready, pool.avail)
 	}
-	j := &joinSource{left: left, right: it.src, kind: parser.JoinInner}
+	j := &joinSource{left: left.src, right: it.src, kind: parser.JoinInner}
+	j.planned = j
 	matching, above := ready, []expr(nil)
 	if it.outer {
 		// What stands above a left join must see its rows of NULLs.
 		j.kind, matching, above = parser.JoinLeft, it.on, ready
 	}
-	have := pool.avail.with(ownSlots(left))
-	var into, on []expr
-	lookup := p.looksUp(it, matching, have, p.sizeOf(left))
+	var into, across, on []expr
+	alone := it.own.with(pool.avail)
 	for _, c := range matching {
-		s := slotsOf(c)
-		switch {
+		p.checkpoint()
+		switch s := slotsOf(c); {
 		case isVolatile(c), !s.meets(it.own):
 			on = append(on, c)
-		case s.within(it.own.with(pool.avail)), lookup:
+		case s.within(alone):
 			into = append(into, c)
-		case !p.hashKey(j, c):
-			on = append(on, c)
+		default:
+			across = append(across, c)
 		}
 	}
-	j.right = p.leafOrTree(it.src, into, have)
-	j.on = conjunction(on)
-	if j.lateral = outsideSlots(j.right).meets(ownSlots(left)); j.lateral {
-		j.keysToOn()
-	}
+	j.lateral = outsideSlots(it.src).meets(left.own)
+	moved, stay := p.chooseMethod(j, it, across, left.size)
+	j.right = p.leafOrTree(it.src, append(into, moved...), pool.avail.with(left.own))
+	j.on = conjunction(append(on, stay...))
 	if len(above) == 0 {
 		return j
 	}
 	return &filterSource{in: j, conds: above}
+}
+
+// chooseMethod decides how a join evaluates the conditions that read both of its sides. It returns the conditions
+// that move into the right side and those that the join checks itself. The others have become keys.
+func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRows float64) (moved, stay []expr) {
+	if j.lateral {
+		return conds, nil
+	}
+	keyIndexed, otherIndexed := false, false
+	for _, c := range conds {
+		p.checkpoint()
+		if p.hashKey(j, c) {
+			keyIndexed = keyIndexed || p.usesIndex(it.src, c)
+		} else {
+			stay, otherIndexed = append(stay, c), otherIndexed || p.usesIndex(it.src, c)
+		}
+	}
+	switch {
+	case !repeatable(it.src):
+	case keyIndexed && (!isTable(it.src) || lookupPays(it.src, it.size, leftRows)):
+		j.probes = true
+		return j.probeConditions(), stay
+	case otherIndexed && (j.keys == nil || lookupPays(it.src, it.size, leftRows)):
+		j.lateral, j.keys, j.origin = true, nil, nil
+		return conds, nil
+	}
+	return nil, stay
+}
+
+// probeConditions returns the join's keys as conditions for its right side.
+func (j *joinSource) probeConditions() []expr {
+	conds := make([]expr, len(j.keys))
+	for i, k := range j.keys {
+		c := copyCall(j.origin[i].(*callExpr))
+		c.args[slices.Index(c.args, k.left)] = &probeExpr{info: info{t: k.left.typ(), mod: k.left.typmod(), at: k.left.pos()}, arg: k.left, join: j}
+		conds[i] = c
+	}
+	return conds
+}
+
+// repeatable reports whether a source may be read more than once, because it calls no volatile function.
+func repeatable(src source) bool {
+	volatile := false
+	src.walk(func(e *expr) { volatile = volatile || isVolatile(*e) }, func(q *query) { volatile = volatile || q.volatile })
+	return !volatile
+}
+
+// isTable reports whether a source is a user table.
+func isTable(src source) bool {
+	rel, ok := src.(*relationSource)
+	if ok {
+		_, ok = rel.rel.(*heapRelation)
+	}
+	return ok
 }
 
 // leafOrTree plans an item: a tree of joins in a pool of its own.
@@ -180,131 +261,35 @@ func lookupPays(src source, size, rows float64) bool {
 	return rows*4 < size
 }
 
-// looksUp reports whether the item is to be looked up for each row on the left.
-func (p *planner) looksUp(it *joinItem, conds []expr, have slotSet, rows float64) bool {
-	for _, c := range conds {
-		if isVolatile(c) || !slotsOf(c).meets(it.own) || !slotsOf(c).within(it.own.with(have)) {
-			continue
-		}
-		if p.usesIndex(it.src, c) {
-			return lookupPays(it.src, it.size, rows)
-		}
-	}
-	return false
-}
-
 // usesIndex reports whether a condition would become the key of an index lookup.
 func (p *planner) usesIndex(src source, c expr) bool {
+	p.step()
 	switch n := src.(type) {
 	case *relationSource:
 		return n.keyOf(c, ownSlots(n)) != nil
 	case *filterSource:
 		return p.usesIndex(n.in, c)
 	case *joinSource:
-		return n.kind != parser.JoinFull && n.merged == nil &&
-			(p.usesIndex(n.left, c) || n.kind == parser.JoinInner && p.usesIndex(n.right, c))
-	case *subquerySource:
-		if inner := n.inner(c); inner != nil && n.q.from != nil {
-			return p.usesIndex(n.q.from, inner)
+		if n.kind == parser.JoinFull || n.merged != nil {
+			return false
 		}
+		return n.kind != parser.JoinRight && p.usesIndex(n.left, c) || n.kind != parser.JoinLeft && p.usesIndex(n.right, c)
+	case *subquerySource:
+		if !slotsOf(c).meets(ownSlots(n)) {
+			return false
+		}
+		p.checkpoint()
+		inner := n.inner(c)
+		return inner != nil && p.queryUsesIndex(n.q, inner)
 	}
 	return false
 }
 
-// order decides which item comes first and which follow: of all first items the
-// one with the cheapest sequel, and the written order where nothing speaks against it.
-func (pool *joinPool) order() []*joinItem {
-	if len(pool.items) == 1 {
-		return pool.items
+// queryUsesIndex is usesIndex for a condition over a query's own row. One arm of a set operation is sufficient.
+func (p *planner) queryUsesIndex(q *query, c expr) bool {
+	if q.op == parser.SetOpNone {
+		return q.from != nil && p.usesIndex(q.from, c)
 	}
-	var best []*joinItem
-	bestCost := 0.0
-	for _, first := range pool.items {
-		if first.outer || !first.needs.empty() {
-			continue
-		}
-		order, cost := pool.sequel(first)
-		if order != nil && (best == nil || cost < bestCost*0.99) {
-			best, bestCost = order, cost
-		}
-	}
-	if best == nil { // each waits for another: as written
-		return pool.items
-	}
-	return best
-}
-
-// sequel puts the other items behind a first one, each time the one that is cheapest to join. It
-// returns the cost of them all.
-func (pool *joinPool) sequel(first *joinItem) ([]*joinItem, float64) {
-	order := []*joinItem{first}
-	placed := pool.avail.with(first.own)
-	rows := pool.rowsOf(first, pool.avail)
-	cost := rows
-	left := slices.DeleteFunc(slices.Clone(pool.items), func(it *joinItem) bool { return it == first })
-	for len(left) > 0 {
-		next, nextRows, nextCost := -1, 0.0, 0.0
-		for i, it := range left {
-			if !it.needs.within(placed) {
-				continue
-			}
-			r, c := pool.step(it, placed, rows)
-			if next < 0 || c < nextCost*0.99 {
-				next, nextRows, nextCost = i, r, c
-			}
-		}
-		if next < 0 {
-			return nil, 0
-		}
-		it := left[next]
-		left = slices.Delete(left, next, next+1)
-		order = append(order, it)
-		placed = placed.with(it.own)
-		rows = nextRows
-		cost += nextCost
-	}
-	return order, cost
-}
-
-// rowsOf estimates the rows of an item under the conditions on it alone.
-func (pool *joinPool) rowsOf(it *joinItem, avail slotSet) float64 {
-	rows := it.size
-	for _, c := range pool.conds {
-		if !slotsOf(c).meets(it.own) || !slotsOf(c).within(it.own.with(avail)) || isVolatile(c) {
-			continue
-		}
-		if pool.p.usesIndex(it.src, c) {
-			return min(rows, rowsByKey)
-		}
-		if call, ok := c.(*callExpr); ok && equalityType(call) != 0 {
-			rows *= 0.2
-		}
-	}
-	return max(rows, 1)
-}
-
-// step estimates the rows after an item is joined, and what joining it costs.
-func (pool *joinPool) step(it *joinItem, placed slotSet, rows float64) (after, cost float64) {
-	conds := it.on
-	if !it.outer {
-		conds = pool.conds
-	}
-	have := placed.with(it.own)
-	linked := false
-	for _, c := range conds {
-		if !slotsOf(c).meets(it.own) || !slotsOf(c).within(have) || isVolatile(c) {
-			continue
-		}
-		if lookupPays(it.src, it.size, rows) && pool.p.usesIndex(it.src, c) {
-			return rows, rows
-		}
-		if call, ok := c.(*callExpr); ok && equalityType(call) != 0 && slotsOf(c).meets(placed) {
-			linked = true
-		}
-	}
-	size := pool.rowsOf(it, pool.avail)
-	if linked {
-		return max(rows, 1), rows/2 + 2*it.size
-	}
-	return rows * size, it.size + rows*size
+	p.step()
+	return p.queryUsesIndex(q.left, q.forSide(q.left, c)) || p.queryUsesIndex(q.right, q.forSide(q.right, c))
 }

@@ -9,15 +9,36 @@ import (
 // pushDown moves conditions on a subquery's columns into the subquery; what can't
 // move is returned.
 func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
-	return slices.DeleteFunc(conds, func(c expr) bool {
+	var moved []expr
+	arms := src.q.arms()
+	conds = slices.DeleteFunc(conds, func(c expr) bool {
+		if p.checkpoint(); p.copied > copiesMax {
+			return false
+		}
 		inner := src.inner(c)
 		if inner == nil {
 			return false
 		}
-		src.q.addCondition(inner)
-		src.pushed = append(src.pushed, c)
+		p.copy(arms * (nodeCount(c) + src.growth(c)))
+		moved, src.pushed = append(moved, inner), append(src.pushed, c)
 		return true
 	})
+	p.addConditions(src.q, moved)
+	return conds
+}
+
+// arms returns the number of queries that a set operation consists of, including itself. It is 1 for other queries.
+func (q *query) arms() int {
+	if q.op == parser.SetOpNone {
+		return 1
+	}
+	return 1 + q.left.arms() + q.right.arms()
+}
+
+// nodeCount returns the number of nodes in an expression, without those of its subqueries.
+func nodeCount(e expr) (n int) {
+	anyExpr(e, func(expr) bool { n++; return false })
+	return n
 }
 
 // inner returns a condition as the subquery would check it, or nil if the subquery must not.
@@ -26,10 +47,10 @@ func (src *subquerySource) inner(c expr) expr {
 		n, ok := e.(*columnExpr)
 		return ok && n.level == 0 && n.slot == int(src.there)-1
 	}
-	if !src.q.takesConditions() || anyExpr(c, there) || src.growth(c) > growthMax {
+	if !src.q.takesConditions() || anyExpr(c, there) || nodeCount(c)*src.q.arms() > copiesMax || src.growth(c) > growthMax {
 		return nil
 	}
-	return translate(c, src.q, func(n *columnExpr) (int, bool) {
+	return translate(c, src.q.movable, func(n *columnExpr) (int, bool) {
 		i := n.slot - src.slot
 		return i, n.level == 0 && i >= 0 && i < len(src.q.cols)
 	})
@@ -51,19 +72,19 @@ func (src *subquerySource) growth(c expr) (more int) {
 }
 
 // nodesOf returns the size of the largest expression that stands behind a column.
-func (q *query) nodesOf(column int) (n int) {
+func (q *query) nodesOf(column int) int {
 	if q.op != parser.SetOpNone {
 		return max(q.left.nodesOf(column), q.right.nodesOf(column))
 	}
 	if e := q.movable(column); e != nil {
-		anyExpr(e, func(expr) bool { n++; return false })
+		return nodeCount(e)
 	}
-	return n
+	return 0
 }
 
 // translate copies a condition for a query one level further in: what column takes
 // for one of the query's columns becomes the expression behind it.
-func translate(c expr, q *query, column func(*columnExpr) (int, bool)) expr {
+func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) (int, bool)) expr {
 	ok, any := true, false
 	out := copyExpr(c, func(e expr) expr {
 		switch n := e.(type) {
@@ -75,7 +96,7 @@ func translate(c expr, q *query, column func(*columnExpr) (int, bool)) expr {
 				return &further
 			}
 			any = true
-			target := q.movable(i)
+			target := targetOf(i)
 			if target == nil {
 				ok = false
 				return e
@@ -96,7 +117,7 @@ func translate(c expr, q *query, column func(*columnExpr) (int, bool)) expr {
 // rows that the result is made of.
 func (q *query) takesConditions() bool {
 	switch {
-	case q.limit != nil || q.offset != nil || len(q.srfs) > 0 || len(q.windows) > 0 || len(q.on) > 0 || q.values != nil || q.recursive != nil:
+	case q.limit != nil || q.offset != nil || len(q.srfs) > 0 && (q.volatile || q.group != nil) || len(q.windows) > 0 || len(q.on) > 0 || q.values != nil || q.recursive != nil:
 		return false
 	case q.group != nil && (len(q.group.sets) != 1 || len(q.group.sets[0]) == 0):
 		return false // some rows of the result are made of no row, or of rows that differ in the keys
@@ -137,20 +158,32 @@ func (q *query) movable(i int) expr {
 	return out
 }
 
-// addCondition adds a condition over the query's own row.
-func (q *query) addCondition(c expr) {
+// addConditions adds conditions over the query's own row. inner must have accepted them.
+func (p *planner) addConditions(q *query, conds []expr) {
+	if len(conds) == 0 {
+		return
+	}
 	if q.op == parser.SetOpNone {
-		q.where = conjunction(append(conjuncts(q.where), c))
+		q.where = conjunction(append(conjuncts(q.where), conds...))
 		return
 	}
 	for _, side := range []*query{q.left, q.right} {
-		side.addCondition(translate(c, side, func(n *columnExpr) (int, bool) {
-			for i, t := range q.targets {
-				if own, ok := t.(*columnExpr); ok && n.level == 0 && own.slot == n.slot && i < len(side.cols) {
-					return i, true
-				}
-			}
-			return 0, false
-		}))
+		inner := make([]expr, len(conds))
+		for i, c := range conds {
+			p.step()
+			inner[i] = q.forSide(side, c)
+		}
+		p.addConditions(side, inner)
 	}
+}
+
+// forSide translates a condition over the row of a set operation into one over the row of one of its sides. inner
+// must have accepted the condition.
+func (q *query) forSide(side *query, c expr) expr {
+	first := q.targets[0].(*columnExpr).slot // The columns of a set operation have consecutive slots.
+	targetOf := side.movable
+	if side.op != parser.SetOpNone { // movable would check all arms again at every level.
+		targetOf = func(i int) expr { return side.targets[i] }
+	}
+	return translate(c, targetOf, func(n *columnExpr) (int, bool) { return n.slot - first, n.level == 0 })
 }

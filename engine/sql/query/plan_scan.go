@@ -11,7 +11,10 @@ import (
 // planner optimizes the query tree, which analysis leaves in source order. It pushes conditions down to the FROM
 // items that they refer to, and into subqueries and views. It orders joins so that indexes and hash tables can
 // evaluate their conditions. It never moves a volatile expression.
-type planner struct{ s Session }
+type planner struct {
+	s Session
+	planLimits
+}
 
 // query plans a query and all that is in it, from the top down.
 func (p *planner) query(q *query) {
@@ -24,6 +27,7 @@ func (p *planner) query(q *query) {
 	}
 	p.inside(q)
 	if q.from != nil {
+		p.checkpoint()
 		p.prune(q)
 	}
 }

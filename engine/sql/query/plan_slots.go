@@ -33,7 +33,17 @@ func (s slotSet) without(t slotSet) slotSet {
 }
 
 // within reports whether all slots of s are in t.
-func (s slotSet) within(t slotSet) bool { return s.without(t).empty() }
+func (s slotSet) within(t slotSet) bool {
+	for i, w := range s {
+		if i < len(t) {
+			w &^= t[i]
+		}
+		if w != 0 {
+			return false
+		}
+	}
+	return true
+}
 
 // meets reports whether the sets have a slot in common.
 func (s slotSet) meets(t slotSet) bool {
@@ -100,8 +110,9 @@ func sourceSlots(src source, depth int, add func(int)) {
 func ownSlots(src source) slotSet {
 	var s slotSet
 	src.span(func(slot, n int) {
-		for i := range n {
-			s.add(slot + i)
+		for end := slot + n; slot < end; slot = (slot/64 + 1) * 64 {
+			s.add(slot)
+			s[slot/64] |= (1<<min(end-slot, 64) - 1) << (slot % 64)
 		}
 	})
 	return s

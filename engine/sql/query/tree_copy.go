@@ -86,7 +86,7 @@ func copyRare(e expr) expr {
 		return &c
 	case *rowCompareExpr:
 		c := *n
-		c.less, c.equal = copyCalls(n.less), copyCalls(n.equal)
+		c.less = copyCalls(n.less)
 		return &c
 	case *subscriptExpr:
 		c := *n
@@ -95,6 +95,9 @@ func copyRare(e expr) expr {
 	case *storeExpr:
 		c := *n
 		c.to = shallowCopy(n.to).(*subscriptExpr)
+		return &c
+	case *probeExpr:
+		c := *n
 		return &c
 	case *fieldExpr:
 		c := *n

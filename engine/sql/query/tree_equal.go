@@ -18,9 +18,12 @@ type sameness struct {
 	cells map[int]int
 	// deeper is how many queries further in the second expression stands.
 	deeper int
+	// compared is the number of pairs of nodes that same has visited.
+	compared int
 }
 
 func (s *sameness) same(a, b expr) bool {
+	s.compared++
 	if a == nil || b == nil {
 		return a == b
 	}
@@ -56,6 +59,15 @@ func (s *sameness) same(a, b expr) bool {
 	if x, ok := a.(*outerAggExpr); ok {
 		y := b.(*outerAggExpr)
 		return x.level+s.deeper == y.level && sameExpr(x.agg, y.agg)
+	}
+	if x, ok := a.(*callExpr); ok {
+		y := b.(*callExpr)
+		return x.Fn.OID == y.Fn.OID && x.Variadic == y.Variadic && slices.EqualFunc(x.args, y.args, s.same)
+	}
+	if x, ok := a.(*constExpr); ok {
+		v, w := x.v, b.(*constExpr).v
+		return v.IsNull() == w.IsNull() && (v.IsNull() || v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
+			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w))))
 	}
 	if properties(a) != properties(b) {
 		return false
@@ -112,19 +124,8 @@ func sameSyntax(a, b reflect.Value) bool {
 func properties(e expr) string {
 	w := &strings.Builder{}
 	switch n := e.(type) {
-	case *constExpr:
-		if n.v.IsNull() {
-			w.WriteString(" null")
-		} else {
-			fmt.Fprintf(w, " %q %d", n.v.Text(), n.v.Int())
-			if n.v.Refers() {
-				w.Write(pgtypes.AppendText(nil, n.t, n.v))
-			}
-		}
 	case *paramExpr:
 		fmt.Fprintf(w, " $%d", n.n)
-	case *callExpr:
-		fmt.Fprintf(w, " f%d %t", n.Fn.OID, n.Variadic)
 	case *aggExpr:
 		fmt.Fprintf(w, " a%d %t %t", n.fn.OID, n.distinct, n.star)
 		for _, k := range n.orderBy {

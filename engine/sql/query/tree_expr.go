@@ -334,11 +334,10 @@ func (e *arrayOpExpr) children(v func(*expr)) {
 	v(&e.arr)
 }
 
+// The operands of equal are those of less, and are never evaluated. Visiting both would take exponential time for
+// nested comparisons.
 func (e *rowCompareExpr) children(v func(*expr)) {
 	for _, c := range e.less {
-		visitAll(c.args, v)
-	}
-	for _, c := range e.equal {
 		visitAll(c.args, v)
 	}
 }
