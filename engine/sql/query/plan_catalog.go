@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -18,38 +19,57 @@ func (pool *joinPool) restrictCatalogs() {
 			continue
 		}
 		rel, ok := src.rel.(catalogRelation)
-		if ok && slices.ContainsFunc(pool.conds, func(c expr) bool { pool.p.step(); return rel.restrict(c, src.slot) }) {
-			src.rel, it.size = rel, min(it.size, fewValues)
+		if !ok {
+			continue
+		}
+		for _, c := range pool.conds {
+			pool.p.step()
+			rel.restrict(c, src.slot)
+		}
+		if src.rel = rel; rel.prefix != "" || rel.ofExtensions {
+			it.size = min(it.size, fewValues)
 		}
 	}
 }
 
-// restrict limits a catalog's scan by a condition, and reports whether that was possible. slot is the slot of the
-// catalog's first column.
-func (r *catalogRelation) restrict(c expr, slot int) bool {
-	is := func(column *columnExpr, name string) bool {
-		return column.level == 0 && column.slot == slot+r.t.Relation().ColumnAt(name)
+// restrict limits a catalog's scan by a condition, if that is possible. slot is the slot of the catalog's first column.
+func (r *catalogRelation) restrict(c expr, slot int) {
+	function, column, values := comparedWithConstants(c)
+	catalog := r.t.Relation()
+	if len(values) == 0 || column.level != 0 || column.slot < slot || column.slot >= slot+len(catalog.Columns) {
+		return
 	}
-	call, column, constant := columnAndConstant(c)
-	switch {
-	case call == nil:
-	case r.t.Relation().Name == "pg_class" && is(column, "relname"): // pgJDBC finds a table with LIKE.
-		r.prefix = patternPrefix(call.Fn.Source, constant.Text())
-	case r.t.Relation().Name == "pg_depend" && is(column, "refclassid"): // pg_dump lists the members of extensions.
-		r.ofExtensions = call.Fn.Source == "oideq" && constant.OID() == uint32(engine.ClassExtension)
+	switch name := catalog.Columns[column.slot-slot].Name; {
+	case catalog.Name == "pg_class" && name == "relkind" && function == "chareq":
+		r.kinds = ""
+		for _, v := range values {
+			r.kinds += v.Text()
+		}
+	case len(values) > 1:
+	case catalog.Name == "pg_class" && name == "relname": // pgJDBC finds a table with LIKE.
+		r.prefix = cmp.Or(r.prefix, patternPrefix(function, values[0].Text()))
+	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq": // pg_dump lists the members of extensions.
+		r.ofExtensions = values[0].OID() == uint32(engine.ClassExtension)
 	}
-	return r.prefix != "" || r.ofExtensions
 }
 
-// columnAndConstant returns the parts of a condition of the form column op constant, or a nil call.
-func columnAndConstant(c expr) (*callExpr, *columnExpr, value) {
-	if call, ok := c.(*callExpr); ok && len(call.args) == 2 {
-		column, isColumn := bareColumn(call.args[0])
-		if constant, ok := call.args[1].(*constExpr); ok && isColumn {
-			return call, column, constant.v
+// comparedWithConstants returns the parts of a condition of the form column op constant, or column op ANY (constant
+// array). function is the name of the operator's implementation. For other conditions, values is empty.
+func comparedWithConstants(c expr) (function string, column *columnExpr, values []value) {
+	call, _ := c.(*callExpr)
+	if list, ok := c.(*arrayOpExpr); ok && !list.all {
+		if k, ok := list.arr.(*constExpr); ok && k.v.Array() != nil {
+			call, values = list.call, k.v.Array().Elems
+		}
+	} else if call != nil && len(call.args) == 2 && isConst(call.args[1]) {
+		values = []value{call.args[1].(*constExpr).v}
+	}
+	if len(values) > 0 {
+		if column, ok := bareColumn(call.args[0]); ok {
+			return call.Fn.Source, column, values
 		}
 	}
-	return nil, nil, value{}
+	return "", nil, nil
 }
 
 // patternPrefix returns a prefix of all values that the given matching function accepts for a pattern. It understands

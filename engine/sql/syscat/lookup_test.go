@@ -65,6 +65,12 @@ func TestLookupsMatchScans(t *testing.T) {
 			}
 		}
 	}
+	for _, test := range []string{"= 'S'", "= 'i'", "IN ('v', 'p')", "IN ('r', 'i', '')", "<> ALL ('{r,S}')", "<> 'r'"} {
+		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE (SELECT relkind) %[1]s) FROM pg_class WHERE relkind %[1]s`, test))[0]
+		if string(row[0]) != string(row[1]) {
+			t.Errorf("relkind %s: got %s rows, want %s", test, row[0], row[1])
+		}
+	}
 	for _, pattern := range []string{"LIKE 'parent'", "LIKE 'par_nt%'", `LIKE 'pg\_a%'`, "~ '^(p.*)$'", "~ '^(v|p.*)$'", "~ '^(px?a.*)$'"} {
 		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE relname || '' %[1]s) FROM pg_class WHERE relname %[1]s`, pattern))[0]
 		if string(row[0]) != string(row[1]) {
