@@ -126,6 +126,8 @@ func TestJoinsSurviveWrongEstimates(t *testing.T) {
 			WHERE d.adrelid = c.oid) FROM pg_class c`,
 		"correlated subquery with a poor index": `SELECT (SELECT count(*) FROM pg_depend d WHERE d.refobjid = c.relnamespace AND d.objid = c.oid)
 			FROM pg_class c`,
+		"correlated search of a WITH item": `WITH k AS (SELECT conrelid FROM pg_constraint)
+			SELECT FROM pg_class c WHERE EXISTS (SELECT FROM k WHERE conrelid = c.oid)`,
 		"join in a recursion": `WITH RECURSIVE r(id) AS (SELECT 20000::int8 UNION
 			SELECT conrelid::int8 FROM r JOIN pg_constraint ON confrelid::int8 = id) SELECT FROM r`,
 	} {

@@ -54,6 +54,9 @@ func TestJoinMethodsAgree(t *testing.T) {
 		`SELECT id, (SELECT sum(b.id) FROM a c LEFT JOIN b ON {b.k = c.k} AND {b.j + a.k = c.j}) FROM a`,
 		`SELECT id, (WITH w AS (SELECT * FROM b WHERE id > a.id) SELECT sum(w.id) FROM a c LEFT JOIN w ON {w.j = c.j}) FROM a`,
 		`SELECT a.id, s.n FROM a, LATERAL (SELECT sum(n) n FROM a c LEFT JOIN generate_series(1, a.j) n ON {n = c.j}) s`,
+		`WITH w AS (SELECT * FROM b) SELECT id, (SELECT sum(w.id) FROM w WHERE {w.k = a.k} AND {a.j = w.j} AND w.id > 5) FROM a`,
+		`WITH w AS (SELECT * FROM b) SELECT id, (SELECT sum(w.id) FROM w WHERE {w.k = a.k} AND w.id > a.id) FROM a`,
+		`SELECT id FROM a WHERE NOT EXISTS (SELECT FROM (SELECT * FROM b ORDER BY id LIMIT 3) s WHERE {s.k = a.k})`,
 		`WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT a.id FROM a JOIN r ON {r.n = a.id - 1}) SELECT n FROM r`,
 	} {
 		sorted := "SELECT r::text FROM (" + sql + ") r ORDER BY 1"

@@ -31,21 +31,21 @@ func hashed(src *relationSource) source {
 	if !table && !catalog || src.number > 0 || len(src.filter) == 0 {
 		return src
 	}
-	by := src.correlations(src.filter)
+	by := correlations(src, src.filter)
 	if by == nil {
 		return src
 	}
 	h := &hashedSource{relationSource: src, by: by, conds: src.filter}
 	if src.key != nil {
-		h.by = append(by, src.correlations(conjuncts(src.key.cond))...)
+		h.by = append(by, correlations(src, conjuncts(src.key.cond))...)
 		h.conds = append(conjuncts(src.key.cond), src.filter...)
 	}
 	return h
 }
 
-// correlations returns the equalities between a column of the relation and a value from an outer query. Probes are
+// correlations returns the equalities between a column of a source and a value from an outer query. Probes are
 // left out, because their join makes its own hash table.
-func (src *relationSource) correlations(conds []expr) (keys []joinKey) {
+func correlations(src source, conds []expr) (keys []joinKey) {
 	for _, c := range conds {
 		eq, ok := c.(*callExpr)
 		if !ok || equalityType(eq) == 0 {

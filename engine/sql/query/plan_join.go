@@ -119,7 +119,7 @@ func comparesWithValue(c expr) bool {
 func (pool *joinPool) arrange() source {
 	pool.restrictCatalogs()
 	if len(pool.items) == 1 {
-		return lookUpSubqueryResult(pool.p.leafOrTree(pool.items[0].src, pool.conds, pool.avail))
+		return lookUpSubqueryResult(pool.join(joined{}, pool.items[0], pool.conds))
 	}
 	graph := pool.graph()
 	order := graph.order()
@@ -148,7 +148,7 @@ type joined struct {
 func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 	p := pool.p
 	if left.src == nil {
-		return p.leafOrTree(it.src, ready, pool.avail)
+		return joinWithOuterRow(p.leafOrTree(it.src, ready, pool.avail))
 	}
 	j := &joinSource{left: left.src, right: it.src, kind: parser.JoinInner}
 	j.planned = j
@@ -217,6 +217,37 @@ func (j *joinSource) probeConditions() []expr {
 	}
 	return conds
 }
+
+// joinWithOuterRow turns a filter that searches a WITH item or subquery for a value of an outer query into a join with
+// one empty row. If the query runs often, the join replaces the searches by a hash table.
+func joinWithOuterRow(planned source) source {
+	filter, ok := planned.(*filterSource)
+	if !ok {
+		return planned
+	}
+	switch filter.in.(type) {
+	case *cteSource, *subquerySource:
+	default:
+		return planned
+	}
+	j := &joinSource{left: &valuesSource{rows: [][]expr{{}}}, kind: parser.JoinInner, probes: true}
+	var others []expr
+	for _, c := range filter.conds {
+		// A key is evaluated before the other conditions, so it must be a column, which cannot fail.
+		if keys := correlations(filter.in, []expr{c}); keys != nil && isBareColumn(keys[0].left) {
+			j.keys, j.origin = append(j.keys, keys[0]), append(j.origin, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	if j.keys == nil || !repeatable(filter.in) {
+		return planned
+	}
+	j.planned, j.right = j, &filterSource{in: filter.in, conds: append(j.probeConditions(), others...)}
+	return j
+}
+
+func isBareColumn(e expr) bool { _, ok := bareColumn(e); return ok }
 
 // repeatable reports whether a source may be read more than once, because it calls no volatile function.
 func repeatable(src source) bool {
