@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -47,7 +46,9 @@ func (r *catalogRelation) restrict(c expr, slot int) {
 		}
 	case len(values) > 1:
 	case catalog.Name == "pg_class" && name == "relname": // pgJDBC finds a table with LIKE.
-		r.prefix = cmp.Or(r.prefix, patternPrefix(function, values[0].Text()))
+		if prefix := patternPrefix(function, values[0].Text()); prefix != "" {
+			r.prefix, r.exact = prefix, prefix == values[0].Text()
+		}
 	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq": // pg_dump lists the members of extensions.
 		r.ofExtensions = values[0].OID() == uint32(engine.ClassExtension)
 	}
