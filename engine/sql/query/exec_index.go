@@ -45,12 +45,10 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 			return nil, err
 		}
 		if index.incomplete() {
-			all := *src
-			all.index = nil
-			return all.open(f)
+			return src.withoutKey(src.filter).open(f)
 		}
 	}
-	it.relationIterator = relationIterator{src: src, f: f, scan: &it.heap, whole: make([]value, src.width)}
+	it.relationIterator = relationIterator{src: src, f: f, scan: &it.heap, whole: f.joins.scratchRow(src.width)}
 	if len(a.scans) > 1 && !a.extremes {
 		it.seen = map[uint32]bool{}
 	}
@@ -75,6 +73,7 @@ func (it *indexIterator) next() (bool, error) {
 		if it.seen[it.heap.number] {
 			continue
 		}
+		it.f.joins.visited++
 		if _, err := it.read(); err != nil {
 			return false, err
 		}

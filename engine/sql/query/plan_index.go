@@ -29,6 +29,9 @@ type indexAccess struct {
 	limited *query
 }
 
+// ordered reports whether the query depends on the order of the rows. a may be nil.
+func (a *indexAccess) ordered() bool { return a != nil && a.scans[0].sorted > 0 }
+
 // Tables have no statistics, so fixed scores decide between indexes.
 const (
 	scoreUnique   = 1000

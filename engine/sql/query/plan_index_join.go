@@ -44,46 +44,42 @@ const fewProbes = 8
 // joinThroughIndex decides whether a join searches an index of its right table for each left row. Join ordering
 // looks at one equality at a time, whereas this method also considers ranges and keys of several columns.
 func (p *planner) joinThroughIndex(j *joinSource) {
-	if j.kind != parser.JoinInner && j.kind != parser.JoinLeft || j.on != nil && isVolatile(j.on) {
+	p.checkpoint()
+	if j.lateral || j.kind != parser.JoinInner && j.kind != parser.JoinLeft || j.on != nil && isVolatile(j.on) {
 		return
 	}
 	sc, conds := p.probe(j, j.right, j.left)
-	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && !j.lateral && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
+	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
 		if sc, conds = p.probe(j, j.left, j.right); sc != nil {
 			j.left, j.right = j.right, j.left
 		}
 	}
-	right, ok := j.right.(*relationSource)
-	if !ok || conds == nil {
+	if sc == nil {
 		return
 	}
-	left, rows := ownSlots(j.left), p.sizeOf(j.left)
+	right, rows := j.right.(*relationSource), p.sizeOf(j.left)
 	// A hash table is better than the scan if it evaluates an equality that the scan does not.
-	unused := slices.ContainsFunc(conds, func(c expr) bool {
-		return (sc == nil || !sc.uses(c)) && p.hashKey(&joinSource{left: j.left, right: right}, c)
-	})
+	unused := slices.ContainsFunc(j.origin, func(c expr) bool { return !sc.uses(c) })
 	switch {
-	case j.lateral:
-		if unused && rows > fewProbes && (sc == nil || !sc.complete()) {
-			p.hashInstead(j, right, left)
-		}
-	case sc == nil:
-	case len(j.keys) == 0, !unused && slices.ContainsFunc(sc.bounds, (*indexTerm).varies),
-		(!unused || sc.unique() || rows <= fewProbes) && lookupPays(right, p.sizeOf(right), rows):
-		j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
-		right.filter, j.keys, j.origin, j.lateral = conds, nil, nil, true
+	case len(j.keys) == 0, !unused && slices.ContainsFunc(sc.bounds, (*indexTerm).varies):
+	case j.probes, unused && !sc.unique() && rows > fewProbes, !lookupPays(right, p.sizeOf(right), rows):
+		return
 	}
+	j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
+	right.filter, j.keys, j.origin, j.lateral, j.probes = conds, nil, nil, true, false
 }
 
-// probe returns all conditions of a join on its side inner, or nil unless that side is a table with an index. It
-// also returns the best scan, provided that the scan searches for values from the side outer.
+// probe returns the best index scan of the join's side inner, and all conditions on that side. It returns a nil scan
+// unless the scan searches for values from the side outer.
 func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr) {
 	src, ok := inner.(*relationSource)
 	if !ok {
 		return nil, nil
 	}
 	own, other := ownSlots(src), ownSlots(outer)
-	conds := slices.Concat(src.filter, j.origin, slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return !slotsOf(c).meets(own) }))
+	ownProbes := joinWork{building: []*joinSource{j}} // j.origin has the same conditions without probes.
+	conds := slices.Concat(slices.DeleteFunc(slices.Clone(src.filter), ownProbes.suspends), j.origin,
+		slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return !slotsOf(c).meets(own) }))
 	c := newIndexChooser(p.s, src, conds)
 	if c == nil {
 		return nil, nil
@@ -99,19 +95,5 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	if scans := c.union(); len(scans) > 0 && len(j.keys) == 0 && slices.ContainsFunc(scans[0].equal, joins) {
 		return scans[0], conds
 	}
-	return nil, conds
-}
-
-// hashInstead turns a join that scans its right table for each left row into a hash join.
-func (p *planner) hashInstead(j *joinSource, right *relationSource, left slotSet) {
-	on := conjuncts(j.on)
-	right.key, j.lateral = nil, false
-	right.filter = slices.DeleteFunc(right.filter, func(c expr) bool {
-		joins := slotsOf(c).meets(left)
-		if joins && !p.hashKey(j, c) {
-			on = append(on, c)
-		}
-		return joins
-	})
-	j.on = conjunction(on)
+	return nil, nil
 }
