@@ -15,7 +15,7 @@ import (
 //   - with reserve, wherever growth can still be undone by failing the statement
 //   - with settle, after each message, so that the account is correct whatever the message did
 //
-// The fast paths do neither.
+// The fast paths do neither, unless they release something that the slow path has charged (settleAfterFastPath).
 
 // account is a session's memory account, with the partial sums that make the footprint cheap to compute. An idle
 // session that holds almost nothing has no account.
@@ -31,6 +31,11 @@ type account struct {
 	// unpaidText is the length of the current Query message, until a statement that outlives the message is
 	// charged for it.
 	unpaidText int
+	// provisional is true if the fast path may release some of the footprint, by ending the transaction or by
+	// dropping the unnamed statement.
+	provisional bool
+	// liveSequences is the length of state.sequences after the last call of forgetDroppedSequences.
+	liveSequences int
 
 	settings        int64  // Size of the settings in bytes.
 	settingsVersion uint64 // Version of the settings that was measured.
@@ -42,6 +47,8 @@ type account struct {
 	// catalog is the version of the catalog that the transaction keeps alive. It is nil if the transaction has no
 	// snapshot, cursor or uncommitted change.
 	catalog atomic.Pointer[engine.Catalog]
+	// sequences is the length of state.sequences, rounded down to a multiple of sequenceStep.
+	sequences atomic.Int64
 }
 
 // account returns the session's memory account, which it creates on first use.
@@ -94,8 +101,30 @@ func (s *Session) settle() {
 	if a.computing.Load() {
 		a.computing.Store(false)
 	}
+	if a.provisional = s.tx.state != txNone; !a.provisional && len(s.sequences) > 2*a.liveSequences+sequenceStep {
+		s.forgetDroppedSequences()
+		a.liveSequences = len(s.sequences)
+	}
 	a.Record(s.footprint())
 	a.EndMessage()
+}
+
+// settleAfterFastPath updates the account if the fast path has released memory. A session that only calls nextval
+// from then on would otherwise stay charged for its last large transaction or statement.
+func (s *Session) settleAfterFastPath() {
+	if a := s.memory.Load(); a != nil && a.provisional && s.tx.state == txNone {
+		s.settle()
+	}
+}
+
+// sequenceStep is the precision of account.sequences.
+const sequenceStep = 64
+
+// countSequences implements sessionHooks.
+func (s *Session) countSequences() {
+	if n := len(s.sequences) / sequenceStep * sequenceStep; n > 0 || s.memory.Load() != nil {
+		s.account().sequences.Store(int64(n))
+	}
 }
 
 // trimAccount updates the account of an idle session, and discards it if the session holds almost nothing.
@@ -106,7 +135,8 @@ func (s *Session) trimAccount() {
 	}
 	a.writer, a.output = nil, 0
 	f := s.footprint()
-	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil {
+	if f.Fixed+f.Cached > 2*budget.Granularity || len(s.cursors) > 0 || len(s.portals) > 0 || s.temp != nil ||
+		a.sequences.Load() > 0 {
 		a.Record(f)
 		return
 	}

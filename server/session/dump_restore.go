@@ -1,11 +1,13 @@
 package session
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"seqd/engine"
+	"seqd/engine/sql/budget"
 	"seqd/engine/sql/ddl"
 	"seqd/engine/sql/parser"
 	"seqd/engine/sql/restore"
@@ -61,13 +63,19 @@ var omittable = []sqlstate.Code{
 	sqlstate.ForeignKeyViolation, sqlstate.CheckViolation, sqlstate.NotNullViolation, sqlstate.UniqueViolation,
 }
 
+// isOmittable reports whether restore mode tolerates an error. A shortage of session memory is not tolerated, because
+// the result of a restore would then depend on the load of the server.
+func isOmittable(err error) bool {
+	return slices.Contains(omittable, sqlstate.CodeOf(err)) && !errors.Is(err, budget.ErrShortage)
+}
+
 // restoringDump reports whether the session is in restore mode.
 func (s *state) restoringDump() bool { return s.cachedSettings().restoringDump }
 
 // omit suppresses an error that a dump restore can tolerate (see the list omittable), and returns nil. It warns the
 // client once for each kind of omission. Outside a restore, and for any other error, it returns err.
 func (s *state) omit(what ddl.Omission, err error) error {
-	if err == nil || !s.restoringDump() || !slices.Contains(omittable, sqlstate.CodeOf(err)) {
+	if err == nil || !s.restoringDump() || !isOmittable(err) {
 		return err
 	}
 	if s.omitted == nil {
@@ -121,7 +129,7 @@ func (s *state) runDDL(stmt parser.Statement) (string, error) {
 // table is marked if it now lacks rows.
 func (s *state) canSkipChange(stmt parser.Statement, err error, analyzed bool) bool {
 	s.noteFailedLoad(stmt, err)
-	return s.restoringDump() && slices.Contains(omittable, sqlstate.CodeOf(err)) && s.db() != nil &&
+	return s.restoringDump() && isOmittable(err) && s.db() != nil &&
 		restore.CanSkipChange(s.db(), stmt, s.targetOf(stmt), analyzed)
 }
 

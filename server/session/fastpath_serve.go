@@ -47,6 +47,7 @@ func (s *Session) answerFast(units []fastUnit, in []byte) error {
 	s.learnReplay(known, units, in)
 	s.conn.Skip(last.end)
 	s.leavePortal(last)
+	s.settleAfterFastPath()
 	if last.synced {
 		return s.flushCycle()
 	}
@@ -164,6 +165,7 @@ func (s *Session) appendReady(out []byte) []byte { return append(out, 'Z', 0, 0,
 func (s *Session) startUnit(u *fastUnit) {
 	if u.query && s.prepared[""] != nil {
 		delete(s.prepared, "")
+		s.account().provisional = true
 		s.resetFastPath()
 	}
 	if u.control != noControl {

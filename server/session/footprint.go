@@ -37,8 +37,11 @@ func syntaxTreeSize(sql string) int64 {
 	return int64(2*len(sql) + min(tokenSize*tokens, 48<<20))
 }
 
-// footprint returns the memory that the session holds outside the accounts of its statements. Rows are not
-// included, because --table-memory limits them. The running time does not depend on the number of objects.
+// footprint returns the memory that the session holds outside the accounts of its statements. The running time
+// does not depend on the number of objects.
+//
+// Rows are not included, because --table-memory limits them. The state of sequences is not included either, because
+// a pool that calls nextval on many sequences must keep working while the server has memory (see mostSequences).
 func (s *Session) footprint() budget.Footprint {
 	a := s.account()
 	f := a.objects
@@ -52,7 +55,7 @@ func (s *Session) footprint() budget.Footprint {
 	_, temporary := s.temp.Bytes()
 	f.Fixed += a.input + a.output + a.settings + temporary + int64(
 		lockSize*(len(s.advisory.held)+len(s.locks.relations)+s.locks.rows.count())+
-			sequenceSize*len(s.sequences)+channelSize*len(s.listening.channels)+entrySize*len(s.failedTables))
+			channelSize*len(s.listening.channels)+entrySize*len(s.failedTables))
 	if s.fast != nil {
 		f.Cached += int64(sequenceSize * len(s.fast.named.known))
 	}

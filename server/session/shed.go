@@ -176,21 +176,44 @@ const (
 
 // shedSuspect cancels the statement that has been computing for the longest time. If there is none, it terminates
 // the oldest transaction that keeps old versions of the catalog or of rows alive. If current is not nil, it spares
-// all statements, and the transactions that use this version of the catalog.
+// all statements, and the transactions that use this version of the catalog. The session that mostSequences returns
+// takes precedence over both.
 func (d *Directory) shedSuspect(why budget.Shortage, current *engine.Catalog) budget.Outcome {
 	statement, transaction := d.suspects(current)
-	for _, s := range []*Session{statement, transaction} {
+	largest := d.mostSequences(why.Limit)
+	for _, s := range []*Session{largest, statement, transaction} {
 		if s == nil {
 			continue
 		}
 		if a := s.memory.Load(); a != nil {
-			why.Session, why.Role = a.Used(), a.Used()
+			why.Session = a.Used() + sequenceSize*a.sequences.Load()
+			why.Role = why.Session
 		}
-		if outcome := (memoryOwner{s}).Shed(why, s != statement); outcome != budget.Spared {
+		if outcome := (memoryOwner{s}).Shed(why, s == largest || s != statement); outcome != budget.Spared {
 			return outcome
 		}
 	}
 	return budget.Spared
+}
+
+// mostSequences returns the session that has used the most sequences, if the state of sequences in all sessions
+// together exceeds the given number of bytes. Otherwise it returns nil.
+func (d *Directory) mostSequences(limit int64) (largest *Session) {
+	var most, total int64
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		if a := s.memory.Load(); a != nil && s.interrupt.terminated() == nil {
+			n := a.sequences.Load()
+			if total += n; n > most {
+				largest, most = s, n
+			}
+		}
+	}
+	if total*sequenceSize <= limit {
+		return nil
+	}
+	return largest
 }
 
 // suspects returns the candidates of shedSuspect.

@@ -94,6 +94,8 @@ type sessionHooks interface {
 	adjustQuota(charged, allocated uint64)
 	// terminateOthers terminates the other sessions in a database.
 	terminateOthers(database engine.OID)
+	// countSequences publishes the number of sequences that the session has used, for Directory.shedSuspect.
+	countSequences()
 }
 
 var _ sessionHooks = (*Session)(nil)

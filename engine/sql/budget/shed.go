@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"errors"
 	"time"
 
 	"seqd/protocol/sqlstate"
@@ -36,11 +37,16 @@ type Shortage struct {
 	HeapFull      bool  // The limit is below --query-memory because the heap is nearly full.
 }
 
+// ErrShortage is the cause of the errors that Shortage.Error returns. Unlike other out-of-memory errors, they depend
+// on what else the sessions hold, so the same statement can succeed later.
+var ErrShortage = errors.New("the sessions are short of memory")
+
 // Error returns the error to report to the client.
 func (s Shortage) Error() *sqlstate.Error {
 	e := sqlstate.New(sqlstate.OutOfMemory, "out of memory")
+	e.Cause = ErrShortage
 	const usage = "This session uses %s, and all sessions of its role use %s."
-	const advice = "Process fewer rows at a time, close unused cursors and prepared statements, or retry later. "
+	const advice = "Process fewer rows at a time, commit more often, close unused cursors and prepared statements, or retry later. "
 	if s.HeapFull {
 		return e.WithDetail("The server's memory is nearly full. "+usage, Size(s.Session), Size(s.Role)).
 			WithHint(advice + "If the error persists, give the server more memory.")
