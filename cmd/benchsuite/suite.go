@@ -39,6 +39,7 @@ var allParts = []part{
 	{"series", "generate_series(1, 1000), 8 connections of the lean client", (*suite).series},
 	{"latency", "one connection, server and client on one core", (*suite).latency},
 	{"beside", "latency of a light client next to a noisy neighbor", (*suite).beside},
+	{"memory", "latency of a light client while 50 sessions exhaust a server's memory limit of 1 GiB", (*suite).memoryPressure},
 	{"idle", "memory per idle connection", (*suite).idle},
 	{"connect", "connect, call nextval once, disconnect", (*suite).connect},
 	{"asking", "unprepared statements, many sequences and transaction blocks, 32 clients, pgbench", (*suite).asking},
