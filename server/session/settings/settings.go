@@ -25,6 +25,10 @@ type Set struct {
 	onAbort, onCommit entries
 	inTransaction     bool
 
+	// reportedShared is true if other sessions use the same Set.reported slice, which must then be copied before it
+	// is changed. The field is next to the other flag to avoid padding.
+	reportedShared bool
+
 	// placeholders maps the key of each custom parameter that the session has used to its original spelling. A
 	// placeholder remains defined, with an empty value, even if its assignment is rolled back.
 	placeholders map[string]string
@@ -32,7 +36,6 @@ type Set struct {
 	// The parameter values last sent in ParameterStatus messages, indexed like reportedNames; nil if none were
 	// sent.
 	reported        []string
-	reportedShared  bool // Other sessions use the same Set.reported slice, so it must be copied before it is changed.
 	reportedVersion uint64
 
 	version uint64
