@@ -33,9 +33,13 @@ func (o memoryOwner) Pause() error {
 func (o memoryOwner) DropCaches(own bool) {
 	if own {
 		o.s.dropCaches()
-	} else {
-		o.s.conn.Borrow(o.s.dropCaches)
+		return
 	}
+	o.s.conn.Borrow(func() {
+		if o.s.dropCaches(); o.s.tx == nil {
+			o.s.trimAccount()
+		}
+	})
 }
 
 // Shed implements budget.Owner.

@@ -172,19 +172,19 @@ func (n *Node) mayCollect(tolerated int64) bool {
 	return long >= min(n.excess()-tolerated, n.slack()) || n.limit.Load() < n.all
 }
 
-// dropCaches makes all sessions that are not small discard what they can rebuild. Idle sessions and the requester
-// do so at once, and the others after their current message.
+// dropCaches makes all sessions discard what they can rebuild. Idle sessions and the requester do so at once, and the
+// others after their current message. Small sessions are included, because thousands of them can fill the limit.
 func (n *Node) dropCaches(requester *SessionAccount) {
 	var holders []*SessionAccount
 	n.shedding.Lock()
 	for s := range n.sessions {
-		if s.cached.Load() >= leastSmall {
+		if s.cached.Load() >= Granularity {
 			holders = append(holders, s)
 		}
 	}
 	n.shedding.Unlock()
 	for _, s := range holders {
-		if s.owner.DropCaches(s == requester); s.cached.Load() >= leastSmall {
+		if s.owner.DropCaches(s == requester); s.cached.Load() >= Granularity {
 			s.mustDrop.Store(true)
 		}
 	}
@@ -205,7 +205,8 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 			return
 		}
 		r := roles[s.role]
-		if r.used += used; used > small && (used > r.most || used == r.most && s == requester) {
+		// Caches alone never make a session a victim, because it drops them after its current message.
+		if r.used += used; used-s.cached.Load() > small && (used > r.most || used == r.most && s == requester) {
 			r.most, r.largest = used, s
 		}
 		roles[s.role] = r
