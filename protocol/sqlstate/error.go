@@ -47,12 +47,12 @@ type Error struct {
 
 // New returns an error of severity ERROR.
 func New(code Code, message string) *Error {
-	return &Error{Severity: SeverityError, Code: code, Message: message}
+	return &Error{Severity: SeverityError, Code: code, Message: Clip(message)}
 }
 
-// Errorf is like New, but formats the message. A %w verb sets Cause.
+// Errorf is like New, but formats the message. A %w verb sets Cause. Long strings are truncated (see Clip).
 func Errorf(code Code, format string, args ...any) *Error {
-	err := fmt.Errorf(format, args...)
+	err := fmt.Errorf(format, clipArguments(args)...)
 	return &Error{Severity: SeverityError, Code: code, Message: err.Error(), Cause: errors.Unwrap(err)}
 }
 
@@ -94,13 +94,13 @@ func (e *Error) Is(target error) bool {
 
 // WithDetail sets Detail and returns e.
 func (e *Error) WithDetail(format string, args ...any) *Error {
-	e.Detail = fmt.Sprintf(format, args...)
+	e.Detail = fmt.Sprintf(format, clipArguments(args)...)
 	return e
 }
 
 // WithHint sets Hint and returns e.
 func (e *Error) WithHint(format string, args ...any) *Error {
-	e.Hint = fmt.Sprintf(format, args...)
+	e.Hint = fmt.Sprintf(format, clipArguments(args)...)
 	return e
 }
 
