@@ -135,6 +135,9 @@ func (o *output) afterAppend() {
 // Send appends a message to the output buffer, which is written by Flush or when it reaches 64 KiB. If a message
 // cannot be encoded or written, every later Flush fails.
 func (c *Conn) Send(msg pgproto3.BackendMessage) {
+	if c.out.sendLarge(msg) {
+		return
+	}
 	buf, err := msg.Encode(c.out.ensureBuffer())
 	if err != nil {
 		if d, ok := msg.(*pgproto3.ParameterDescription); ok {
