@@ -28,6 +28,9 @@ type Heap struct {
 // leastLimit is the size in bytes below which the backstop does not lower the limit for all sessions.
 const leastLimit = 16 << 20
 
+// mostSuspects is the maximum number of sessions that the backstop sheds between two garbage collections.
+const mostSuspects = 64
+
 // backstop holds the state of the checks on the measured heap.
 type backstop struct {
 	Heap
@@ -64,7 +67,8 @@ func (n *Node) Collected() {
 // again.
 func (n *Node) adjustLimit() {
 	if b := n.heap.Load(); b != nil {
-		unaccounted := max(0, b.Live()-n.used.Load())
+		// Waiting requests are not on the heap yet, so they must not hide memory that no account covers.
+		unaccounted := max(0, b.Live()-max(0, n.used.Load()-n.unallocated.Load()))
 		n.limit.Store(min(n.all, max(b.high()-unaccounted, leastLimit)))
 	}
 }
@@ -85,18 +89,29 @@ func (n *Node) checkHeap(b *backstop) {
 	b.DropCaches()
 	n.dropCaches(nil)
 	// The last measurement includes garbage that was created during the collection, so measure again.
-	for !n.collect(healthy) {
+	// Each round takes a garbage collection, so the number of suspects doubles in case many sessions are at fault.
+	for suspects := 1; !n.collect(healthy); suspects = min(2*suspects, mostSuspects) {
 		if n.excess() > 0 {
 			if _ = n.relieve(nil, 0); n.collect(healthy) { // Without a requester there is no error.
 				break
 			}
 		}
-		outcome := b.ShedSuspect(Shortage{Limit: n.limit.Load(), HeapFull: true}, b.Live() >= b.critical())
-		if outcome == Spared {
+		if !n.shedSuspects(b, suspects) {
 			break
 		}
-		n.count(outcome)
 		time.Sleep(maxPause)
 	}
 	b.handled = b.Live()
+}
+
+// shedSuspects sheds up to the given number of suspects. It returns false if there is none.
+func (n *Node) shedSuspects(b *backstop, most int) bool {
+	for i := range most {
+		outcome := b.ShedSuspect(Shortage{Limit: n.limit.Load(), HeapFull: true}, b.Live() >= b.critical())
+		if outcome == Spared {
+			return i > 0
+		}
+		n.count(outcome)
+	}
+	return true
 }

@@ -23,6 +23,7 @@ type Node struct {
 	limit          atomic.Int64 // Effective total limit in bytes. It is below all while the heap is nearly full.
 	used           atomic.Int64 // Bytes counted against the total limit.
 	cached         atomic.Int64 // Bytes of caches that sessions can rebuild; included in used.
+	unallocated    atomic.Int64 // Bytes of requests that are waiting for room; included in used.
 	gate           gate
 	alone          bool // Whether there is only one CPU.
 	unowned        SessionAccount

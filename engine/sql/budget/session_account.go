@@ -118,7 +118,7 @@ func (s *SessionAccount) Keep(f Footprint) error {
 	if !s.set(f) {
 		return nil
 	}
-	err := s.admit()
+	err := s.admit(0)
 	if err != nil && s.kept == f.Fixed+f.Cached { // Otherwise DropCaches has recorded a newer footprint.
 		s.set(before)
 	}

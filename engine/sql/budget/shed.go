@@ -76,8 +76,8 @@ func (n *Node) excess() int64 {
 func (n *Node) slack() int64 { return n.limit.Load() / 8 }
 
 // admit is called after the session has been charged for a request. It returns an error if the request must be
-// undone.
-func (s *SessionAccount) admit() error {
+// undone. The argument is the number of requested bytes that have not been allocated yet.
+func (s *SessionAccount) admit(unallocated int64) error {
 	n := s.node
 	if n.fits() {
 		return nil
@@ -86,6 +86,8 @@ func (s *SessionAccount) admit() error {
 		n.relieveLater()
 		return nil
 	}
+	n.unallocated.Add(unallocated)
+	defer n.unallocated.Add(-unallocated)
 	return n.relieve(s, 0)
 }
 

@@ -1,0 +1,70 @@
+package budget
+
+import (
+	"sync/atomic"
+	"unsafe"
+
+	"seqd/engine/sql/pgtypes"
+)
+
+// Copy charges the account for size bytes, and then calls allocate, which returns the address of the memory that it
+// has allocated. The bytes stay charged until that memory is garbage collected. Unlike Room followed by Made, Copy
+// leaves no gap in which other sessions could be promised the same memory.
+func (a *Account) Copy(size int, allocate func() unsafe.Pointer) error {
+	err := a.Take(size)
+	defer a.Release(size)
+	if err != nil {
+		return err
+	}
+	if data := allocate(); data != nil && a.node != nil {
+		if a.long == nil {
+			a.long = new(atomic.Int64)
+		}
+		a.node.track(data, int64(size), a.long, a.session)
+	}
+	return nil
+}
+
+// Grow returns a copy of b with room for n more bytes. The copy is charged until it is garbage collected.
+func (a *Account) Grow(b []byte, n int) (grown []byte, err error) {
+	err = a.Copy(len(b)+n, func() unsafe.Pointer {
+		grown = append(make([]byte, 0, len(b)+n), b...)
+		return unsafe.Pointer(unsafe.SliceData(grown))
+	})
+	return grown, err
+}
+
+// Parse calls a function that returns a new array or string of about the given size, and charges the result until it
+// is garbage collected.
+func (a *Account) Parse(size int, parse func() pgtypes.Value) error {
+	return a.Copy(size, func() unsafe.Pointer {
+		v := parse()
+		if array := v.Array(); array != nil && len(array.Elems) > 0 {
+			return unsafe.Pointer(&array.Elems[0])
+		}
+		if v.Text() != "" {
+			return unsafe.Pointer(unsafe.StringData(v.Text()))
+		}
+		return nil
+	})
+}
+
+// slowCopy is the size in bytes from which copying a value makes a statement long-running.
+const slowCopy = 1 << 20
+
+// BeforeCopy must be called before a statement is charged for a copy that it cannot interrupt. If the copy is large,
+// the statement waits for its turn as a long-running statement. It then neither delays the connections that share its
+// thread, nor holds memory while it waits.
+func (t *TimeSlice) BeforeCopy(bytes int) {
+	if bytes >= slowCopy {
+		t.Enter()
+	}
+}
+
+// ExpandedSize returns the total size in bytes of the data of the values in row, as if no value shared memory.
+func ExpandedSize(row []pgtypes.Value) (n int) {
+	for i := range row {
+		n += row[i].Size()
+	}
+	return n
+}
