@@ -11,7 +11,7 @@ type Catalog struct {
 	memberships   table[uint64, *Membership] // keyed by (role, member)
 	memberOf      pairs                      // (member, role) pairs
 	settings      table[uint64, *Setting]    // keyed by (database, role)
-	databases     table[OID, *Database]
+	databases     dense[*Database]
 	databaseNames table[string, OID]
 	notes         notes           // comments and security labels on roles and databases
 	mentions      table[OID, int] // for each role, how often it appears as the owner of a database or in a database's ACL

@@ -28,10 +28,10 @@ func (t *Tx) WriteBytes(skip int) (bytes int64) {
 	return bytes
 }
 
-// SavepointBytes returns the approximate memory use of a savepoint of the transaction in its current state.
+// SavepointBytes returns the approximate memory use of the savepoint that the transaction has just created.
 func (t *Tx) SavepointBytes() int64 {
-	const catalogVersion, perTable = 2 << 10, 128
-	return int64(catalogVersion + perTable*len(t.rows))
+	const catalogVersion, perTable = 3 << 10, 128
+	return int64(catalogVersion + perTable*t.lastSaved)
 }
 
 // EachTable calls f with the rows of each table in each database.

@@ -38,10 +38,12 @@ func adjustCount[K comparable](counts *map[K]int, key K, by int) bool {
 // time in proportion to the changes since the previous one, whose Contents the meter keeps alive. The zero value is
 // ready for use. A RowMeter is not safe for concurrent use.
 type RowMeter struct {
-	last   *Contents
-	bytes  int64
-	tables references[*Rows]
-	rows   references[Row]
+	last      *Contents
+	bytes     int64
+	databases references[dense[*Rows]]
+	tables    references[*Rows]
+	visited   int // Number of databases that all measurements have visited, for tests.
+	rows      references[Row]
 }
 
 // Measure returns the approximate size of all rows in c, in bytes.
@@ -60,9 +62,9 @@ func (m *RowMeter) adjust(c *Contents, by int) {
 	}
 	row := func(r Row, by int) { m.bytes += int64(by * RowSize(r.Values)) }
 	table := func(r *Rows, by int) { m.rows.adjust(r.root(), by, row) }
-	c.rows.all(func(_ OID, tables dense[*Rows]) bool {
+	m.databases.adjust(c.rows.root, by, func(tables dense[*Rows], by int) {
+		m.visited++
 		m.tables.adjust(tables.root, by, table)
-		return true
 	})
 }
 
@@ -70,6 +72,8 @@ func (m *RowMeter) adjust(c *Contents, by int) {
 type CatalogMeter struct {
 	last        *Catalog
 	bytes       int64
+	visited     int // Number of databases that all measurements have visited, for tests.
+	list        references[*Database]
 	databases   map[*Database]int
 	schemas     references[*Schema]
 	defaultACLs references[*DefaultACL]
@@ -101,9 +105,9 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 	}
 	m.bytes += int64(by) * c.roleBytes
 	m.notes.adjust(c.notes.root, by, notes)
-	for d := range c.Databases {
-		if !adjustCount(&m.databases, d, by) {
-			continue
+	m.list.adjust(c.databases.root, by, func(d *Database, by int) {
+		if m.visited++; !adjustCount(&m.databases, d, by) {
+			return
 		}
 		m.bytes += int64(by) * Footprint(&d.DatabaseInfo)
 		m.notes.adjust(d.notes.root, by, notes)
@@ -113,7 +117,7 @@ func (m *CatalogMeter) adjust(c *Catalog, by int) {
 		adjustObjects(m, &m.indexes, d.indexes, by)
 		adjustObjects(m, &m.sequences, d.sequences, by)
 		adjustObjects(m, &m.types, d.types, by)
-	}
+	})
 }
 
 func adjustObjects[V Object](m *CatalogMeter, r *references[V], objects dense[V], by int) {

@@ -10,7 +10,7 @@ type Savepoint struct {
 	view   *Catalog
 	writes int // length of Tx.writes
 	undone int // length of undo.steps
-	rows   map[OID]txRows
+	rows   dense[*txRows]
 	usage  RowUsage
 }
 

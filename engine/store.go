@@ -21,7 +21,7 @@ type Store struct {
 	positions table[OID, dense[packed]]
 	// rows holds table rows, keyed by database and then by table. Rows are kept outside the catalog so that
 	// changing them does not invalidate cached plans, in particular those of nextval queries.
-	rows     table[OID, dense[*Rows]]
+	rows     dense[dense[*Rows]]
 	contents *Contents // cached result of Contents; nil after rows have changed
 	// owner is the copy-on-write token for the position trees. The Store may modify a tree node in place only if
 	// the node carries this token.

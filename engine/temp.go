@@ -17,8 +17,8 @@ type Temp struct {
 	database   OID
 	name       string
 	schema     OID // 0 until the schema is created
-	objects    []Object
-	at         map[Key]int // index in objects
+	objects    map[Key]Object
+	attached   map[parent][]Key // keys of the comments and labels of each object
 	positions  map[OID]*PrivatePosition
 	rows       map[OID]*Rows // rows of each temporary table
 	epoch      uint64        // counter that generates PrivatePosition.Epoch and the versions of temporary objects
@@ -26,6 +26,7 @@ type Temp struct {
 	deleteRows []OID // tables with ON COMMIT DELETE ROWS
 
 	rowBytes, objectBytes int64 // see the method Bytes
+	retired               int64 // see the method Retired
 
 	base, view *Catalog // cache for the method Over: its last argument and its last result
 }
@@ -33,8 +34,8 @@ type Temp struct {
 // NewTemp returns a Temp without any objects. The second argument is the N in pg_temp_N and must be unique among
 // concurrent sessions.
 func NewTemp(database OID, number int) *Temp {
-	return &Temp{database: database, name: "pg_temp_" + strconv.Itoa(number), at: map[Key]int{},
-		positions: map[OID]*PrivatePosition{}, next: FirstTemporaryOID}
+	return &Temp{database: database, name: "pg_temp_" + strconv.Itoa(number), objects: map[Key]Object{},
+		attached: map[parent][]Key{}, positions: map[OID]*PrivatePosition{}, next: FirstTemporaryOID}
 }
 
 // Empty reports whether there are no temporary objects other than the schema.
@@ -97,11 +98,43 @@ func (t *Temp) Over(c *Catalog) *Catalog {
 	if v == nil {
 		return c // the database was dropped
 	}
-	for _, o := range t.objects {
-		v.put(o)
+	if !t.rebase(v) {
+		for _, o := range t.objects {
+			v.put(o)
+		}
 	}
 	t.base, t.view = c, v.c
 	return t.view
+}
+
+// fewTemporary is the number of temporary objects up to which adding them to a catalog is cheaper than comparing two
+// catalogs.
+const fewTemporary = 16
+
+// rebase replaces the database of v with the cached one, which has the temporary objects, and repeats the changes
+// that have been made to permanent objects since. It does nothing and returns false if that is more work than adding
+// the temporary objects.
+func (t *Temp) rebase(v *draft) bool {
+	if t.view == nil || len(t.objects) <= fewTemporary {
+		return false
+	}
+	old, _ := t.base.DatabaseByOID(t.database)
+	var gone, added []Object
+	old.diff(v.d, func(o Object) { gone = append(gone, o) }, func(o Object) { added = append(added, o) })
+	if len(gone)+len(added) > len(t.objects) {
+		return false
+	}
+	cached, _ := t.view.DatabaseByOID(t.database)
+	info := v.d.DatabaseInfo
+	*v.d = *cached.fork()
+	v.d.DatabaseInfo = info
+	for _, o := range gone {
+		v.remove(o)
+	}
+	for _, o := range added {
+		v.put(o)
+	}
+	return true
 }
 
 // IsTemporary reports whether oid belongs to a temporary object.
@@ -116,13 +149,19 @@ func (t *Tx) KeepTemp() {
 	if t.temp == nil {
 		return
 	}
-	for _, w := range t.pending() {
-		k, o, _ := write(w)
-		switch {
+	writes := t.pending()
+	// Release all old names before any new name is claimed, because the transaction may have swapped two names.
+	for _, w := range writes {
+		switch k, o, _ := write(w); {
 		case !k.temporary():
 		case o == nil:
 			t.temp.drop(k)
-		default:
+		case inSchema(o) && t.temp.objects[k] != nil:
+			t.temp.replace(k, nil)
+		}
+	}
+	for _, w := range writes {
+		if k, o, _ := write(w); k.temporary() && o != nil {
 			t.temp.keep(o.at(t.temp.nextVersion()))
 			if p, ok := t.private[k.OID]; ok && isSequence(o) {
 				t.temp.positions[k.OID] = p
@@ -130,8 +169,9 @@ func (t *Tx) KeepTemp() {
 		}
 	}
 	t.temp.keepRows(t.rows)
+	t.temp.retired += t.usage.Written - t.usage.Growth
 	t.temp.deleteRows = slices.DeleteFunc(append(t.temp.deleteRows, t.deleteRows...), func(table OID) bool {
-		_, exists := t.temp.at[RelationKey(table)]
+		_, exists := t.temp.objects[RelationKey(table)]
 		return !exists
 	})
 }
@@ -175,47 +215,57 @@ func (t *Temp) nextVersion() uint64 {
 	return t.epoch
 }
 
+// keep adds or replaces an object.
 func (t *Temp) keep(o Object) {
-	t.objectBytes += Footprint(o)
-	if i, ok := t.at[o.Key()]; ok {
-		t.objectBytes -= Footprint(t.objects[i])
-		t.base, t.view = nil, nil
-		t.objects[i] = o
+	k := o.Key()
+	if p := parentsOf(k)[0]; p != (parent{}) && t.objects[k] == nil {
+		t.attached[p] = append(t.attached[p], k)
+	}
+	t.replace(k, o)
+}
+
+// replace stores the object with key k, or removes it if o is nil. It also updates the cached catalog, so that the
+// method Over does not have to add all objects again.
+func (t *Temp) replace(k Key, o Object) {
+	old := t.objects[k]
+	if old != nil {
+		t.objectBytes -= Footprint(old)
+		delete(t.objects, k)
+	}
+	if o != nil {
+		t.objectBytes += Footprint(o)
+		t.objects[k] = o
+	}
+	if t.view == nil {
 		return
 	}
-	if t.view != nil { // Update the cached catalog, so that the method Over does not have to add all objects again.
-		v := open(t.view, t.database)
-		v.put(o)
-		t.view = v.c
+	v := open(t.view, t.database)
+	if old != nil {
+		v.remove(old)
 	}
-	t.at[o.Key()] = len(t.objects)
-	t.objects = append(t.objects, o)
+	if o != nil {
+		v.put(o)
+	}
+	t.view = v.c
 }
 
 // drop removes an object and the objects attached to it, such as comments.
 func (t *Temp) drop(gone Key) {
-	t.base, t.view = nil, nil
 	if gone.Class == ClassRelation {
 		delete(t.positions, gone.OID)
 		t.rowBytes -= t.rows[gone.OID].size()
+		t.retired += t.rows[gone.OID].size()
 		delete(t.rows, gone.OID)
 	}
-	kept := t.objects[:0:0]
-	for _, o := range t.objects {
-		if k := o.Key(); k != gone && !attachedTo(k, gone) {
-			kept = append(kept, o)
-		}
+	if p := parentsOf(gone)[0]; t.attached[p] != nil {
+		t.attached[p] = slices.DeleteFunc(t.attached[p], func(k Key) bool { return k == gone })
 	}
-	t.reset(kept)
-}
-
-func (t *Temp) reset(objects []Object) {
-	t.objects, t.objectBytes = objects, 0
-	clear(t.at)
-	for i, o := range objects {
-		t.at[o.Key()] = i
-		t.objectBytes += Footprint(o)
+	self := parent{gone.Class, gone.OID}
+	for _, k := range t.attached[self] {
+		t.replace(k, nil)
 	}
+	delete(t.attached, self)
+	t.replace(gone, nil)
 }
 
 // Clear drops all temporary objects except the schema, for DISCARD TEMP. It must not be called while a transaction
@@ -225,8 +275,9 @@ func (t *Temp) Clear() {
 		return
 	}
 	t.base, t.view = nil, nil
-	clear(t.positions)
-	clear(t.rows)
-	t.rowBytes = 0
-	t.reset(t.objects[:1:1])
+	for k := range t.objects {
+		if k.Class != ClassSchema {
+			t.drop(k)
+		}
+	}
 }

@@ -23,6 +23,11 @@ type Tx struct {
 	undo     undo
 	rows     map[OID]*txRows // keyed by table OID
 	usage    RowUsage
+	retired  int64 // see the method Retired
+	// saved is the state of the tables at the latest savepoint, and unsaved lists the tables that have changed since.
+	saved     dense[*txRows]
+	unsaved   []OID
+	lastSaved int // number of tables that the latest savepoint has copied
 	// deleteRows lists the tables that the transaction has created with ON COMMIT DELETE ROWS.
 	deleteRows []OID
 	// Interrupted, if not nil, is called before each change, so that a statement that affects many objects can be
@@ -311,8 +316,8 @@ func (t *Tx) Drop(k Key) error {
 		return nil
 	}
 	t.discardAttached(k)
-	if r := t.rows[k.OID]; r != nil && k.Class == ClassRelation {
-		t.dropRows(r)
+	if t.rows[k.OID] != nil && k.Class == ClassRelation {
+		t.dropRows(t.modify(k.OID))
 	}
 	if seq, ok := old.(*Sequence); ok {
 		return t.DropSequence(seq)

@@ -8,8 +8,9 @@ import (
 // txRows is the state that a transaction keeps for one table. It exists for each table whose rows the transaction
 // has changed or depends on.
 type txRows struct {
-	seen *Rows // the committed rows on which the changes are based; nil if there were none
-	now  *Rows // the rows including the transaction's changes
+	table OID
+	seen  *Rows // the committed rows on which the changes are based; nil if there were none
+	now   *Rows // the rows including the transaction's changes
 	// unshared is set if nothing else refers to the rows in txRows.now, so that they can be modified in place. It
 	// is cleared when those rows are returned to a caller or saved in a savepoint.
 	unshared bool
@@ -24,6 +25,8 @@ type txRows struct {
 	dropped bool
 	// written is this table's part of RowUsage.Written.
 	written int64
+	// unsaved is set if the table is listed in Tx.unsaved.
+	unsaved bool
 }
 
 // over rebases the transaction's changes onto the given committed rows and returns the result. It returns false on
@@ -70,12 +73,14 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 		if t.rows == nil {
 			t.rows = map[OID]*txRows{}
 		}
-		t.rows[table] = &txRows{seen: newest, now: newest}
+		t.rows[table] = &txRows{table: table, seen: newest, now: newest}
+		t.modify(table)
 	case !r.exclusive && r.seen != newest:
 		now, ok := r.over(table, newest)
 		if !ok {
 			return errConcurrentUpdate()
 		}
+		t.modify(table)
 		r.seen, r.now = newest, now
 	}
 	return nil
@@ -88,7 +93,7 @@ func (t *Tx) RelyOn(table OID, newest *Rows) error {
 		newest, _ = t.temp.Rows(table)
 	}
 	err := t.Follow(table, newest)
-	t.rows[table].exclusive = true
+	t.modify(table).exclusive = true
 	return err
 }
 
@@ -119,7 +124,7 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 // writable returns the table's rows in a form that can be modified in place. Tx.Follow or Tx.RelyOn must have been
 // called for the table.
 func (t *Tx) writable(table OID) *Rows {
-	r := t.rows[table]
+	r := t.modify(table)
 	if !r.unshared {
 		r.now, r.unshared = r.now.fork(table), true
 	}
@@ -204,8 +209,10 @@ func (t *Tx) CreatedOrTruncated(table OID, since *Savepoint) bool {
 	if since == nil {
 		since = &Savepoint{view: t.Base()}
 	}
-	if r := t.rows[table]; r != nil && r.truncations > since.rows[table].truncations {
-		return true
+	if r := t.rows[table]; r != nil && r.truncations > 0 {
+		if then, ok := since.rows.get(table); !ok || r.truncations > then.truncations {
+			return true
+		}
 	}
 	db, ok := since.view.DatabaseByOID(t.database)
 	if ok {
@@ -216,6 +223,10 @@ func (t *Tx) CreatedOrTruncated(table OID, since *Savepoint) bool {
 
 // rowChanges returns the row changes to commit, ordered by table OID.
 func (t *Tx) rowChanges() (list []ChangeRows) {
+	if len(t.rows) == 0 {
+		return nil
+	}
+	redefined, all := t.redefined()
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
 		// Skip temporary tables and tables that this transaction dropped. If another transaction dropped the table,
@@ -224,7 +235,7 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
 			continue
 		}
-		c := ChangeRows{Table: table, Touch: t.redefines(table), Locked: !r.exclusive}
+		c := ChangeRows{Table: table, Touch: all || redefined[table], Locked: !r.exclusive}
 		if r.seen != nil {
 			c.Expect = r.seen.Version
 		}
@@ -245,9 +256,13 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 	return list
 }
 
-// redefines reports whether the transaction may have changed the rules that a table's rows must satisfy. It can do
-// so by changing the table's columns, constraints or unique indexes, or by altering a domain.
-func (t *Tx) redefines(table OID) bool {
+// redefined returns the tables for which the transaction may have changed the rules that rows must satisfy: their
+// columns, constraints or unique indexes. If it has altered a domain, all is true, because any table can use it.
+func (t *Tx) redefined() (tables map[OID]bool, all bool) {
+	if t.live == 0 {
+		return nil, false
+	}
+	tables = map[OID]bool{}
 	for _, w := range t.writes {
 		put, ok := w.(*Put)
 		if !ok {
@@ -255,38 +270,53 @@ func (t *Tx) redefines(table OID) bool {
 		}
 		switch o := put.Object.(type) {
 		case *Table:
-			if o.OID == table && put.Expect != 0 {
-				return true
-			}
+			tables[o.OID] = tables[o.OID] || put.Expect != 0
 		case *Index:
-			if o.Table == table && o.Unique {
-				return true
-			}
+			tables[o.Table] = tables[o.Table] || o.Unique
 		case *Type:
-			if o.Domain != nil && put.Expect != 0 {
-				return true
-			}
+			all = all || o.Domain != nil && put.Expect != 0
 		}
 	}
-	return false
+	return tables, all
 }
 
-// savedRows returns a copy of the transaction's row state for a savepoint.
-func (t *Tx) savedRows() map[OID]txRows {
-	saved := make(map[OID]txRows, len(t.rows))
-	for table, r := range t.rows {
-		r.unshared = false
-		saved[table] = *r
+// modify returns the state of a table, and records that the next savepoint must copy it. It must be called before
+// any field other than txRows.unshared changes.
+func (t *Tx) modify(table OID) *txRows {
+	r := t.rows[table]
+	if !r.unsaved {
+		r.unsaved, t.unsaved = true, append(t.unsaved, table)
 	}
-	return saved
+	return r
+}
+
+// savedRows returns the transaction's row state for a savepoint. It copies only the tables that have changed since
+// the previous savepoint, and shares the others with it.
+func (t *Tx) savedRows() dense[*txRows] {
+	for _, table := range t.unsaved {
+		r := t.rows[table]
+		r.unshared, r.unsaved = false, false
+		t.saved.put(table, new(*r))
+	}
+	t.lastSaved, t.unsaved, t.saved = len(t.unsaved), t.unsaved[:0], t.saved.fork()
+	return t.saved
 }
 
 // restoreRows restores the row state saved by savedRows.
-func (t *Tx) restoreRows(saved map[OID]txRows) {
-	clear(t.rows)
-	for table, r := range saved {
-		t.rows[table] = &r
+func (t *Tx) restoreRows(saved dense[*txRows]) {
+	restore := func(table OID) {
+		if r, ok := saved.get(table); ok {
+			t.rows[table] = new(*r)
+		} else {
+			delete(t.rows, table)
+		}
 	}
+	for _, table := range t.unsaved {
+		restore(table)
+	}
+	changed := func(r *txRows) { restore(r.table) }
+	differences(t.saved.root, saved.root, func(a, b *txRows) bool { return a == b }, changed, changed)
+	t.saved, t.unsaved = saved, t.unsaved[:0]
 }
 
 // Rows returns the rows of a temporary table. It returns false if the table is not temporary.

@@ -51,6 +51,7 @@ func (t *Tx) RollbackRows(s *Savepoint) {
 		s = &Savepoint{}
 	}
 	t.restoreRows(s.rows)
+	t.retired += max(0, t.usage.Written+t.usage.discarded-s.usage.Written-s.usage.discarded)
 	t.usage = s.usage
 }
 
@@ -75,6 +76,7 @@ func (t *Tx) discard(r *txRows, size int64) {
 	r.written -= size
 	t.usage.Written -= size
 	t.usage.discarded += size
+	t.retired += size
 }
 
 // dropRows forgets the transaction's changes to a table that it has dropped.
@@ -99,4 +101,21 @@ func (t *Temp) Bytes() (rows, objects int64) {
 		return 0, 0
 	}
 	return t.rowBytes, t.objectBytes
+}
+
+// Retired returns the total size in bytes of the row versions that the transaction has written and then deleted or
+// rolled back. A cache that refers to old versions uses it to decide when to release them.
+func (t *Tx) Retired() int64 {
+	if t == nil {
+		return 0
+	}
+	return t.retired
+}
+
+// Retired is like Tx.Retired, for the committed rows of temporary tables. The result is an upper bound.
+func (t *Temp) Retired() int64 {
+	if t == nil {
+		return 0
+	}
+	return t.retired
 }
