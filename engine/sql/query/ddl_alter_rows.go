@@ -1,6 +1,7 @@
 package query
 
 import (
+	"hash/maphash"
 	"slices"
 
 	"seqd/engine"
@@ -249,7 +250,11 @@ func Validated(t *engine.Table, constraint engine.OID) bool {
 // unique refuses a unique index if two rows have the same key.
 func (a *alteration) unique(k *indexKey, f *frame) error {
 	rows, _ := a.tx.Rows(a.guard.rel.t.OID)
-	seen := map[string]bool{}
+	// The set holds 128-bit hashes, so that its size does not depend on the length of the keys.
+	const hashSize = 32 // Bytes per element of the set.
+	seen, seeds := map[[2]uint64]struct{}{}, [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+	memory, indexBytes := reservation{cache: a.s.Indexes()}, int64(0)
+	defer memory.release()
 	for row := range rows.All {
 		if err := a.execution.tick(); err != nil {
 			return err
@@ -261,16 +266,27 @@ func (a *alteration) unique(k *indexKey, f *frame) error {
 		if err != nil {
 			return err
 		}
-		if null || out {
+		if out {
 			continue
 		}
-		if seen[string(key)] {
+		indexBytes += entrySize(entryOf(key, 0))
+		if err := memory.cache.admit(k, indexBytes); err != nil {
+			return err
+		}
+		if null {
+			continue
+		}
+		hash := [2]uint64{maphash.Bytes(seeds[0], key), maphash.Bytes(seeds[1], key)}
+		if _, duplicate := seen[hash]; duplicate {
 			err := sqlstate.Errorf(sqlstate.UniqueViolation, "could not create unique index \"%s\"", k.index.Name).
 				WithDetail("Key %s is duplicated.", k.describe(f))
 			err.Constraint = k.index.Name
 			return a.guard.of(a.s, err)
 		}
-		seen[string(key)] = true
+		seen[hash] = struct{}{}
+		if err := memory.cover(a.s, k, int64(hashSize*len(seen))); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -209,6 +209,9 @@ func (k *foreignKey) newSide(d *engine.Database, referenced bool) *indexKey {
 			key.types[i] = pgtypes.Text
 		}
 	}
+	if at := slices.IndexFunc(key.rel.indexes, key.same); at >= 0 {
+		return key.rel.indexes[at] // The table has an index on these columns, so a second one is not needed.
+	}
 	return key
 }
 

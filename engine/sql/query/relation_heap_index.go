@@ -2,10 +2,7 @@ package query
 
 import (
 	"encoding/binary"
-	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/tidwall/btree"
 
@@ -95,71 +92,6 @@ func (k *indexKey) same(x *indexKey) bool {
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
 
-// Indexes is a cache of table indexes. Indexes are not part of the replicated state: an index is built on first
-// use, and is then updated incrementally from the changes to its table.
-//
-// The caches form a chain: a statement that modifies rows, its transaction, its session (for temporary tables) and
-// the server each have one. A cache that lacks an index derives it from its parent's. An index over committed rows
-// is therefore built once and shared by all later statements.
-type Indexes struct {
-	parent *Indexes // nil for the server's cache.
-	level  indexLevel
-	mu     sync.Mutex
-	list   map[indexID]*tableIndex
-	// making is a semaphore that is held while a large part of an index is built, so that other sessions that need
-	// the index wait instead of building a copy. Only the server's cache has one.
-	making chan struct{}
-	added  int64 // Bytes of rows that were added to new indexes since the last sweep.
-}
-
-// indexLevel tells whose Indexes are.
-type indexLevel byte
-
-const (
-	ofServer indexLevel = iota
-	ofSession
-	ofTransaction
-	ofStatement
-)
-
-// indexID names an index, or the columns of a foreign key, which need none: then index is the
-// constraint, and referenced tells on which side the table is.
-type indexID struct {
-	table, index engine.OID
-	referenced   bool
-}
-
-// mostIndexes bounds how many indexes are kept, by level.
-var mostIndexes = [...]int{ofServer: 10000, ofSession: 100, ofTransaction: 1000, ofStatement: 1000}
-
-// NewIndexes returns the indexes that all sessions of a server share.
-func NewIndexes() *Indexes {
-	return &Indexes{list: map[indexID]*tableIndex{}, making: make(chan struct{}, 1)}
-}
-
-func (x *Indexes) below(level indexLevel) *Indexes {
-	return &Indexes{parent: x, level: level, list: map[indexID]*tableIndex{}}
-}
-
-// OfSession returns a child cache for the temporary tables of a session.
-func (x *Indexes) OfSession() *Indexes { return x.below(ofSession) }
-
-// OfTransaction returns a child cache for the tables that a transaction has modified.
-func (x *Indexes) OfTransaction() *Indexes { return x.below(ofTransaction) }
-
-// above returns the index that x begins with if it has none itself, nil if there is none.
-func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	if x.parent == nil || x.level == ofSession && engine.IsTemporary(k.rel.t.OID) {
-		return nil, nil
-	}
-	if x.level == ofTransaction {
-		if rows = rows.Committed(); rows == nil {
-			return nil, nil
-		}
-	}
-	return x.parent.of(s, k, rows)
-}
-
 // tableIndex is an index at one moment. tree has the keys of the rows, each with the row's number
 // behind it. Unless it is private, a tree is never changed.
 type tableIndex struct {
@@ -169,7 +101,17 @@ type tableIndex struct {
 	// private is set while only a transaction's cache refers to the index. Constraint checks, which follow every
 	// written row, can then update the tree in place instead of copying nodes.
 	private bool
+	level   indexLevel // Level of the cache that built this version.
+	bytes   int64      // Approximate size of the tree.
+	own     int64      // The part of bytes that is not shared with the version in the parent cache.
+	// family is shared with earlier and later versions in the same cache, and is nil for a small index. base is the
+	// family of the parent cache's version. deleted is the size of the entries deleted since the family began.
+	family, base *indexFamily
+	deleted      int64
 }
+
+// entrySize returns the approximate memory use in bytes of an index entry, including its slot in a half-full node.
+func entrySize(entry string) int64 { return int64(len(entry)+len(entry)/16+15)&^15 + 2*stringSize }
 
 // manyRows are so many that an index takes a millisecond to follow them.
 const manyRows = 1000
@@ -179,128 +121,25 @@ func (t *tableIndex) farBehind(rows *engine.Rows) bool {
 	return rows.Len() > manyRows && (t == nil || int32(rows.NextNumber()-t.rows.NextNumber()) > manyRows)
 }
 
-// known returns the last state of an index, nil if there is none or the table has been altered since.
-func (x *Indexes) known(id indexID, k *indexKey) *tableIndex {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if t := x.list[id]; t != nil && t.key.same(k) {
-		return t
+// follow returns the version of an index for other rows of its table.
+func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
+	if rows.Len() < t.rows.Len()/4 {
+		t = &tableIndex{level: x.level} // Building the index again is faster than deleting most entries.
 	}
-	return nil
-}
-
-func (x *Indexes) keep(id indexID, t *tableIndex) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.list[id] == nil && len(x.list) >= mostIndexes[x.level] {
-		for any := range x.list {
-			delete(x.list, any)
-			break
-		}
-	}
-	x.list[id] = t
-}
-
-// sweepEvery is after how many bytes of rows with new indexes the old ones are looked at.
-const sweepEvery = 1 << 20
-
-// sweep is called for each new index. Now and then it forgets those of tables that are gone, since they keep
-// the rows in memory.
-func (x *Indexes) sweep(c *engine.Catalog, bytes int64) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.added += bytes; x.added < sweepEvery {
-		return
-	}
-	x.added = 0
-	maps.DeleteFunc(x.list, func(id indexID, _ *tableIndex) bool {
-		for d := range c.Databases {
-			if _, there := d.TableByOID(id.table); there {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// of returns an index of rows that never changes.
-func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	t, err := x.borrow(s, k, rows)
-	if err == nil && t.private {
-		t.private = false
-	}
-	return t, err
-}
-
-// borrow returns an index of rows that is valid until the next use of x. It starts from the last known state of the
-// index, which may belong to a branch.
-func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
-	have := x.known(id, k)
-	if x.level == ofServer && have.farBehind(rows) {
-		s.TimeSlice().Leave() // The session that is building an index may need this slot.
-		if err := x.awaitTurn(s); err != nil {
-			return nil, err
-		}
-		defer func() { <-x.making }()
-		have = x.known(id, k)
-	}
-	if have == nil {
-		var err error
-		if have, err = x.above(s, k, rows); err != nil {
-			return nil, err
-		}
-		// Keep the index of a snapshot. Otherwise the parent would switch between the snapshot and the newest rows.
-		if repeatable, _ := s.Repeatable(); have != nil && (x.level == ofStatement || repeatable && x.level == ofTransaction) {
-			x.keep(id, have)
-		}
-	}
-	if have == nil {
-		have = &tableIndex{key: k}
-		if x.level == ofServer && rows != nil {
-			x.sweep(s.Catalog(), rows.Bytes)
-		}
-	}
-	if have.rows == rows {
-		return have, nil
-	}
-	next, err := have.follow(s, k, rows)
-	if err != nil {
-		if have.private {
-			x.keep(id, nil) // The tree is only partly updated.
-		}
-		return nil, err
-	}
-	next.private = x.level == ofTransaction
-	x.keep(id, next)
-	return next, nil
-}
-
-// awaitTurn acquires the semaphore x.making, unless the statement is canceled first.
-func (x *Indexes) awaitTurn(s Session) error {
-	for {
-		select {
-		case x.making <- struct{}{}:
-			return nil
-		case <-time.After(10 * time.Millisecond):
-			if err := s.Interrupted(); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// follow returns the index as it is for other rows of the table.
-func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	next := &tableIndex{key: k, rows: rows, tree: t.tree}
-	if !t.private {
+	next := new(*t)
+	if next.key, next.rows, next.private = k, rows, x.level == ofTransaction; !t.private {
 		next.tree = *next.tree.Copy() // Copy writes to its receiver, so it must not be called on t.tree.
 	}
+	if t.level != x.level {
+		next.level, next.own, next.deleted, next.family, next.base = x.level, 0, 0, nil, t.family
+	}
+	growth := reservation{cache: x, start: next.own}
+	defer growth.release()
 	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
 	f := &frame{execution: r, row: make([]value, len(k.rel.columns))}
 	var failed error
-	each := func(change func(string)) func(engine.Row) {
+	each := func(change func(engine.Row, string)) func(engine.Row) {
 		return func(row engine.Row) {
 			if failed != nil {
 				return
@@ -310,16 +149,46 @@ func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIn
 			}
 			var key []byte
 			if key, failed = k.stored(f); key != nil {
-				change(entryOf(key, row.Number))
+				change(row, entryOf(key, row.Number))
 			}
 			if failed == nil {
 				failed = r.tick()
 			}
 		}
 	}
-	t.rows.Changes(rows, each(next.tree.Delete), each(next.tree.Insert))
+	t.rows.Changes(rows, each(func(row engine.Row, entry string) {
+		next.delete(entry, x.level == ofTransaction && t.rows.Committed().Has(row))
+	}), each(func(_ engine.Row, entry string) {
+		next.insert(entry)
+		failed = growth.cover(s, k, next.own)
+	}))
+	if failed == nil && next.bytes > t.bytes {
+		failed = x.admit(k, next.bytes)
+	}
+	next.joinFamily()
 	return next, failed
 }
+
+func (t *tableIndex) insert(entry string) {
+	t.tree.Insert(entry)
+	t.bytes += entrySize(entry)
+	t.own += entrySize(entry)
+}
+
+// delete removes an entry. If inherited is true, the entry came from the parent cache.
+func (t *tableIndex) delete(entry string, inherited bool) {
+	t.tree.Delete(entry)
+	t.bytes -= entrySize(entry)
+	if !inherited {
+		t.own -= entrySize(entry)
+		t.deleted += entrySize(entry)
+	}
+	t.own = min(max(t.own, 0), t.bytes)
+}
+
+// longestComputedKey is the length in bytes above which a non-unique expression index omits a key, so that queries
+// scan the table instead. PostgreSQL rejects an index row of that size.
+const longestComputedKey = 8191
 
 // stored returns the key under which the index stores the row in f, or nil if it omits the row.
 func (k *indexKey) stored(f *frame) (key []byte, err error) {
@@ -327,7 +196,7 @@ func (k *indexKey) stored(f *frame) (key []byte, err error) {
 	compute := func() error { key, _, out, err = k.of(f); return err }
 	if !k.mayFail {
 		err = compute()
-	} else if err = catchOpaque(compute); err != nil && !dependsOnLoad(err) {
+	} else if err = catchOpaque(compute); err != nil && !dependsOnLoad(err) || len(key) > longestComputedKey {
 		return []byte(tagFailed), nil
 	}
 	if out || err != nil {
@@ -342,8 +211,8 @@ func dependsOnLoad(err error) bool {
 	return class == "53" || class == "57" || class == "08"
 }
 
-// incomplete reports whether the key of some row could not be computed, for example because of a division by zero.
-// Queries must then scan the table.
+// incomplete reports whether the key of some row could not be computed, for example because of a division by zero,
+// or was too long. Queries must then scan the table.
 func (t *tableIndex) incomplete() bool {
 	last, _ := t.tree.Max()
 	return last >= tagFailed

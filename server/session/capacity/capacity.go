@@ -48,6 +48,15 @@ func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
 	return l.rows.usage(c), l.catalog.usage(c.Catalog)
 }
 
+// DropMeters releases the states that were measured last, which can hold data that has since been deleted. The next
+// measurement then visits all data.
+func (l *Limits) DropMeters() {
+	if l != nil {
+		l.rows.dropMeter()
+		l.catalog.dropMeter()
+	}
+}
+
 // meter measures the size of a state, quickly if it resembles the state that was measured last.
 type meter[State any] interface{ Measure(State) int64 }
 

@@ -1,0 +1,35 @@
+package daemon
+
+import (
+	"weak"
+
+	"seqd/cmd/seqd/config"
+	"seqd/engine/sql/budget"
+	"seqd/server/session"
+)
+
+// indexLimit returns the size in bytes of the cache of table indexes: a quarter of the available memory. If the tables
+// can be large in comparison, the cache gets twice --table-memory, but at most half of the available memory.
+func indexLimit(available, tableMemory int64) int64 {
+	return max(available/4, 2*min(tableMemory, available/4))
+}
+
+// watchStoredData limits the cache of table indexes, and lets the backstop drop the caches that refer to stored data.
+func watchStoredData(cfg *config.Serve, c session.Config, heap *budget.Heap) {
+	indexes, dropOthers := c.Statements.Indexes(), heap.DropCaches
+	indexes.Limit(indexLimit(heap.Limit/9*10, int64(cfg.TableMemory)), c.Backend.Contents)
+	heap.DropCaches = func() {
+		dropOthers()
+		indexes.Clear()
+		c.Capacity.DropMeters()
+	}
+	// The pointer is weak, so that the hook does not keep a stopped server in memory.
+	cache := weak.Make(indexes)
+	afterEachCollection(func() bool {
+		x := cache.Value()
+		if x != nil {
+			x.SweepSoon()
+		}
+		return x != nil
+	})
+}
