@@ -1,6 +1,6 @@
 package engine
 
-import "unsafe"
+import "reflect"
 
 // references counts the references to the nodes of radix trees. Databases share nodes with their templates, and each
 // version of a tree shares nodes with the previous one. The counts let a meter visit only the nodes that differ.
@@ -132,16 +132,18 @@ func Footprint(o Object) int64 {
 	case *Sequence:
 		fixed = 180 // The definition, the position and the name index.
 	case *Table:
-		fixed += unsafe.Sizeof(*o) + uintptr(len(o.Columns))*unsafe.Sizeof(Column{}) + uintptr(len(o.Constraints))*unsafe.Sizeof(Constraint{})
+		fixed += sizeOf[Table]() + uintptr(len(o.Columns))*sizeOf[Column]() + uintptr(len(o.Constraints))*sizeOf[Constraint]()
 	case *Index:
-		fixed += uintptr(len(o.Columns)) * unsafe.Sizeof(o.Columns[0])
+		fixed += uintptr(len(o.Columns)) * sizeOf[IndexColumn]()
 	case *Type:
-		fixed += uintptr(len(o.Labels)) * unsafe.Sizeof(o.Labels[0])
+		fixed += uintptr(len(o.Labels)) * sizeOf[Label]()
 	case *DatabaseInfo:
-		fixed += unsafe.Sizeof(Database{})
+		fixed += sizeOf[Database]()
 	}
 	return int64(fixed) + int64(o.size())
 }
+
+func sizeOf[T any]() uintptr { return reflect.TypeFor[T]().Size() }
 
 // countRoleBytes keeps Catalog.roleBytes up to date when o is added (by = +1) or removed (by = -1).
 func (c *Catalog) countRoleBytes(o Object, by int64) {
