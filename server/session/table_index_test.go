@@ -137,10 +137,11 @@ func TestIndexesReleaseDeletedRows(t *testing.T) {
 	}
 }
 
+// allocations returns the exact number of bytes allocated so far. Package metrics is cheaper, but lags.
 func allocations() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
 }
 
 // workAfterCancel cancels a statement once it has allocated the given number of bytes, and returns how many more it
@@ -201,7 +202,7 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 			start := whole * (try % 3) / 4
 			work, canceled := s.workAfterCancel(sql, start)
 			if seen = seen || canceled; work > whole/4 {
-				t.Errorf("%s: canceled after %d of %d bytes, but allocated %d more", sql, start, whole, work)
+				t.Fatalf("%s: canceled after %d of %d bytes, but allocated %d more", sql, start, whole, work)
 			}
 		}
 		if !seen {
