@@ -35,6 +35,8 @@ type account struct {
 	settings        int64  // Size of the settings in bytes.
 	settingsVersion uint64 // Version of the settings that was measured.
 
+	indexes *query.Indexes // Indexes on temporary tables; nil until first needed.
+
 	pins *pinned.Set // Versions of tables that the transaction reads; nil if there are none.
 
 	// These fields identify suspects for Directory.shedSuspect, which reads them on another goroutine.

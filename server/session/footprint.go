@@ -59,6 +59,7 @@ func (s *Session) footprint() budget.Footprint {
 	if s.tx != nil {
 		f.Fixed += s.tx.footprint()
 	}
+	s.addIndexFootprint(&f)
 	return f
 }
 

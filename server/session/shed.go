@@ -87,6 +87,9 @@ func (s *Session) dropCaches() {
 			s.dropPlan(sql)
 		}
 	}
+	if s.indexesDroppable() {
+		a.indexes.Clear()
+	}
 	if s.fast != nil && !s.interrupt.running() {
 		s.fast.named = namedSequences{}
 	}

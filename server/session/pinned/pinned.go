@@ -30,6 +30,23 @@ type Set struct {
 	// statements may have finished.
 	tables  map[weak.Pointer[engine.Rows]]engine.OID
 	pruneAt int // Length of tables at which collected versions are removed.
+	caches  []Cache
+}
+
+// Cache is an element of a cache that a session can keep alive after the element has been evicted.
+type Cache interface {
+	// Evicted returns the size in bytes of the element if it has been evicted but is still in memory, and otherwise 0.
+	Evicted() int64
+}
+
+// AddCache records that the session uses an element of a cache. Only the session's goroutine may call it.
+func (r *Registry) AddCache(s *Set, c Cache) {
+	if slices.Contains(s.caches, c) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.caches = append(s.caches, c)
 }
 
 // Worthwhile reports whether a version of a table is large enough to be passed to AddTable.
@@ -107,7 +124,16 @@ func (r *Registry) Measure(now *engine.Contents) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	users := map[Cache]int64{}
 	for s := range r.sets {
+		for _, c := range s.caches {
+			users[c]++
+		}
+	}
+	for s := range r.sets {
+		for _, c := range s.caches {
+			sizes[s] += c.Evicted() / users[c]
+		}
 		s.report(sizes[s])
 	}
 }
