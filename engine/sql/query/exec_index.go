@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -65,6 +66,11 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 }
 
 func (it *indexIterator) next() (bool, error) {
+	if it.access.tableOrder && len(it.pending) > 0 {
+		if err := it.readAllAhead(); err != nil {
+			return false, err
+		}
+	}
 	for {
 		ok, err := it.advance()
 		if !ok || err != nil {
@@ -93,6 +99,32 @@ func (it *indexIterator) next() (bool, error) {
 		}
 		return err == nil, err
 	}
+}
+
+// readAllAhead runs all scans to their end, and sorts the row numbers that they find.
+func (it *indexIterator) readAllAhead() error {
+	const batch, bytesPerRow = 1024, 8 // The list may have spare capacity.
+	var all []uint32
+	for {
+		ok, err := it.advance()
+		if err != nil {
+			return err
+		}
+		if !ok {
+			break
+		}
+		if all = append(all, it.heap.number); len(all)%batch == 0 {
+			if err := it.share.Take(batch * bytesPerRow); err != nil {
+				return err
+			}
+		}
+	}
+	err := sortBy(it.f.execution, slices.SortFunc[[]uint32], all, cmp.Compare[uint32])
+	it.current, it.ahead, it.seen = it.access.scans[0], slices.Compact(all), nil
+	if len(it.access.scans) > 1 { // It is no longer known which scan has found a row.
+		it.current = &indexScan{filter: it.src.filter}
+	}
+	return err
 }
 
 // withinLimit reports whether the current row can be among the first rows of the query. After enough rows, that is

@@ -33,6 +33,9 @@ type lookupKey struct {
 	e      expr
 	any    bool
 	cond   expr // the condition that it stands for
+	// choices lists the columns of a catalog if the condition compares with a CASE that returns one of them. The
+	// lookup finds the rows with the value in any of these columns, so the filter must still check the condition.
+	choices []int
 }
 
 type relationIterator struct {
@@ -95,12 +98,8 @@ func (it *relationIterator) next() (bool, error) {
 			if len(it.keys) == 0 {
 				return false, nil
 			}
-			var err error
-			if it.scan, err = src.rel.Lookup(it.f.Session, src.key.column, it.keys[0]); err != nil {
+			if err := it.lookUp(it.keys[0]); err != nil {
 				return false, err
-			}
-			if c, ok := src.rel.(catalogRelation); ok {
-				it.f.joins.visited += c.t.LookupOverhead(it.f.Session, src.key.column, it.keys[0])
 			}
 			it.keys = it.keys[1:]
 		}
@@ -120,6 +119,20 @@ func (it *relationIterator) next() (bool, error) {
 			return ok, err
 		}
 	}
+}
+
+// lookUp starts the search for one value.
+func (it *relationIterator) lookUp(v value) (err error) {
+	s, key := it.f.Session, it.src.key
+	if c, ok := it.src.rel.(catalogRelation); ok {
+		it.f.joins.visited += c.t.LookupOverhead(s, key.column, v)
+		if key.choices != nil {
+			it.scan = rowsScan(c.t.LookupAny(s, key.choices, v))
+			return nil
+		}
+	}
+	it.scan, err = it.src.rel.Lookup(s, key.column, v)
+	return err
 }
 
 // read puts the next row into the frame.

@@ -46,8 +46,8 @@ func (r *catalogRelation) restrict(c expr, slot int) {
 		}
 	case len(values) > 1:
 	case catalog.Name == "pg_class" && name == "relname": // pgJDBC finds a table with LIKE.
-		if prefix := patternPrefix(function, values[0].Text()); prefix != "" {
-			r.prefix, r.exact = prefix, prefix == values[0].Text()
+		if prefix, exact := patternPrefix(function, values[0].Text()); prefix != "" {
+			r.prefix, r.exact = prefix, exact
 		}
 	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq": // pg_dump lists the members of extensions.
 		r.ofExtensions = values[0].OID() == uint32(engine.ClassExtension)
@@ -73,20 +73,49 @@ func comparedWithConstants(c expr) (function string, column *columnExpr, values 
 	return "", nil, nil
 }
 
-// patternPrefix returns a prefix of all values that the given matching function accepts for a pattern. It understands
-// LIKE, and the regular expression that psql sends for a name that ends with a wildcard.
-func patternPrefix(function, pattern string) string {
+// patternPrefix returns a prefix of all values that the given matching function accepts for a pattern. exact reports
+// that the prefix is the only such value. It understands LIKE, and the regular expression that psql sends for a name
+// that ends with a wildcard.
+func patternPrefix(function, pattern string) (prefix string, exact bool) {
 	switch function {
 	case "namelike", "textlike":
-		return pattern[:strings.IndexAny(pattern+"%", `%_\`)]
+		var literal []byte
+		for i := 0; i < len(pattern); i++ {
+			if pattern[i] == '\\' && i+1 < len(pattern) {
+				i++
+			} else if strings.IndexByte(`%_\`, pattern[i]) >= 0 {
+				return string(literal), false
+			}
+			literal = append(literal, pattern[i])
+		}
+		return string(literal), true
 	case "nameregexeq", "textregexeq":
 		body, anchored := strings.CutPrefix(pattern, "^(")
 		body, wildcard := strings.CutSuffix(body, ".*)$")
 		if anchored && wildcard && !strings.ContainsAny(body, `\^$.|?*+()[]{}`) {
-			return body
+			return body, false
 		}
 	}
-	return ""
+	return "", false
+}
+
+// indexedChoices returns the columns that a CASE expression chooses from, if all its results are indexed OID columns of
+// a catalog. information_schema.constraint_column_usage joins pg_constraint on such an expression.
+func (src *relationSource) indexedChoices(e expr) (columns []int) {
+	choice, ok := e.(*caseExpr)
+	if _, catalog := src.rel.(catalogRelation); !ok || !catalog || choice.els == nil || e.typ() != pgtypes.Oid {
+		return nil
+	}
+	for _, when := range append(slices.Clip(choice.whens), caseWhen{result: choice.els}) {
+		column, ok := src.indexedColumn(when.result)
+		if !ok {
+			return nil
+		}
+		if !slices.Contains(columns, column) {
+			columns = append(columns, column)
+		}
+	}
+	return columns
 }
 
 // lookUpSubqueryResult replaces the scan of a catalog that has the condition oid_column IN (uncorrelated subquery) by

@@ -27,6 +27,9 @@ type indexAccess struct {
 	extremes bool
 	// limited is the query if its LIMIT can end the scan, although the rows must still be sorted.
 	limited *query
+	// tableOrder is set if the rows must come in the order of a full scan. The values that nextval assigns to rows
+	// then do not depend on which indexes exist.
+	tableOrder bool
 }
 
 // ordered reports whether the query depends on the order of the rows. a may be nil.
@@ -256,7 +259,9 @@ func (p *planner) useIndexes(src source, q *query) {
 	case *relationSource:
 		if c := newIndexChooser(p.s, n, n.filter); c != nil {
 			n.key = nil
-			n.index = c.access(q)
+			if n.index = c.access(q); n.index != nil {
+				n.index.tableOrder = p.tableOrder && !n.index.ordered()
+			}
 		}
 	}
 }
@@ -267,7 +272,7 @@ func (c *indexChooser) access(q *query) *indexAccess {
 	if hashed(c.src) != source(c.src) { // A hash table on the correlated column is better than an unrelated index.
 		accept = func(sc *indexScan) bool { return sc.unique() || slices.ContainsFunc(sc.equal, (*indexTerm).varies) }
 	}
-	best := c.best(q.limitedOrder(), accept)
+	best := c.best(c.usefulOrder(q), accept)
 	if best == nil || best.score < scoreEqual-2 {
 		if scans := c.union(); scans != nil {
 			return &indexAccess{scans: scans}

@@ -19,6 +19,25 @@ func (q *query) limitedOrder() []sortKey {
 	return order
 }
 
+// usefulOrder returns the order in which the table is worth reading, or nil. An ordered scan ends early, which reduces
+// the number of volatile calls in WHERE and ORDER BY. A query with such calls is therefore read in order only if it
+// has the form of a queue, which is sorted by one NOT NULL integer or timestamp column.
+func (c *indexChooser) usefulOrder(q *query) []sortKey {
+	order := q.limitedOrder()
+	if len(order) == 0 || q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) }) {
+		return order
+	}
+	e, ok := bareColumn(order[0].e)
+	if !ok || len(order) > 1 || !slotsOf(e).meets(c.own) || e.slot < c.src.slot || e.slot >= c.src.slot+c.src.width {
+		return nil
+	}
+	column := c.rel.columns[e.slot-c.src.slot]
+	if c.rel.t.ColumnAt(column.Attnum).NotNull && (isInteger(column.Type) || column.Type == pgtypes.Timestamp || column.Type == pgtypes.Timestamptz) {
+		return order
+	}
+	return nil
+}
+
 // addOrder determines by how many of the sort keys the scan orders its rows, and in which direction it must read.
 func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 	fixed := func(i int) bool { return i < len(sc.equal) && !sc.equal[i].list }

@@ -14,10 +14,13 @@ import (
 type planner struct {
 	s Session
 	planLimits
+	// tableOrder is set while the planner is in a query whose rows all reach a volatile function, such as nextval.
+	tableOrder bool
 }
 
 // query plans a query and all that is in it, from the top down.
 func (p *planner) query(q *query) {
+	defer p.setTableOrder(p.setTableOrder((p.tableOrder || q.volatile) && q.limit == nil))
 	if q.from != nil && q.op == parser.SetOpNone {
 		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
 		var rest []expr
@@ -31,6 +34,12 @@ func (p *planner) query(q *query) {
 		p.checkpoint()
 		p.prune(q)
 	}
+}
+
+// setTableOrder sets p.tableOrder and returns its previous value.
+func (p *planner) setTableOrder(on bool) (before bool) {
+	before, p.tableOrder = p.tableOrder, on
+	return before
 }
 
 // inside plans the queries within a query.
@@ -48,7 +57,9 @@ func (p *planner) inside(q *query) {
 		anyExpr(*e, func(e expr) bool {
 			if n, ok := e.(*sublinkExpr); ok && !n.planned {
 				n.planned = true
+				before := p.setTableOrder(false) // EXISTS must be able to stop at the first row.
 				p.query(n.q)
+				p.setTableOrder(before)
 			}
 			return false
 		})
@@ -142,7 +153,7 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 		best = -1 // The key of a table is only an estimate, so useIndexes needs all conditions.
 	}
 	for i, c := range conds {
-		if i != best {
+		if i != best || n.key.choices != nil {
 			n.filter = append(n.filter, c)
 		}
 	}
@@ -168,6 +179,9 @@ func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 			column, ok := src.indexedColumn(n.args[i])
 			if ok && !slotsOf(n.args[1-i]).meets(own) {
 				return &lookupKey{column: column, e: n.args[1-i]}
+			}
+			if choices := src.indexedChoices(n.args[i]); choices != nil && !slotsOf(n.args[1-i]).meets(own) {
+				return &lookupKey{column: choices[0], choices: choices, e: n.args[1-i]}
 			}
 		}
 	case *arrayOpExpr:

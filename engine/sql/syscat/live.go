@@ -39,7 +39,7 @@ var lives = map[string]live{
 		},
 		"oid": constraintByOID,
 	}},
-	"pg_trigger": {rows: func(env Env) Rows { return triggerRows(env, collect(env.Database().Tables)) }, size: perTable(2), by: finder{
+	"pg_trigger": {rows: func(env Env) Rows { return triggerRows(env, collect(env.Database().Tables)) }, size: perTable(TriggersPerConstraint), by: finder{
 		"tgrelid": func(env Env, key value) Rows { return triggerRows(env, tableOf(env, key)) },
 		"oid":     triggerByOID,
 	}},

@@ -42,10 +42,17 @@ const (
 var actionFunctions = map[byte]engine.OID{'c': 1646, 'r': 1648, 'n': 1650, 'd': 1652, 'a': 1654}
 
 // Name returns the name of the trigger.
-func (t *Trigger) Name() string { return t.prefix + strconv.FormatUint(uint64(t.OID), 10) }
+func (t *Trigger) Name() string {
+	var buf [maxNameBytes]byte
+	return string(strconv.AppendUint(append(buf[:0], t.prefix...), uint64(t.OID), 10))
+}
 
 // Triggers returns the triggers on a table in the order of their creation.
-func Triggers(db *engine.Database, t *engine.Table) (list []Trigger) {
+func Triggers(db *engine.Database, t *engine.Table) []Trigger { return triggersInto(nil, db, t) }
+
+// triggersInto is Triggers with a buffer for the result.
+func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger {
+	list := buf[:0]
 	add := func(c *engine.Constraint, position engine.OID, x Trigger) {
 		x.OID, x.Constraint, x.Table = c.OID*TriggersPerConstraint+position, c, t
 		x.Deferrable = x.Deferrable && c.Deferrable
@@ -94,6 +101,9 @@ func hasTriggers(db *engine.Database, t *engine.Table) bool {
 // triggerByOID finds a trigger on the table of its constraint, or on the table that the constraint references.
 func triggerByOID(env Env, key value) Rows {
 	db, constraint := env.Database(), keyOID(key)/TriggersPerConstraint
+	if constraint == 0 { // pg_dump looks up the parent of every trigger, which is always 0.
+		return noRows
+	}
 	var tables []*engine.Table
 	for t := range db.TablesNaming(constraint) {
 		tables = append(tables, t)
@@ -106,18 +116,32 @@ func triggerByOID(env Env, key value) Rows {
 
 // triggerRows returns the rows of pg_trigger for the given tables.
 func triggerRows(env Env, tables []*engine.Table) Rows {
-	const forEachRow = 1
-	list := flat(tables, func(t *engine.Table) []Trigger { return Triggers(env.Database(), t) })
-	noColumns := vector(pgtypes.Int2, nil)
-	return each(list, func(row []value, t Trigger) {
-		c, enabled := t.Constraint, byte('O')
-		if slices.Contains(t.Table.DisabledTriggers, c.OID) {
-			enabled = 'D'
+	var list []Trigger
+	at := 0
+	return func(row []value) bool {
+		for at == len(list) {
+			if len(tables) == 0 {
+				return false
+			}
+			list, tables, at = triggersInto(list, env.Database(), tables[0]), tables[1:], 0
 		}
-		copy(row, []value{
-			oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
-			oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),
-			noColumns, pgtypes.NewBytes(nil), null, null, null,
-		})
+		list[at].fill(row)
+		at++
+		return true
+	}
+}
+
+var noColumns = vector(pgtypes.Int2, nil)
+
+func (t *Trigger) fill(row []value) {
+	const forEachRow = 1
+	c, enabled := t.Constraint, byte('O')
+	if slices.Contains(t.Table.DisabledTriggers, c.OID) {
+		enabled = 'D'
+	}
+	copy(row, []value{
+		oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
+		oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),
+		noColumns, pgtypes.NewBytes(nil), null, null, null,
 	})
 }
