@@ -86,7 +86,8 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	}
 	joins := func(t *indexTerm) bool { return t.value != nil && slotsOf(t.value).meets(other) }
 	sc := c.best(nil, nil)
-	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || slices.ContainsFunc(sc.bounds, joins)) {
+	// Ranges can overlap. A correlated subquery in the filter would then run many times for the same row.
+	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery)) {
 		return sc, conds
 	}
 	if sc != nil && sc.unique() {
@@ -96,4 +97,9 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 		return scans[0], conds
 	}
 	return nil, nil
+}
+
+// runsSubquery reports whether a condition runs a subquery each time that it is evaluated.
+func runsSubquery(c expr) bool {
+	return anyExpr(c, func(e expr) bool { n, ok := e.(*sublinkExpr); return ok && n.correlated })
 }
