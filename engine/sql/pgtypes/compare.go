@@ -159,6 +159,8 @@ func compareRecord(m *meter.Meter, a, b *RecordValue) int {
 
 // AppendKey appends a key for hashing and grouping. Two keys are equal if and only if Compare considers the values
 // equal. NULLs are equal to each other. AppendKey panics if v contains an opaque value (see ThrowOpaque).
+//
+// Nodes of different releases derive the lock on a unique key from these bytes, so the encoding must never change.
 func AppendKey(dst []byte, typ OID, v Value) []byte { return appendKey(nil, dst, typ, v) }
 
 // AppendKeyMetered is AppendKey for values that may be large. It counts all of dst, because a key can have many
@@ -198,8 +200,8 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 		for chunk := range m.Chunks(v.str) {
 			dst = m.Write(dst, FoldCitext(typ, chunk))
 		}
-	case typ == Bytea && len(v.str) >= meter.ChunkSize: // The prefix differs from that of the hex format.
-		dst = m.Write(append(dst, 'b'), v.str)
+	case typ == Bytea:
+		dst = Default.appendPart(m, dst, typ, v)
 	case typ == JSONB:
 		dst = appendJSONBKey(m, dst, v.str)
 	case typ == Interval:
