@@ -20,6 +20,8 @@ type Host interface {
 type Account interface {
 	Take(bytes int) error
 	Release(bytes int)
+	// Close also returns the bytes that the account has reserved in advance.
+	Close()
 }
 
 // Source provides a Meter, which it may create on first use.
@@ -52,8 +54,10 @@ const Step = 64
 
 // Reset prepares the Meter for a new statement, and releases any memory that it still holds.
 func (m *Meter) Reset(host Host) {
-	m.leave(Scope{})
-	m.host, m.left = host, interval
+	if m.now.account != nil { // No Scope is open between statements, so this account came from the Host.
+		m.now.account.Close()
+	}
+	*m = Meter{host: host, left: interval}
 }
 
 // Tick counts units of work. It may wait for the CPU, and panics if the statement has been canceled.
