@@ -144,6 +144,10 @@ func (m *Meter) Map(s string, f func(chunk string) string) string {
 
 // RuneCount is utf8.RuneCountInString.
 func (m *Meter) RuneCount(s string) (n int) {
+	if len(s) <= ChunkSize {
+		m.Tick(len(s))
+		return utf8.RuneCountInString(s)
+	}
 	for chunk := range m.Chunks(s) {
 		n += utf8.RuneCountInString(chunk)
 	}

@@ -62,7 +62,7 @@ func (s *Style) appendArray(m *meter.Meter, dst []byte, a *Array) []byte {
 }
 
 func (s *Style) appendDim(m *meter.Meter, dst []byte, a *Array, dims []Dim, at *int) []byte {
-	dst = meter.Append(m, dst, '{')
+	dst = append(meter.Reserve(m, dst, scalarText), '{')
 	for i := range int(dims[0].Len) {
 		if i > 0 {
 			dst = meter.Append(m, dst, delimiter(a.Elem))
@@ -75,6 +75,11 @@ func (s *Style) appendDim(m *meter.Meter, dst []byte, a *Array, dims []Dim, at *
 		*at++
 		if v.IsNull() {
 			dst = m.Write(dst, "NULL")
+			continue
+		}
+		if a.Elem == Int2 || a.Elem == Int4 || a.Elem == Int8 { // An integer never needs quotes.
+			m.Tick(meter.Step)
+			dst = strconv.AppendInt(meter.Reserve(m, dst, len("-9223372036854775808}")), v.num, 10)
 			continue
 		}
 		start := len(dst)

@@ -50,7 +50,9 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 			switch p[j] {
 			case '%':
 				star, starText = j, i
-				j++
+				if j++; j == len(p) {
+					return true, nil
+				}
 				continue
 			case '_':
 				if i < len(s) {
@@ -86,6 +88,14 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 		}
 		_, n := utf8.DecodeRuneInString(s[starText:])
 		starText += n
+		if c := p[star+1]; c != '_' && c != '\\' { // Skip to the next place where the literal can match.
+			skip := strings.IndexByte(s[starText:], c)
+			if skip < 0 {
+				return false, nil
+			}
+			m.Tick(skip)
+			starText += skip
+		}
 		i, j = starText, star+1
 	}
 }

@@ -27,9 +27,11 @@ const (
 // cache holds compiled patterns, because catalog queries match one pattern against thousands of names.
 var cache struct {
 	sync.Mutex
-	patterns map[string]*regex
+	patterns map[regexKey]*regex
 	size     int
 }
+
+type regexKey struct{ pattern, flags string }
 
 func errTooComplex() error { return invalidRegex("regular expression is too complex") }
 
@@ -38,9 +40,8 @@ func compile(m *meter.Meter, pattern, flags string) (*regex, error) {
 	if len(pattern) > maxPattern {
 		return nil, errTooComplex()
 	}
-	key := flags + "/" + pattern
 	cache.Lock()
-	re, ok := cache.patterns[key]
+	re, ok := cache.patterns[regexKey{pattern, flags}]
 	cache.Unlock()
 	if ok {
 		return re, nil
@@ -52,9 +53,9 @@ func compile(m *meter.Meter, pattern, flags string) (*regex, error) {
 	cache.Lock()
 	defer cache.Unlock()
 	if cache.size += re.size; cache.patterns == nil || cache.size > cacheSize {
-		cache.patterns, cache.size = map[string]*regex{}, re.size
+		cache.patterns, cache.size = map[regexKey]*regex{}, re.size
 	}
-	cache.patterns[key] = re
+	cache.patterns[regexKey{strings.Clone(pattern), strings.Clone(flags)}] = re // They may be parts of a large value.
 	return re, nil
 }
 

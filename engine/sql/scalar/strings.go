@@ -211,8 +211,9 @@ func offset(m *meter.Meter, s string, n int64) int {
 		if n <= 0 {
 			return i
 		}
-		m.Tick(1)
-		n--
+		if n--; n%1024 == 1023 {
+			m.Tick(1024)
+		}
 	}
 	return len(s)
 }
