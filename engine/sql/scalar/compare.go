@@ -58,9 +58,6 @@ func init() {
 		})
 	}
 	add(map[string]Func{"xideqint4": comparison(pgtypes.Int8, Tests["eq"]), "xidneqint4": comparison(pgtypes.Int8, Tests["ne"]), "xidneq": comparison(pgtypes.Oid, Tests["ne"]),
-		"xid8cmp": func(a []Value) (Value, error) {
-			return pgtypes.NewInt(int64(pgtypes.Compare(pgtypes.XID8, a[0], a[1]))), nil
-		},
 		"xid8toxid": func(a []Value) (Value, error) { return pgtypes.NewInt(int64(uint32(a[0].Int()))), nil },
 	})
 }

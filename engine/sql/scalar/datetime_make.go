@@ -3,6 +3,7 @@ package scalar
 import (
 	"math"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -35,18 +36,21 @@ func init() {
 		"overlaps_timetz":    overlaps(pgtypes.Timetz),
 	})
 	for _, c := range compared {
-		larger, smaller := extreme(c.typ, 1), extreme(c.typ, -1)
-		add(map[string]Func{c.prefix + "larger": larger, c.prefix + "smaller": smaller, c.prefix + "cmp": order(c.typ)})
+		addMetered(map[string]MeteredFunc{
+			c.prefix + "larger": extreme(c.typ, 1), c.prefix + "smaller": extreme(c.typ, -1), c.prefix + "cmp": order(c.typ),
+		})
 	}
 }
 
-func order(typ pgtypes.OID) Func {
-	return func(a []Value) (Value, error) { return pgtypes.NewInt(int64(pgtypes.Compare(typ, a[0], a[1]))), nil }
+func order(typ pgtypes.OID) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		return integer(pgtypes.CompareMetered(m, typ, a[0], a[1]))
+	}
 }
 
-func extreme(typ pgtypes.OID, sign int) Func {
-	return func(a []Value) (Value, error) {
-		if pgtypes.Compare(typ, a[0], a[1])*sign > 0 {
+func extreme(typ pgtypes.OID, sign int) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		if pgtypes.CompareMetered(m, typ, a[0], a[1])*sign > 0 {
 			return a[0], nil
 		}
 		return a[1], nil

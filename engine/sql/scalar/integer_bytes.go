@@ -3,9 +3,9 @@ package scalar
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"slices"
 	"strconv"
 
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -15,11 +15,12 @@ func init() {
 		"to_bin32": inBase(2, 32), "to_bin64": inBase(2, 64), "to_oct32": inBase(8, 32), "to_oct64": inBase(8, 64),
 		"int2_bytea": integerToBytes(2), "int4_bytea": integerToBytes(4), "int8_bytea": integerToBytes(8),
 		"bytea_int2": bytesToInteger(2, "smallint"), "bytea_int4": bytesToInteger(4, "integer"), "bytea_int8": bytesToInteger(8, "bigint"),
+	})
+	addMetered(map[string]MeteredFunc{
 		"crc32_bytea": checksum(crc32.IEEE), "crc32c_bytea": checksum(crc32.Castagnoli),
-		"bytea_reverse": func(a []Value) (Value, error) {
-			b := []byte(a[0].Text())
-			slices.Reverse(b)
-			return pgtypes.NewBytes(b), nil
+		"bytea_reverse": func(m *meter.Meter, a []Value) (Value, error) {
+			s := a[0].Text()
+			return text(fillBytes(m, len(s), func(i int) byte { return s[len(s)-1-i] }))
 		},
 	})
 }
@@ -54,8 +55,22 @@ func bytesToInteger(size int, typ string) Func {
 	}
 }
 
-func checksum(polynomial uint32) Func {
-	return func(a []Value) (Value, error) {
-		return pgtypes.NewInt(int64(crc32.Checksum([]byte(a[0].Text()), crc32.MakeTable(polynomial)))), nil
+func checksum(polynomial uint32) MeteredFunc {
+	return func(m *meter.Meter, a []Value) (Value, error) {
+		sum, table := uint32(0), crc32.MakeTable(polynomial)
+		for chunk := range m.Chunks(a[0].Text()) {
+			sum = crc32.Update(sum, table, meter.Bytes(chunk))
+		}
+		return pgtypes.NewInt(int64(sum)), nil
 	}
+}
+
+// fillBytes returns a string of n bytes, each of which it gets from the at function.
+func fillBytes(m *meter.Meter, n int, at func(i int) byte) string {
+	out := meter.Reserve[byte](m, nil, n)[:n]
+	for i := range out {
+		m.Tick(1)
+		out[i] = at(i)
+	}
+	return meter.String(out)
 }

@@ -22,9 +22,6 @@ func init() {
 			}
 			return toLSN(a[0].Numeric())
 		},
-		"pg_lsn_cmp": func(a []Value) (Value, error) {
-			return integer(pgtypes.Compare(pgtypes.PgLSN, a[0], a[1]))
-		},
 		"pg_walfile_name": func(a []Value) (Value, error) { return text(walFile(uint64(a[0].Int()))) },
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 func init() {
 	add(map[string]Func{
-		"network_cmp": func(a []Value) (Value, error) { return integer(pgtypes.Compare(pgtypes.Inet, a[0], a[1])) },
 		"network_sub": contains(func(a, b inet) bool { return a.Bits > b.Bits && within(a, b) }),
 		"network_subeq": contains(func(a, b inet) bool {
 			return a.Bits >= b.Bits && within(a, b)

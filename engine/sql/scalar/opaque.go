@@ -9,8 +9,8 @@ import (
 // These casts produce values of opaque types, which are stored as text (see pgtypes.IsOpaque).
 func init() {
 	fromInteger := func(a []Value) (Value, error) { return money(pgtypes.TextOf(pgtypes.Int8, a[0]) + ".00") }
+	addAnySize(map[string]Func{"texttoxml": same})
 	add(map[string]Func{
-		"texttoxml": func(a []Value) (Value, error) { return a[0], nil },
 		"int4_cash": fromInteger,
 		"int8_cash": fromInteger,
 		"numeric_cash": func(a []Value) (Value, error) {
