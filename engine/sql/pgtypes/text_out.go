@@ -71,6 +71,15 @@ func (s *Style) TextOf(typ OID, v Value) string {
 	return meter.String(s.AppendText(nil, typ, v))
 }
 
+// Describe is like TextOf, for the detail of an error or for the server log. It never panics, because the outcome of
+// the statement is already decided. If the Meter stops the conversion, Describe returns an ellipsis.
+func (s *Style) Describe(typ OID, v Value) (text string) {
+	var stopped error
+	text = "..."
+	defer meter.Catch(&stopped)
+	return s.TextOf(typ, v)
+}
+
 // appendLarge is AppendText for the values whose text can be much larger than the value. It counts all of dst,
 // because a row with many columns is written to one buffer.
 func (s *Style) appendLarge(dst []byte, typ OID, v Value) []byte {

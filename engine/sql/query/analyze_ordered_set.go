@@ -146,7 +146,7 @@ func (s *orderedSetAcc) Add(args []value) error {
 
 func (s *orderedSetAcc) compare(a, b []value) int {
 	for i := range s.agg.orderBy {
-		if c := s.agg.orderBy[i].compare(a[i], b[i]); c != 0 {
+		if c := s.agg.orderBy[i].compareMetered(s.f.Meter(), a[i], b[i]); c != 0 {
 			return c
 		}
 	}
@@ -168,7 +168,7 @@ func (s *orderedSetAcc) Result() (value, error) {
 	for i, row := range s.rows {
 		column[i] = row[0]
 	}
-	return set.result(s.agg.args[0].typ(), s.direct, column)
+	return set.result(s.f.Meter(), s.agg.args[0].typ(), s.direct, column)
 }
 
 // place tells where the direct arguments would stand.
@@ -176,6 +176,9 @@ func (s *orderedSetAcc) place() (value, error) {
 	var before [][]value
 	peers := 0
 	for _, row := range s.rows {
+		if err := s.f.tick(); err != nil {
+			return value{}, err
+		}
 		switch c := s.compare(row, s.direct); {
 		case c < 0:
 			before = append(before, row)

@@ -266,13 +266,16 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 				return nil, false, err
 			}
 			null = null || v.IsNull()
-			key = pgtypes.AppendKey(key, j.typ, v)
+			key = pgtypes.AppendKeyMetered(f.Meter(), key, j.typ, v)
 		}
 		return key, null, nil
 	}
 	if k.byKey == nil {
 		k.byKey = make(map[string]struct{}, len(k.rows))
 		for i, row := range k.rows {
+			if err := f.tick(); err != nil {
+				return value{}, err
+			}
 			e.show(f, row)
 			key, null, err := keyOf(func(j joinKey) expr { return j.right })
 			if err != nil {

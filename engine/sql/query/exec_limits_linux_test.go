@@ -78,9 +78,9 @@ func combinations(s *shapes, types []pgtypes.OID, samples int, random *rand.Rand
 		name, args := "", []value(nil)
 		for _, typ := range types {
 			list := s.of(typ)
-			arg := list[random.IntN(len(list))]
-			if i < diagonal {
-				arg = list[i%len(list)]
+			arg := list[i%len(list)]
+			if i >= diagonal {
+				arg = list[random.IntN(len(list))]
 			}
 			name, args = name+" "+strconv.Quote(arg.name), append(args, arg.v)
 		}
@@ -150,7 +150,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 	large, medium := newShapes(sc.argument, sc.digits), newShapes(sc.unmetered/2-1024, sc.digits)
 	for _, fn := range functions {
 		for _, c := range callsOf(fn) {
-			combinations(large, c.Args, 0, rand.New(rand.NewPCG(0, 0))) // Allocate the arrays before the baseline is measured.
+			combinations(large, c.Args, 0, nil) // Allocate the arrays before the baseline is measured.
 		}
 	}
 	p, tested := newProbe(t, sc), 0
@@ -176,6 +176,44 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 	}
 	if tested < 1500 {
 		t.Errorf("only %d functions were found", tested)
+	}
+}
+
+// A function that does not count its work can process the arguments of the quick tests in less than maxGap. Its
+// allocations reveal it: with a small memory limit, it must fail before it has allocated a copy of its argument.
+func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
+	sc := testScale()
+	sc.memory = 64 << 10
+	large := newShapes(sc.argument, 100)
+	p := newProbe(t, sc)
+	for _, fn := range allFunctions() {
+		for _, c := range callsOf(fn) {
+			e := bindProbe(p, c)
+			if e == nil || e.impl == nil || !e.impl.AnySize || internal(fn) {
+				continue
+			}
+			for name, args := range combinations(large, c.Args, 0, nil) {
+				step := sc.argument
+				for try := 0; try < 3 && step >= sc.argument; try++ { // The first call may load tables.
+					p.run(func() error { return p.call(e, args) })
+					step = p.step
+				}
+				if step >= sc.argument {
+					t.Errorf("%s%s: allocated %d bytes without a check", signature([]string{fn.Name}, nil, c.Args), name, step)
+				}
+			}
+		}
+	}
+}
+
+// Users pass large values to these functions, and their cost is linear.
+func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
+	names := strings.Fields(`aclcontains aclexplode bitand bitnot bitor bitshiftleft bitshiftright bitxor bpcharcmp byteacmp crc32
+		crc32c pg_get_expr position reverse set_bit text_larger text_smaller uuid_generate_v3 uuid_generate_v5 xml`)
+	for _, fn := range allFunctions() {
+		if impl := function.Find(fn); impl != nil && !impl.AnySize && slices.Contains(names, fn.Name) {
+			t.Errorf("%s rejects large arguments", signature([]string{fn.Name}, nil, fn.Args))
+		}
 	}
 }
 
@@ -245,6 +283,7 @@ func doubling(next string) string {
 // Each of these statements needs far more time or memory than its text suggests.
 func TestExpensiveStatementsAreStopped(t *testing.T) {
 	p := newProbe(t, testScale())
+	wide := strings.Repeat("x, ", 300) + "x"
 	for _, sql := range []string{
 		"SELECT length(array_fill(repeat('x', 100000), ARRAY[20000])::text)",
 		"SELECT array_fill('x'::text, ARRAY[2000])::char(16000)[]",
@@ -264,6 +303,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 		"SELECT power(('1.' || repeat('7', 16000))::numeric, 0.001)",
 		"SELECT format(repeat('%1$s', 50000), repeat('x', 100000))",
 		"SELECT concat_ws(repeat('x', 500000), VARIADIC array_fill(1, ARRAY[5000]))",
+		"SELECT (" + wide + ") IN (SELECT " + wide + " FROM repeat('x', 200000) x, generate_series(1, 20)) FROM repeat('x', 9) x",
 		doubling("ROW(r)") + "SELECT r::text FROM t WHERE n = 60",
 		doubling("ROW(ARRAY[r])") + "SELECT to_json(r::text) FROM t WHERE n = 60",
 		doubling("ROW(r, r)") + "SELECT r = r FROM t WHERE n = 60",

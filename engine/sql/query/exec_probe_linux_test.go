@@ -64,6 +64,7 @@ type probe struct {
 	allocated int           // Total allocated bytes at the last check.
 	collected int           // Total allocated bytes when the live heap was last measured.
 	baseline  int           // Live heap before the first statement.
+	step      int           // Largest allocation between two checks.
 	used      int           // Largest allocation between two checks, or largest growth of the live heap.
 }
 
@@ -103,6 +104,7 @@ func (p *probe) measure() {
 	}
 	p.gap = max(p.gap, threadTime()-p.last)
 	total := readMetric("/gc/heap/allocs:bytes")
+	p.step = max(p.step, total-p.allocated)
 	p.used, p.allocated = max(p.used, total-p.allocated), total
 	if total-p.collected > 2*memoryFactor*p.memory { // Some of these bytes may be garbage.
 		runtime.GC()
@@ -110,18 +112,28 @@ func (p *probe) measure() {
 	}
 }
 
+// run runs and measures a statement.
+func (p *probe) run(statement func() error) error {
+	p.budget = budget.NewNode(int64(p.memory), 1<<40, 2)
+	p.slice.Begin()
+	p.raised.Store(false)
+	p.allocated = readMetric("/gc/heap/allocs:bytes")
+	p.checks, p.gap, p.used, p.collected, p.last = 0, 0, 0, p.allocated, threadTime()
+	p.step = 0
+	defer p.measure()
+	return catchOpaque(statement)
+}
+
 // check runs a statement and reports whether it stayed within the limits. It returns the statement's error. A
 // statement is repeated if it exceeds a limit, because first uses load tables, and page faults count as CPU time.
 func (p *probe) check(t *testing.T, name string, statement func() error) (err error) {
 	t.Helper()
 	for range 3 {
-		p.budget = budget.NewNode(int64(p.memory), 1<<40, 2)
-		p.slice.Begin()
-		p.raised.Store(false)
-		p.allocated = readMetric("/gc/heap/allocs:bytes")
-		p.checks, p.gap, p.used, p.collected, p.last = 0, 0, 0, p.allocated, threadTime()
-		err = catchOpaque(statement)
-		if p.measure(); p.gap <= maxGap && p.used <= memoryFactor*p.memory+libraryMemory {
+		err = p.run(statement)
+		if held := p.Meter().Mark(); err == nil && held != 0 { // A statement with many rows would accumulate these bytes.
+			t.Errorf("%s: the Meter still counts %d bytes", name, held)
+		}
+		if p.gap <= maxGap && p.used <= memoryFactor*p.memory+libraryMemory {
 			if p.gap > maxGap/4 {
 				t.Logf("%s: ran for %v without checking for cancellation", name, p.gap.Round(time.Millisecond))
 			}
