@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"seqd/engine/sql/meter"
 	"seqd/protocol/sqlstate"
 )
 
@@ -104,12 +105,13 @@ func (s *ViewStmt) makeRecursive() {
 
 // ParseWithoutViews is like ParseWith, but skips the queries of views and leaves ViewStmt.Query nil. It is used for
 // views whose syntax seqd does not support, such as those in a dump from a newer PostgreSQL. It also tolerates
-// the newer syntax that lenient.go describes.
-func ParseWithoutViews(sql string, literals Strings) (r Result, ok bool) {
-	p, err := newParser(nil, sql)
+// the newer syntax that lenient.go describes. It returns an error only if m stops it.
+func ParseWithoutViews(m *meter.Meter, sql string, literals Strings) (r Result, ok bool, stopped error) {
+	defer meter.Catch(&stopped)
+	p, err := newParser(m, sql)
 	if err == nil {
 		p.strings, p.skipViews = literals, true
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 	}
-	return r, err == nil
+	return r, err == nil, nil
 }

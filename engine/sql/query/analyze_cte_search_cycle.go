@@ -177,7 +177,7 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 	}
 	steps, step := stepsOf(parent[len(t.cols)-1]), withFields(pgtypes.RecordValue{}, t.cycleBy, row)
 	which := t.marks[1]
-	if slices.ContainsFunc(steps, func(v value) bool { return pgtypes.Compare(pgtypes.Record, v, step) == 0 }) {
+	if slices.ContainsFunc(steps, func(v value) bool { return pgtypes.CompareMetered(f.Meter(), pgtypes.Record, v, step) == 0 }) {
 		which = t.marks[0]
 	}
 	mark, err := which.eval(f)

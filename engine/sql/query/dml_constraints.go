@@ -215,7 +215,7 @@ func shown(style *pgtypes.Style, t pgtypes.OID, v value) string {
 	if v.IsNull() {
 		return "null"
 	}
-	text := style.TextOf(t, v)
+	text := style.Describe(t, v)
 	if len(text) <= longestShown {
 		return text
 	}
@@ -246,7 +246,7 @@ func (k *indexKey) describe(f *frame) string {
 		if v.IsNull() {
 			values = append(values, "null")
 		} else {
-			values = append(values, f.Style().TextOf(k.types[i], v))
+			values = append(values, f.Style().Describe(k.types[i], v))
 		}
 	}
 	return "(" + strings.Join(names, ", ") + ")=(" + strings.Join(values, ", ") + ")"

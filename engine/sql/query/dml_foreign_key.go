@@ -335,7 +335,7 @@ func (c *changes) describe(k *foreignKey, referenced bool, values []value) strin
 	var names, texts []string
 	for i, v := range values {
 		names = append(names, key.rel.columns[key.rel.place(key.index.Columns[i].Number)].Name)
-		texts = append(texts, c.Style().TextOf(key.types[i], v))
+		texts = append(texts, c.Style().Describe(key.types[i], v))
 	}
 	return " (" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
 }

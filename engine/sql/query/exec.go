@@ -46,7 +46,7 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 		it = &sortRows{in: it, q: q, f: f, limit: topN(skip, count, q), kept: packedRows{share: f.memory.Share()}}
 	}
 	if len(q.on) > 0 {
-		it = &distinctOnRows{in: it, q: q}
+		it = &distinctOnRows{in: it, q: q, meter: f.Meter()}
 	}
 	if q.marks != nil {
 		it = &lockRows{in: it, q: q, f: f}
@@ -55,7 +55,7 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 		it = newLateRows(it, q, f)
 	}
 	if skip > 0 || count >= 0 {
-		it = &limitRows{in: it, q: q, skip: skip, left: count, all: count < 0}
+		it = &limitRows{in: it, q: q, f: f, skip: skip, left: count, all: count < 0}
 	}
 	if q.convert != nil {
 		it = &convertRows{in: it, q: q, f: f}
@@ -248,6 +248,7 @@ func (it *projectRows) close() {
 type limitRows struct {
 	in         rowIterator
 	q          *query
+	f          *frame
 	skip, left int64
 	all        bool
 	last       []value // WITH TIES: the last row's sort columns
@@ -286,7 +287,7 @@ func (it *limitRows) next() ([]value, error) {
 
 func (it *limitRows) ties(row []value) bool {
 	for i := range it.q.sort {
-		if it.q.sort[i].compare(row[it.q.sort[i].target], it.last[it.q.sort[i].target]) != 0 {
+		if it.q.sort[i].compareMetered(it.f.Meter(), row[it.q.sort[i].target], it.last[it.q.sort[i].target]) != 0 {
 			return false
 		}
 	}

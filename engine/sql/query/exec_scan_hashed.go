@@ -96,7 +96,7 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 		if err != nil { // a scan fails only if a row gets as far as this condition
 			return src.search(f, h)
 		}
-		key = pgtypes.AppendKey(key, k.typ, v)
+		key = pgtypes.AppendKeyMetered(f.Meter(), key, k.typ, v)
 	}
 	return &filterIterator{tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]}, f: f, conds: src.conds}, nil
 }
@@ -138,7 +138,7 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 			if err != nil {
 				return err
 			}
-			key, null = pgtypes.AppendKey(key, k.typ, v), null || v.IsNull()
+			key, null = pgtypes.AppendKeyMetered(f.Meter(), key, k.typ, v), null || v.IsNull()
 		}
 		if null {
 			continue

@@ -121,6 +121,9 @@ func (r *heapRelation) decode(row engine.Row, into []value) error {
 
 // encode is the reverse of decode.
 func (r *heapRelation) encode(s Session, row []value) (string, error) {
+	if err := roomForRow(s, row); err != nil {
+		return "", err
+	}
 	if err := r.checkFormat(s, row); err != nil {
 		return "", err
 	}

@@ -64,6 +64,9 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 	}
 	for i, e := range k.exprs {
 		v, err := e.eval(f)
+		if err == nil {
+			err = f.roomForKey(key, v)
+		}
 		if err != nil {
 			return nil, false, false, err
 		}
@@ -324,10 +327,9 @@ func (t *tableIndex) follow(s Session, k *indexKey, rows *engine.Rows) (*tableIn
 // stored returns the key under which the index stores the row in f, or nil if it omits the row.
 func (k *indexKey) stored(f *frame) (key []byte, err error) {
 	var out bool
-	compute := func() error { key, _, out, err = k.of(f); return err }
-	if !k.mayFail {
-		err = compute()
-	} else if err = catchOpaque(compute); err != nil && !dependsOnLoad(err) {
+	// A panic must not reach borrow, which has to discard a partly updated tree.
+	err = catchOpaque(func() error { key, _, out, err = k.of(f); return err })
+	if err != nil && k.mayFail && !dependsOnLoad(err) {
 		return []byte(tagFailed), nil
 	}
 	if out || err != nil {
