@@ -9,8 +9,8 @@ import (
 	"seqd/engine/sql/budget"
 )
 
-// try is like send, but allows errors.
-func (s budgeted) try(messages ...pgproto3.FrontendMessage) string {
+// attempt is like send, but allows errors.
+func (s budgeted) attempt(messages ...pgproto3.FrontendMessage) string {
 	s.t.Helper()
 	s.c.in, s.c.answers = messages, nil
 	if _, err := s.Run(); err != nil {
@@ -26,7 +26,7 @@ func TestDescribingAValueKeepsTheOutcome(t *testing.T) {
 	s.send(simple("CREATE TABLE t (a bytea CHECK (length(a) < 10)); SET log_min_duration_statement = 0"))
 	bind := &pgproto3.Bind{ParameterFormatCodes: []int16{pgproto3.BinaryFormat}, Parameters: [][]byte{make([]byte, 700<<10)}}
 	s.send(&pgproto3.Parse{Query: "SELECT length($1::bytea)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
-	got := s.try(&pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
+	got := s.attempt(&pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
 	if !strings.Contains(got, "ERROR 23514") {
 		t.Errorf("got %s, want a check violation", got)
 	}
@@ -40,7 +40,7 @@ func TestCopiesOfAValueAreCharged(t *testing.T) {
 		"INSERT INTO wide SELECT x, x, x, x FROM repeat('x', 300000) x",
 		"INSERT INTO keyed VALUES (repeat('x', 300000))",
 	} {
-		if got := s.try(simple(sql)); !strings.Contains(got, "ERROR 53200") {
+		if got := s.attempt(simple(sql)); !strings.Contains(got, "ERROR 53200") {
 			t.Errorf("%s: got %s, want 53200", sql, got)
 		}
 	}
