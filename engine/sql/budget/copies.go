@@ -61,10 +61,15 @@ func (t *TimeSlice) BeforeCopy(bytes int) {
 	}
 }
 
-// ExpandedSize returns the total size in bytes of the data of the values in row, as if no value shared memory.
-func ExpandedSize(row []pgtypes.Value) (n int) {
+// EncodedSize returns the approximate size in bytes of the values in row when they are stored or sent. It excludes
+// values of fixed size, unless they are elements of an array.
+func EncodedSize(row []pgtypes.Value) (n int) {
+	const element = 12 // Size of a length and a value of fixed size.
 	for i := range row {
 		n += row[i].Size()
+		if a := row[i].Array(); a != nil {
+			n -= len(a.Elems) * (ValueSize - element)
+		}
 	}
 	return n
 }

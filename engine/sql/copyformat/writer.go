@@ -2,6 +2,7 @@ package copyformat
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"seqd/engine/sql/meter"
@@ -59,6 +60,8 @@ func (w *Writer) Null() {
 
 // Field writes a field. The data is UTF-8 text, or a value in binary format.
 func (w *Writer) Field(data []byte) error {
+	const framing = 8 // Room for a length, or for a delimiter, quotes and a newline.
+	w.row = slices.Grow(w.row, len(data)+framing)
 	if !w.options.Binary {
 		return w.text(data, w.options.forceQuote.applies[w.column])
 	}

@@ -79,7 +79,7 @@ func (t *changedTable) get(number uint32) (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	return true, t.rel.decode(row, t.f.row)
+	return true, t.rel.decodeFor(t.f.execution, row, t.f.row)
 }
 
 // insert writes the row in the table's frame, and returns its number.

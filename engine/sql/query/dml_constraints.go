@@ -246,7 +246,7 @@ func (k *indexKey) describe(f *frame) string {
 		if v.IsNull() {
 			values = append(values, "null")
 		} else {
-			values = append(values, f.Style().Describe(k.types[i], v))
+			values = append(values, sqlstate.Clip(f.Style().Describe(k.types[i], v)))
 		}
 	}
 	return "(" + strings.Join(names, ", ") + ")=(" + strings.Join(values, ", ") + ")"

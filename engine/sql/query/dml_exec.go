@@ -282,7 +282,7 @@ func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *ac
 	if a, err = decide(); a == nil || err != nil {
 		return nil, nil, l, err
 	}
-	if err = c.t.rel.decode(row, c.t.f.row); err != nil || a.verb == verbDelete {
+	if err = c.t.rel.decodeFor(c.live, row, c.t.f.row); err != nil || a.verb == verbDelete {
 		return a, nil, deleting, err
 	}
 	old = slices.Clone(c.t.f.row)

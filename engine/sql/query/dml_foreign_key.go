@@ -217,18 +217,20 @@ func (k *foreignKey) newSide(d *engine.Database, referenced bool) *indexKey {
 
 // keyIn returns the index of one side, and the key that values of the other side have in it: nil if no row
 // can have them.
-func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *indexKey, text []byte) {
+func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *indexKey, text []byte, err error) {
 	key, other := k.side(c.Database(), referenced), k.side(c.Database(), !referenced)
 	for i, v := range values {
 		if from, to := other.types[i], key.types[i]; from != to && !(isInteger(from) && isInteger(to)) {
-			var err error
 			if v, err = pgtypes.ParseText(to, pgtypes.TextOf(from, v)); err != nil {
-				return key, nil
+				return key, nil, nil
 			}
+		}
+		if text, err = c.growKey(text, key.types[i], v); err != nil {
+			return nil, nil, err
 		}
 		text = key.appendColumn(text, i, v)
 	}
-	return key, text
+	return key, text, nil
 }
 
 // referring returns the newest rows of the child that refer to a key, and has them locked. If there are
@@ -236,7 +238,10 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 func (c *changes) referring(k *foreignKey, values []value, table, rows engine.LockModes) (list []engine.Row, err error) {
 	locked := map[uint64]bool{}
 	for waited := true; waited; {
-		index, key := c.keyIn(k, false, values)
+		index, key, err := c.keyIn(k, false, values)
+		if err != nil {
+			return nil, err
+		}
 		now, found, err := c.having(index, key)
 		if len(found) == 0 || err != nil {
 			return nil, err
@@ -274,7 +279,10 @@ func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 	if _, err := c.LockTable(k.parent.OID, mode); err != nil {
 		return false, err
 	}
-	index, key := c.keyIn(k, true, values)
+	index, key, err := c.keyIn(k, true, values)
+	if err != nil {
+		return false, err
+	}
 	if c.validating {
 		_, found, err := c.having(index, key)
 		return len(found) > 0, err
@@ -338,7 +346,7 @@ func (c *changes) describe(k *foreignKey, referenced bool, values []value) strin
 	var names, texts []string
 	for i, v := range values {
 		names = append(names, key.rel.columns[key.rel.place(key.index.Columns[i].Number)].Name)
-		texts = append(texts, c.Style().Describe(key.types[i], v))
+		texts = append(texts, sqlstate.Clip(c.Style().Describe(key.types[i], v)))
 	}
 	return " (" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
 }

@@ -79,6 +79,9 @@ func (c *changes) lockKey(t *changedTable, k *indexKey) error {
 		if err != nil {
 			return err
 		}
+		if key, err = t.f.growKey(key, k.types[i], v); err != nil {
+			return err
+		}
 		key = appendLockKey(key, k.types[i], v)
 	}
 	h := fnv.New64a() // all nodes must compute the same

@@ -2,7 +2,6 @@ package query
 
 import (
 	"seqd/engine/sql/budget"
-	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
 
@@ -96,7 +95,7 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 		if err != nil { // a scan fails only if a row gets as far as this condition
 			return src.search(f, h)
 		}
-		key = pgtypes.AppendKeyMetered(f.Meter(), key, k.typ, v)
+		key = f.appendHashKey(key, k.typ, v)
 	}
 	return &filterIterator{tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]}, f: f, conds: src.conds}, nil
 }
@@ -138,7 +137,7 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 			if err != nil {
 				return err
 			}
-			key, null = pgtypes.AppendKeyMetered(f.Meter(), key, k.typ, v), null || v.IsNull()
+			key, null = f.appendHashKey(key, k.typ, v), null || v.IsNull()
 		}
 		if null {
 			continue

@@ -5,7 +5,6 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/sql/pgtypes"
-	"seqd/engine/sql/tuple"
 )
 
 // heapRelation is a declared table with its rows.
@@ -98,18 +97,21 @@ func (r *heapRelation) Size(s Session) int { return s.Rows(r.t.OID).Len() }
 func (r *heapRelation) Scan(s Session) (Scan, error) {
 	_, reads := s.Repeatable()
 	reads.note(r.t.OID, nil, nil)
-	return &heapScan{r: r, rows: s.Rows(r.t.OID)}, nil
+	return &heapScan{s: s, r: r, rows: s.Rows(r.t.OID)}, nil
 }
 
 // decode reads a row. into has a place for each of the relation's columns.
-func (r *heapRelation) decode(row engine.Row, into []value) error {
+func (r *heapRelation) decode(row engine.Row, into []value) error { return r.decodeFor(nil, row, into) }
+
+// decodeFor is like decode, but charges a session for the copies of large values.
+func (r *heapRelation) decodeFor(s Session, row engine.Row, into []value) error {
 	if len(r.columns) == len(r.types) {
-		err := tuple.Decode(row.Values, r.types, nil, into)
+		err := r.decodeValues(s, row, into)
 		r.showEnums(into)
 		return err
 	}
 	whole := make([]value, len(r.types))
-	if err := tuple.Decode(row.Values, r.types, nil, whole); err != nil {
+	if err := r.decodeValues(s, row, whole); err != nil {
 		return err
 	}
 	r.showEnums(whole)
@@ -121,24 +123,22 @@ func (r *heapRelation) decode(row engine.Row, into []value) error {
 
 // encode is the reverse of decode.
 func (r *heapRelation) encode(s Session, row []value) (string, error) {
-	if err := roomForRow(s, row); err != nil {
-		return "", err
-	}
 	if err := r.checkFormat(s, row); err != nil {
 		return "", err
 	}
 	if len(r.columns) == len(r.types) {
-		return tuple.Encode(r.types, r.storeEnums(row))
+		return r.encodeValues(s, row)
 	}
 	whole := make([]value, len(r.types))
 	for i := range r.columns {
 		whole[r.columns[i].Attnum-1] = row[i]
 	}
-	return tuple.Encode(r.types, r.storeEnums(whole))
+	return r.encodeValues(s, whole)
 }
 
 // heapScan reads all rows of a table, or those that an index has found.
 type heapScan struct {
+	s      Session // Pays for copies of large values; may be nil.
 	r      *heapRelation
 	rows   *engine.Rows
 	batch  []engine.Row
@@ -152,7 +152,7 @@ type heapScan struct {
 func (sc *heapScan) Next(row []value) (bool, error) {
 	if sc.indexed {
 		x, _ := sc.rows.Get(sc.number)
-		return true, sc.r.decode(x, row)
+		return true, sc.r.decodeFor(sc.s, x, row)
 	}
 	if len(sc.batch) == 0 {
 		if sc.batch = sc.rows.Batch(sc.next); len(sc.batch) == 0 {
@@ -162,7 +162,7 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 	}
 	x := sc.batch[0]
 	sc.batch, sc.number = sc.batch[1:], x.Number
-	return true, sc.r.decode(x, row)
+	return true, sc.r.decodeFor(sc.s, x, row)
 }
 
 // rowsPerPage is how many rows a page has, if one believes ctid. Tables have no pages here.

@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"seqd/engine"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -61,9 +62,6 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 	}
 	for i, e := range k.exprs {
 		v, err := e.eval(f)
-		if err == nil {
-			err = f.roomForKey(key, v)
-		}
 		if err != nil {
 			return nil, false, false, err
 		}
@@ -76,6 +74,9 @@ func (k *indexKey) of(f *frame) (key []byte, null, out bool, err error) {
 			continue
 		}
 		null = null || v.IsNull()
+		if key, err = f.growKey(key, k.types[i], v); err != nil {
+			return nil, false, false, err
+		}
 		key = k.appendColumn(key, i, v)
 	}
 	return key, null && !k.index.NullsNotDistinct, out, nil
@@ -147,7 +148,7 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 			if failed != nil {
 				return
 			}
-			if failed = k.rel.decode(row, f.row); failed != nil {
+			if failed = k.rel.decodeFor(s, row, f.row); failed != nil {
 				return
 			}
 			var key []byte
@@ -229,7 +230,7 @@ func numberOf(entry string) uint32 { return binary.BigEndian.Uint32([]byte(entry
 // find returns the numbers of the rows that have a key.
 func (t *tableIndex) find(key []byte) (numbers []uint32) {
 	tree := t.tree
-	tree.Ascend(string(key), func(entry string) bool {
+	tree.Ascend(meter.String(key), func(entry string) bool {
 		if len(entry) != len(key)+4 || entry[:len(key)] != string(key) {
 			return false
 		}

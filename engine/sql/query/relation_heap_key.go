@@ -105,7 +105,13 @@ func appendIntKey(key []byte, n int64) []byte {
 
 // appendStringKey terminates s with two zero bytes, and escapes the zero bytes in s.
 func appendStringKey(key []byte, s string) []byte {
-	return append(append(key, strings.ReplaceAll(s, "\x00", "\x00\x01")...), 0, 0)
+	for {
+		before, after, found := strings.Cut(s, "\x00")
+		if key = append(key, before...); !found {
+			return append(key, 0, 0)
+		}
+		key, s = append(key, 0, 1), after
+	}
 }
 
 func appendFloatKey(key []byte, f float64) []byte {

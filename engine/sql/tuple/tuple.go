@@ -15,6 +15,8 @@ import (
 	"iter"
 	"slices"
 
+	"seqd/engine/sql/budget"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 )
 
@@ -24,6 +26,9 @@ var ErrDamaged = errors.New("stored row is corrupt")
 // Encode encodes a row. types lists the column types, with 0 for a dropped column.
 func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 	var b []byte
+	if size := Size(row); size >= budget.Long {
+		b = make([]byte, 0, size)
+	}
 	nulls := 0
 	for i, v := range row {
 		if v.IsNull() || types[i] == 0 {
@@ -49,6 +54,9 @@ func Encode(types []pgtypes.OID, row []pgtypes.Value) (string, error) {
 		b = append(b, head[:n-1]...)
 		copy(b[start+n:], b[start+1:len(b)-n+1])
 		copy(b[start:], head[:n])
+	}
+	if len(b) >= budget.Long && cap(b)-len(b) <= len(b)/64 { // Use the buffer itself if it wastes little memory.
+		return meter.String(b), nil
 	}
 	return string(b), nil
 }
