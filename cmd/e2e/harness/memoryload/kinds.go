@@ -54,6 +54,10 @@ var kinds = []kind{
 	{"temporary objects", "", repeated(1, "CREATE TEMP TABLE t# (v text DEFAULT '"+string(megabyte[:50_000])+"')")},
 	{"temporary rows", "", insertTemporaryRows},
 	{"large results", "", repeated(1, "SELECT repeat('x', 4000000)")},
+	{"large row reads", "", repeated(1, "SELECT * FROM load.large")},
+	{"large row copies", "", repeated(1, "COPY load.large TO STDOUT CSV")},
+	{"large row updates", "", repeated(1, "UPDATE load.large SET n = n + 1")},
+	{"large row errors", "", quoteLargeRow},
 }
 
 // setup creates the objects that the load uses, and the roles for the load and for the bystander.
@@ -64,6 +68,8 @@ const setup = `
 	CREATE TABLE load.parent (id int PRIMARY KEY); INSERT INTO load.parent VALUES (1);
 	CREATE TABLE load.child (parent int REFERENCES load.parent DEFERRABLE INITIALLY DEFERRED);
 	CREATE TABLE load.churn AS SELECT g AS id, repeat('x', 10000) AS v FROM generate_series(1, 100) g;
+	CREATE TABLE load.large (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO load.large VALUES (0, repeat('x', 1000000));
+	CREATE TABLE load.large_child (v text REFERENCES load.large);
 	GRANT ALL ON ALL TABLES IN SCHEMA load TO load_0, load_1`
 
 func randomStatements(w *worker, _ int) error {
@@ -80,6 +86,15 @@ func insertTemporaryRows(w *worker, _ int) error {
 		return errors.Join(err, w.query("DISCARD TEMP"))
 	}
 	return nil
+}
+
+// quoteLargeRow violates a unique, check or foreign key constraint with a large value.
+func quoteLargeRow(w *worker, n int) error {
+	return w.query([]string{
+		"INSERT INTO load.large SELECT * FROM load.large",
+		"INSERT INTO load.large SELECT -1, v FROM load.large",
+		"INSERT INTO load.large_child SELECT v || 'y' FROM load.large",
+	}[n%3])
 }
 
 func bindPortals(w *worker, n int) error {
