@@ -266,7 +266,7 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 				return nil, false, err
 			}
 			null = null || v.IsNull()
-			key = pgtypes.AppendKeyMetered(f.Meter(), key, j.typ, v)
+			key = f.appendHashKey(key, j.typ, v)
 		}
 		return key, null, nil
 	}

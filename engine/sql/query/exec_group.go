@@ -112,7 +112,7 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 	it.key = append(it.key[:0], byte(set), byte(set>>8))
 	for _, k := range gr.sets[set] {
 		if k < len(gr.keys)-gr.determined {
-			it.key = pgtypes.AppendKeyMetered(it.f.Meter(), it.key, gr.keys[k].typ(), all[k])
+			it.key = it.f.appendHashKey(it.key, gr.keys[k].typ(), all[k])
 		}
 	}
 	g := it.byKey[string(it.key)]

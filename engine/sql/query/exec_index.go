@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"seqd/engine/sql/budget"
+	"seqd/engine/sql/meter"
 	"seqd/engine/sql/pgtypes"
 	"seqd/protocol/sqlstate"
 )
@@ -36,7 +37,7 @@ type indexIterator struct {
 func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error) {
 	rel := src.rel.(*heapRelation)
 	it := &indexIterator{access: a, pending: a.scans, share: f.memory.Share(), wanted: math.MaxInt64}
-	it.heap = heapScan{r: rel, rows: f.Rows(rel.t.OID), indexed: true}
+	it.heap = heapScan{s: f.execution, r: rel, rows: f.Rows(rel.t.OID), indexed: true}
 	for _, sc := range a.scans {
 		if !sc.key.mayFail {
 			continue
@@ -240,10 +241,14 @@ func (sc *indexScan) prefixes(f *frame, share *budget.Share) ([]string, error) {
 			list, listColumn, listAt = v.Array().Elems, i, len(key)
 			continue
 		}
-		key = sc.key.appendColumn(key, i, v)
+		grown, err := f.growKey(key, sc.key.types[i], v)
+		if err != nil {
+			return nil, err
+		}
+		key = sc.key.appendColumn(grown, i, v)
 	}
 	if listColumn < 0 {
-		return []string{string(key)}, nil
+		return []string{meter.String(key)}, nil
 	}
 	var prefixes []string
 	var prefix []byte
@@ -289,6 +294,9 @@ func (sc *indexScan) span(f *frame) (from, to string, err error) {
 		ends := t.isUpper() != sc.key.index.Columns[column].Desc
 		if ends == inclusive {
 			key += afterPrefix
+			if err := f.Made(pgtypes.NewText(key)); err != nil {
+				return "", "", err
+			}
 		}
 		if ends {
 			to = min(to, key)
@@ -317,9 +325,12 @@ func (sc *indexScan) bound(f *frame, t *indexTerm) (key string, inclusive bool, 
 		default:
 			v = pgtypes.NewInt(max(v.Int(), math.MinInt64+t.margin) - t.margin)
 		}
+		if b, err = f.growKey(b, sc.key.types[column], v); err != nil {
+			return "", false, err
+		}
 		b, inclusive = sc.key.appendColumn(b, column, v), strings.HasSuffix(t.op, "=")
 	}
-	return string(b), inclusive, nil
+	return meter.String(b), inclusive, nil
 }
 
 // indexCursor iterates over the index entries that consist of one of the prefixes, followed by bytes in the range

@@ -251,7 +251,7 @@ func (it *joinIterator) key(side func(*joinKey) expr) ([]byte, bool, error) {
 		if err != nil || v.IsNull() {
 			return nil, false, err
 		}
-		it.buf = pgtypes.AppendKeyMetered(it.f.Meter(), it.buf, k.typ, v)
+		it.buf = it.f.appendHashKey(it.buf, k.typ, v)
 	}
 	return it.buf, true, nil
 }

@@ -1,8 +1,6 @@
 package query
 
 import (
-	"cmp"
-
 	"seqd/engine/sql/budget"
 	"seqd/engine/sql/function"
 	"seqd/engine/sql/meter"
@@ -162,24 +160,7 @@ func (f *frame) convert(to, from pgtypes.OID, v value) (_ value, err error) {
 // rowKey appends the key that a row has in a hash table. Rows whose columns are equal have equal keys.
 func (r *execution) rowKey(dst []byte, cols []Column, row []value) []byte {
 	for i := range cols {
-		dst = pgtypes.AppendKeyMetered(r.Meter(), dst, cols[i].Type, row[i])
+		dst = r.appendHashKey(dst, cols[i].Type, row[i])
 	}
 	return dst
-}
-
-// roomForKey returns an error if the statement has no room to append v to an index key. Each column of a key is a
-// copy, even if the values share memory.
-func (r *execution) roomForKey(key []byte, v value) error {
-	if size := v.Size(); size >= budget.Long {
-		return cmp.Or(r.memory.Room(int64(len(key)+size)), r.Meter().Check(size))
-	}
-	return nil
-}
-
-// roomForRow is like roomForKey, for the stored form of a row.
-func roomForRow(s Session, row []value) error {
-	if size := budget.LongBytes(row); size > 0 {
-		return cmp.Or(s.Budget().Open().Room(int64(size)), s.TimeSlice().Meter().Check(size))
-	}
-	return nil
 }
