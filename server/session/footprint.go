@@ -1,6 +1,8 @@
 package session
 
 import (
+	"strings"
+
 	"seqd/engine"
 	"seqd/engine/sql/budget"
 )
@@ -22,19 +24,32 @@ const (
 	entrySize     = 100 // An entry of any other list or map, such as a notification without its payload.
 )
 
-// syntaxTreeSize estimates the size in bytes of an SQL text and its syntax tree, without parsing the text. It also
-// counts the words in literals and comments as tokens, so the estimate can be too high.
-func syntaxTreeSize(sql string) int64 {
-	tokens, inWord := 0, false
+// maxTreeSize limits the estimate for a syntax tree, in bytes. The parser limits the number of tokens.
+const maxTreeSize = 48 << 20
+
+// syntaxTreeSize estimates the size in bytes of an SQL text and its syntax tree, without parsing the text.
+func syntaxTreeSize(sql string) int64 { return int64(len(sql) + min(nodeBytes(sql), maxTreeSize)) }
+
+// nodeBytes estimates the size of a syntax tree without the text. It also counts the words in literals and comments
+// as tokens, so the estimate can be too high.
+func nodeBytes(sql string) int {
+	bytes, inWord := 0, false
+	if strings.Contains(sql, "''") || strings.Contains(sql, "E'") {
+		bytes = len(sql) // The parser copies literals with escapes. Other literals share their memory with the text.
+	}
 	for i := range len(sql) {
 		c := sql[i]
 		word := c >= 0x80 || c == '_' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
 		if c > ' ' && c != ',' && c != '.' && c != ')' && !(word && inWord) {
-			tokens++
+			if c == '\'' || c >= '0' && c <= '9' {
+				bytes += tokenSize / 2 // A constant is smaller than other nodes.
+			} else {
+				bytes += tokenSize
+			}
 		}
 		inWord = word
 	}
-	return int64(2*len(sql) + min(tokenSize*tokens, 48<<20))
+	return bytes
 }
 
 // footprint returns the memory that the session holds outside the accounts of its statements. The running time
