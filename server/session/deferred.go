@@ -2,7 +2,6 @@ package session
 
 import (
 	"maps"
-	"slices"
 
 	"seqd/engine"
 	"seqd/engine/sql/namespace"
@@ -15,19 +14,12 @@ import (
 // savepoint keeps a shallow copy of this struct, so existing slice elements and maps must never be modified in
 // place.
 type deferredConstraints struct {
-	checks []deferredCheck
+	checks query.DeferredChecks
 	// These fields hold the modes chosen with SET CONSTRAINTS; true means DEFERRED. The field "each" covers the
 	// constraints that were listed by name. The field "all" covers the rest, and is nil until SET CONSTRAINTS ALL
 	// has run.
 	each map[engine.OID]bool
 	all  *bool
-}
-
-// deferredCheck is a pending constraint check on one row. It corresponds to a pending trigger event in PostgreSQL.
-type deferredCheck struct {
-	constraint *engine.Constraint
-	table      engine.OID
-	run        func(query.Session) error
 }
 
 // isDeferred reports whether a constraint is currently checked at the end of the transaction.
@@ -47,39 +39,29 @@ func (p *deferredConstraints) isDeferred(c *engine.Constraint) bool {
 // Deferred implements query.Session. It reports whether the constraint is checked at the end of the transaction.
 func (e evaluator) Deferred(c *engine.Constraint) bool { return e.s.tx.deferred.isDeferred(c) }
 
-// Defer implements query.Session. It queues a constraint check to run later in the transaction.
-func (e evaluator) Defer(c *engine.Constraint, table engine.OID, check func(query.Session) error) {
-	p := &e.s.tx.deferred
-	p.checks = append(p.checks, deferredCheck{c, table, check})
-}
+// DeferredChecks implements query.Session.
+func (e evaluator) DeferredChecks() *query.DeferredChecks { return &e.s.tx.deferred.checks }
 
 // checkDeferred runs the pending checks of constraints that are no longer deferred. If atEnd is true, it runs all
 // pending checks.
 func (s *state) checkDeferred(atEnd bool) error {
 	p := &s.tx.deferred
-	var left []deferredCheck
-	for i := 0; i < len(p.checks); i++ { // A check may append more checks.
-		c := p.checks[i]
-		if !atEnd && p.isDeferred(c.constraint) {
-			left = append(left, c)
-			continue
-		}
-		if err := c.run(s.session.evaluator()); err != nil {
-			return s.clientError(err)
-		}
+	if p.checks.Len() == 0 {
+		return nil
 	}
-	p.checks = left
+	keep := func(c *engine.Constraint) bool { return !atEnd && p.isDeferred(c) }
+	if err := p.checks.Run(s.session.evaluator(), keep); err != nil {
+		return s.clientError(err)
+	}
 	return nil
 }
 
 // checkTableNotInUse returns an error if a table has pending constraint checks, like PostgreSQL's
 // CheckTableNotInUse.
 func (s *state) checkTableNotInUse(r engine.Relation, statement string) error {
-	for _, c := range s.tx.deferred.checks {
-		if c.table == r.Key().OID {
-			_, name := r.Where()
-			return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
-		}
+	if s.tx.deferred.checks.HasTable(r.Key().OID) {
+		_, name := r.Where()
+		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
 	}
 	return nil
 }
@@ -148,6 +130,6 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 
 // savepoint returns a copy of p that later changes do not affect.
 func (p *deferredConstraints) savepoint() deferredConstraints {
-	p.checks = slices.Clip(p.checks)
+	p.checks.Clip()
 	return *p
 }

@@ -17,7 +17,6 @@ const (
 	tokenSize     = 110  // The part of a syntax tree that one SQL token produces.
 	lockSize      = 500  // A lock, including its entry on the leader.
 	savepointSize = 300
-	checkSize     = 450 // A deferred constraint check.
 	checkRefSize  = 32  // An element of deferredConstraints.checks.
 	sequenceSize  = 200 // The session's state for a sequence that it has used.
 	channelSize   = 400 // A LISTEN subscription.
@@ -83,7 +82,7 @@ func (s *Session) footprint() budget.Footprint {
 
 // footprint returns the memory that the transaction holds, in bytes.
 func (t *transaction) footprint() int64 {
-	bytes := t.measured.update(t.overlay) + int64(checkSize*len(t.deferred.checks)+t.async.size+
+	bytes := t.measured.update(t.overlay) + t.deferred.checks.Bytes() + int64(t.async.size+
 		entrySize*(len(t.async.sent)+len(t.async.actions)+2*len(t.exported)))
 	if n := len(t.savepoints); n > 0 {
 		bytes += t.savepoints[n-1].bytes
@@ -102,8 +101,8 @@ func (s *Session) savepointBytes(p *savepoint) int64 {
 	if p.settingsVersion != last.settingsVersion {
 		bytes += s.settings.Bytes()
 	}
-	if len(p.deferred.checks) != len(last.deferred.checks) {
-		bytes += int64(checkRefSize * len(p.deferred.checks))
+	if p.deferred.checks.Len() != last.deferred.checks.Len() {
+		bytes += int64(checkRefSize * p.deferred.checks.Len())
 	}
 	if s.tx.overlay != nil {
 		bytes += s.tx.overlay.SavepointBytes()

@@ -12,7 +12,6 @@ var allowedIndirections = map[string]string{
 	"state.backend":        "the replicated engine",
 	"state.audit":          "the audit log",
 	"sequenceEntry.handle": "a sequence of the backend",
-	"deferredCheck.run":    "a constraint check built by package query",
 	"interrupt.onWait":     "flushes completed responses before a statement blocks",
 }
 

@@ -190,9 +190,7 @@ func (c *changes) finish(p *Plan) error {
 		d := c.unique[i]
 		constraint := d.t.rel.t.ConstraintOf(d.k.index.OID)
 		if c.live.Deferred(constraint) {
-			c.live.Defer(constraint, d.t.rel.t.OID, func(s Session) error {
-				return later(s, func(c *changes) error { return c.again(d) })
-			})
+			c.live.DeferredChecks().add(checkTarget{constraint: constraint, table: d.t, unique: d.k}, d.number, nil)
 			continue
 		}
 		if err := c.again(d); err != nil {
@@ -201,16 +199,6 @@ func (c *changes) finish(p *Plan) error {
 	}
 	c.unique = nil
 	return c.followKeys()
-}
-
-// later runs a deferred constraint check.
-func later(s Session, check func(*changes) error) error {
-	c := &changes{execution: newExecution(s), live: s}
-	defer c.memory.Close()
-	if err := c.tick(); err != nil {
-		return err
-	}
-	return check(c)
 }
 
 // newExecution returns an execution for evaluating expressions outside of a plan.

@@ -112,9 +112,7 @@ func (c *changes) followKeys() error {
 		e := c.events[i]
 		acts := e.old != nil && e.action() != 'a'
 		if !acts && c.live.Deferred(e.key.Constraint) {
-			c.live.Defer(e.key.Constraint, e.t.rel.t.OID, func(s Session) error {
-				return later(s, func(c *changes) error { return c.follow(e) })
-			})
+			c.live.DeferredChecks().add(checkTarget{constraint: e.key.Constraint, table: e.t, foreign: e.key}, e.number, e.old)
 			continue
 		}
 		if err := c.follow(e); err != nil {

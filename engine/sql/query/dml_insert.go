@@ -247,7 +247,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 		if err := check(len(list), list[min(len(columns), len(list)-1)].Location()); err != nil {
 			return nil, err
 		}
-		row := make([]expr, len(list))
+		row, added := make([]expr, len(list)), len(list) // added counts the nodes that in.expr does not charge for.
 		for i, x := range list {
 			column := columns[i].at
 			if _, ok := x.(*parser.SetToDefault); ok {
@@ -271,8 +271,11 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 			if row[i], err = s.assignPart(rel, column, columns[i].name, e); err != nil {
 				return nil, err
 			}
+			if row[i] == e || isConst(row[i]) {
+				added--
+			}
 		}
-		if err := s.a.grow(nodeSize * len(list)); err != nil {
+		if err := s.a.grow(nodeSize * added); err != nil {
 			return nil, err
 		}
 		rows = append(rows, row)
