@@ -27,8 +27,8 @@ func watchStoredData(cfg *config.Serve, c session.Config, heap *budget.Heap) {
 	cache := weak.Make(indexes)
 	afterEachCollection(func() bool {
 		x := cache.Value()
-		if x != nil {
-			x.SweepSoon()
+		if x != nil && x.Bytes() > 0 {
+			go x.SweepPaced()
 		}
 		return x != nil
 	})

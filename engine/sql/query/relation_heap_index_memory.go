@@ -29,7 +29,7 @@ const (
 	growthStep = 256 << 10
 )
 
-// Limit sets the size of the server's cache in bytes, and the source of the committed rows for SweepSoon. It must be
+// Limit sets the size of the server's cache in bytes, and the source of the committed rows for SweepPaced. It must be
 // called before the cache is used.
 func (x *Indexes) Limit(bytes int64, contents func() *engine.Contents) {
 	x.server.limit, x.server.contents = bytes, contents
@@ -181,17 +181,16 @@ func (x *Indexes) markEvicted(t *tableIndex, bytes int64) {
 	}
 }
 
-// SweepSoon sweeps the server's cache in the background, unless it has done so very recently.
-func (x *Indexes) SweepSoon() {
-	if x.Bytes() == 0 || x.server.sweeping.Swap(true) {
+// SweepPaced sweeps the server's cache and then sleeps. A call during that time does nothing, which limits the CPU
+// time spent on sweeping. Call it on a goroutine of its own.
+func (x *Indexes) SweepPaced() {
+	if x.server.sweeping.Swap(true) {
 		return
 	}
-	go func() {
-		defer x.server.sweeping.Store(false)
-		began := time.Now()
-		x.Sweep(x.server.contents())
-		time.Sleep(min(100*time.Millisecond+20*time.Since(began), 2*time.Second))
-	}()
+	defer x.server.sweeping.Store(false)
+	began := time.Now()
+	x.Sweep(x.server.contents())
+	time.Sleep(min(100*time.Millisecond+20*time.Since(began), 2*time.Second))
 }
 
 // Sweep sweeps the server's cache. If an index belongs to a branch that no longer has the table, the index stays for
