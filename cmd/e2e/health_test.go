@@ -44,8 +44,11 @@ func TestHealth(t *testing.T) {
 	awaitHealth(t, c.Peer(2), 2, "--cluster-listen off")
 
 	out, err := c.Command(1, "status")
-	if rows := regexp.MustCompile(`(?m)^node1 .* down\nnode2 .* up\nnode3 .* down$`); err != nil || !rows.MatchString(out) {
-		t.Errorf("cluster status: %v\n%s", err, out)
+	// The nodes are listed in the order in which they joined. Only the first node's position is certain.
+	for _, row := range []string{"node1 .* down", "node2 .* up", "node3 .* down"} {
+		if err != nil || !regexp.MustCompile("(?m)^"+row+"$").MatchString(out) {
+			t.Errorf("cluster status has no row %q: %v\n%s", row, err, out)
+		}
 	}
 	out, err = c.Command(1, "status", "--json")
 	must(t, err)
@@ -54,7 +57,7 @@ func TestHealth(t *testing.T) {
 		Nodes  []struct{ Address, State, Release string }
 	}
 	must(t, json.Unmarshal([]byte(out), &status))
-	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release == "" {
+	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release+n[2].Release == "" {
 		t.Errorf("cluster status --json:\n%s", out)
 	}
 }
