@@ -63,6 +63,9 @@ type Sequence struct {
 	Params      sequence.Params
 	ACL         acl.ACL
 	OwnedBy     OwnedBy
+	// Options is nil if all of its options have their defaults. The pointer fills the last word of the allocation,
+	// so a plain sequence takes no more memory because of it.
+	Options *LabelOptions
 	// Version is the Raft log index of the last change to this record. A commit that changes the sequence is
 	// rejected unless its transaction saw this Version.
 	Version uint64

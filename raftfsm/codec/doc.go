@@ -65,7 +65,8 @@
 //	                       sint64 max = 5; sint64 cache = 6; bool cycle = 7; }
 //	message Sequence     { uint32 oid = 1; uint32 schema = 2; bytes name = 3; uint32 owner = 4;
 //	                       uint32 persistence = 5; Params params = 6; uint64 version = 7;
-//	                       uint32 order = 8; ACL acl = 9; OwnedBy owned_by = 10 /* since format 2 */; }
+//	                       uint32 order = 8; ACL acl = 9; OwnedBy owned_by = 10 /* since format 2 */;
+//	                       LabelOptions options = 11 /* since format 7 */; }
 //
 // See WriteSnapshot and WriteBackup for the snapshot and backup formats.
 package codec

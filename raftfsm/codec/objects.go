@@ -97,6 +97,9 @@ func appendSequence(b []byte, s *engine.Sequence) []byte {
 	if s.OwnedBy != (engine.OwnedBy{}) {
 		b = appendMessage(b, 10, func(b []byte) []byte { return appendOwnedBy(b, s.OwnedBy) })
 	}
+	if s.Options != nil {
+		b = appendMessage(b, 11, func(b []byte) []byte { return appendLabelOptions(b, s.Options) })
+	}
 	return b
 }
 
@@ -143,6 +146,9 @@ func decodeSequence(b []byte, s *engine.Sequence) error {
 			return readACL(x, &s.ACL)
 		case 10:
 			return embedded(x, func(b []byte) error { return decodeOwnedBy(b, &s.OwnedBy) })
+		case 11:
+			s.Options = &engine.LabelOptions{}
+			return embedded(x, func(b []byte) error { return decodeLabelOptions(b, s.Options) })
 		}
 		return errUnknownField
 	})

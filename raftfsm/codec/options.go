@@ -87,4 +87,7 @@ func (w *recordWriter) checkOptions(o engine.Object) {
 	if w.version < optionsSnapshot && hasOptions(o) {
 		w.fail(errOptions)
 	}
+	if w.version < kindsSnapshot && needsKinds(o) {
+		w.fail(errKinds)
+	}
 }

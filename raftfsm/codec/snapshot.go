@@ -23,7 +23,8 @@ import (
 //   - Version 5 adds table rows.
 //   - Version 6 adds views and the Origin of rows.
 //   - Version 7 allows records of any length, and adds the object options of OptionsFormat.
-const SnapshotVersion = 7
+//   - Version 8 adds the label options, counters per key and idempotent requests of KindsFormat.
+const SnapshotVersion = 8
 
 // oldestSnapshot is the oldest snapshot version that any release has written. Release 0.1.0 writes it until the
 // cluster's first leader has switched to a newer log format.
@@ -48,8 +49,10 @@ func snapshotVersion(c *Cluster) byte {
 		return 5
 	case f < LargeFormat:
 		return 6
+	case f < KindsFormat:
+		return 7
 	}
-	return 7
+	return 8
 }
 
 const snapshotMagic = "seqdsnap"

@@ -1,0 +1,80 @@
+package codec
+
+import (
+	"errors"
+	"fmt"
+
+	"seqd/engine"
+)
+
+// KindsFormat is the first format that supports time-ordered values, shuffled values, counters per key and
+// idempotent requests. A node of an older release would return such a sequence's plain positions as values.
+const KindsFormat = 7
+
+// kindsSnapshot is the snapshot version that corresponds to KindsFormat.
+const kindsSnapshot = 8
+
+var errKinds = errors.New("the catalog contains sequences that require snapshot version 8")
+
+// needsKinds reports whether an object requires KindsFormat.
+func needsKinds(o engine.Object) bool {
+	s, ok := o.(*engine.Sequence)
+	return ok && s.Options != nil
+}
+
+// writesKinds reports whether an entry writes an object that requires KindsFormat.
+func writesKinds(e Entry) bool {
+	for _, w := range writesOf(e) {
+		if put, ok := w.(*engine.PutSequence); ok && needsKinds(&put.Sequence) {
+			return true
+		}
+	}
+	return false
+}
+
+// appendLabelOptions encodes this message:
+//
+//	message LabelOptions { uint32 values = 1; uint32 shift = 2; sint64 time_epoch = 3; bytes secret = 4;
+//	                       uint32 retain = 5; }
+func appendLabelOptions(b []byte, o *engine.LabelOptions) []byte {
+	b = appendUint(b, 1, uint64(o.Values))
+	b = appendUint(b, 2, uint64(o.Shift))
+	b = appendSint(b, 3, o.TimeEpoch)
+	if o.Values == engine.ShuffledValues {
+		b = appendString(b, 4, string(o.Secret[:]))
+	}
+	return appendUint(b, 5, uint64(o.Retain))
+}
+
+func decodeLabelOptions(b []byte, o *engine.LabelOptions) error {
+	var secret string
+	err := eachField(b, func(x field) error {
+		switch x.number {
+		case 1:
+			return into(x, &o.Values)
+		case 2:
+			return into(x, &o.Shift)
+		case 3:
+			return x.sint(&o.TimeEpoch)
+		case 4:
+			return x.string(&secret)
+		case 5:
+			return into(x, &o.Retain)
+		}
+		return errUnknownField
+	})
+	secretLength := 0
+	if o.Values == engine.ShuffledValues {
+		secretLength = len(o.Secret)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !o.Values.Valid():
+		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
+	case o.Shift > 32 || len(secret) != secretLength:
+		return fmt.Errorf("sequence has an invalid shift (%d) or secret (%d bytes)", o.Shift, len(secret))
+	}
+	copy(o.Secret[:], secret)
+	return nil
+}
