@@ -1,4 +1,4 @@
-// Inserts with the pgx program of docs/applications.md, from three goroutines.
+// Inserts with the pgx programs of docs/applications.md, from three goroutines.
 package main
 
 import (
@@ -16,15 +16,27 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	seqd, err := pgxpool.New(ctx, seqdURL+" pool_max_conns=2")
+	if err != nil {
+		log.Fatal(err)
+	}
+	orders := NewSequence(ctx, seqd, "orders")
 	var adding sync.WaitGroup
 	for range 3 {
 		adding.Go(func() {
 			for i := range 6 {
-				item := "pgx"
+				cached, direct := "pgx", "pgxpool"
 				if i%3 == 1 {
-					item = "refused"
+					cached, direct = "refused", "refused"
 				}
-				if err := addOrder(ctx, shop, item); err != nil {
+				if err := addOrder(ctx, shop, orders, cached); err != nil {
+					fmt.Println(err)
+				}
+				id, err := nextval(ctx, seqd, "orders")
+				if err == nil {
+					_, err = shop.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)", id, direct)
+				}
+				if err != nil {
 					fmt.Println(err)
 				}
 			}

@@ -1,10 +1,14 @@
 """Inserts with the Django program of docs/applications.md, before a fork and in both processes after it."""
 import os
+import sys
+import psycopg2
 import django
 from django.conf import settings
-from settings import DATABASES
+
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "app"}}
 
 settings.configure(DATABASES=DATABASES, INSTALLED_APPS=["shop"], USE_TZ=True)
+sys.modules["psycopg"] = psycopg2  # The page says that ids.py works with either driver.
 django.setup()
 
 from django.db import connections
