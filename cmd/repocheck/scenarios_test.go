@@ -9,17 +9,17 @@ import (
 	"seqd/cmd/e2e/harness/scenario"
 )
 
-// make test leaves the in-process cases to their packages, so a package that has scenario files but
-// does not run them would go unnoticed.
-func TestPackagesRunTheirScenarios(t *testing.T) {
-	paths, err := scenario.Find(filepath.Join("..", ".."), scenario.InProcessPackages...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range paths {
-		test := filepath.Join(strings.TrimSuffix(filepath.Dir(path), scenario.Dir), "scenario_test.go")
-		if source, err := os.ReadFile(test); err != nil || !strings.Contains(string(source), "inprocess.RunScenarios(t)") {
-			t.Errorf("no test runs %s: %s must call inprocess.RunScenarios", path, test)
+// The end-to-end tests skip the in-process cases, so those cases would silently stop running if one of the tests
+// that run them were removed.
+func TestInProcessScenariosRun(t *testing.T) {
+	for _, packages := range scenario.InProcessPackages {
+		dir, pattern := packages, "."
+		if parent, ok := strings.CutSuffix(packages, "/*"); ok {
+			dir, pattern = parent, "*"
+		}
+		test, call := filepath.Join("..", "..", dir, "scenario_test.go"), `inprocess.RunScenarios(t, "`+pattern+`")`
+		if source, err := os.ReadFile(test); err != nil || !strings.Contains(string(source), call) {
+			t.Errorf("no test runs the scenarios of %s: %s must call %s", packages, test, call)
 		}
 	}
 }

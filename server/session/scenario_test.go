@@ -6,4 +6,4 @@ import (
 	"seqd/cmd/e2e/harness/inprocess"
 )
 
-func TestScenarios(t *testing.T) { inprocess.RunScenarios(t) }
+func TestScenarios(t *testing.T) { inprocess.RunScenarios(t, ".") }

@@ -4,20 +4,20 @@ package inprocess
 import (
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"testing"
 
 	"seqd/cmd/e2e/harness/scenario"
 	"seqd/server/session/sessiontest"
 )
 
-// RunScenarios runs the cases in the caller's testdata/scenarios directory, each on a new in-process
-// server, and compares the output with what was recorded from PostgreSQL. It leaves out cases that wait
-// for a lock or stop the server; TestScenarios in cmd/e2e runs those on a seqd process.
-func RunScenarios(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(scenario.Dir, "*.txt"))
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no scenario files in %s: %v", scenario.Dir, err)
+// RunScenarios runs the scenario files of the packages that match a pattern, which is relative to the caller's
+// directory. It runs each case on a new in-process server, and compares the output with what was recorded from
+// PostgreSQL. It omits cases that wait for a lock or stop the server; TestScenarios in cmd/e2e runs those on a seqd
+// process.
+func RunScenarios(t *testing.T, packages string) {
+	paths, err := scenario.Find(".", packages)
+	if err != nil {
+		t.Fatal(err)
 	}
 	for _, path := range paths {
 		t.Run(scenario.Name(path), func(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 // Dir is the directory, relative to a package, that holds the package's scenario files.
 const Dir = "testdata/scenarios"
 
-// InProcessPackages are the packages whose own tests run their InProcess cases, as glob
-// patterns relative to the root of the repository.
+// InProcessPackages are the packages whose InProcess cases run without a seqd process, as glob patterns relative to
+// the root of the repository. The tests are TestScenarios in engine/sql and in server/session.
 var InProcessPackages = []string{"engine/sql/*", "server/session"}
 
 // Name returns the name of a scenario file, which is also the name of its subtest.

@@ -1,9 +1,0 @@
-package ddl_test
-
-import (
-	"testing"
-
-	"seqd/cmd/e2e/harness/inprocess"
-)
-
-func TestScenarios(t *testing.T) { inprocess.RunScenarios(t) }
