@@ -2,13 +2,12 @@ package daemon
 
 import (
 	"log/slog"
-	"runtime/debug"
 
 	"seqd/cmd/seqd/config"
 	"seqd/server/session/capacity"
 )
 
-// The default of --catalog-memory is the available memory divided by one of these numbers. An ephemeral server also
+// The default of --catalog-memory is the usable memory divided by one of these numbers. An ephemeral server also
 // keeps its Raft log and snapshots in memory, which can hold several more copies of the catalog.
 const (
 	catalogShare          = 4
@@ -19,13 +18,10 @@ const (
 func newCapacity(cfg *config.Serve, logger *slog.Logger) *capacity.Limits {
 	catalog := int64(cfg.CatalogMemory)
 	if catalog == 0 {
-		available := availableMemory("/")
-		if heap := debug.SetMemoryLimit(-1); heap < available/10*9 { // GOMEMLIMIT is lower than its default.
-			available = heap / 9 * 10
-		}
-		catalog = available / catalogShare
+		usable := usableMemory()
+		catalog = usable / catalogShare
 		if cfg.Ephemeral {
-			catalog = available / ephemeralCatalogShare
+			catalog = usable / ephemeralCatalogShare
 		}
 	}
 	return capacity.New(int64(cfg.TableMemory), catalog, logger)

@@ -1,10 +1,9 @@
 package daemon
 
 import (
-	"weak"
-
 	"seqd/cmd/seqd/config"
 	"seqd/engine/sql/budget"
+	"seqd/engine/sql/query"
 	"seqd/server/session"
 )
 
@@ -17,19 +16,15 @@ func indexLimit(available, tableMemory int64) int64 {
 // watchStoredData limits the cache of table indexes, and lets the backstop drop the caches that refer to stored data.
 func watchStoredData(cfg *config.Serve, c session.Config, heap *budget.Heap) {
 	indexes, dropOthers := c.Statements.Indexes(), heap.DropCaches
-	indexes.Limit(indexLimit(heap.Limit/9*10, int64(cfg.TableMemory)), c.Backend.Contents)
+	indexes.Limit(indexLimit(usableMemory(), int64(cfg.TableMemory)), c.Backend.Contents)
 	heap.DropCaches = func() {
 		dropOthers()
 		indexes.Clear()
 		c.Capacity.DropMeters()
 	}
-	// The pointer is weak, so that the hook does not keep a stopped server in memory.
-	cache := weak.Make(indexes)
-	afterEachCollection(func() bool {
-		x := cache.Value()
-		if x != nil && x.Bytes() > 0 {
+	notifyAfterCollections(indexes, func(x *query.Indexes) {
+		if x.Bytes() > 0 {
 			go x.SweepPaced()
 		}
-		return x != nil
 	})
 }

@@ -37,8 +37,8 @@ func Start(limit int64, opts seqdserver.Options) (*Server, error) {
 	if s.cgroup, s.NoCgroup = newCgroup(limit); s.NoCgroup == nil {
 		opts.Prefix = []string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(s.cgroup, "cgroup.procs")}
 	} else {
-		// These are the settings that seqd would derive from a cgroup.
-		opts.Prefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", limit/10*9), fmt.Sprintf("SEQD_QUERY_MEMORY=%d", limit/8)}
+		// seqd derives the same limits from this setting as from a cgroup.
+		opts.Prefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", limit/10*9)}
 	}
 	var err error
 	if s.Server, err = seqdserver.Start(opts); err != nil {
