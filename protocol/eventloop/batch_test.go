@@ -55,3 +55,26 @@ func TestSendAndParkIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// A batched response must not wait for the connections that are served after a handoff.
+func TestHandOffSendsBatchedResponses(t *testing.T) {
+	client, light := pair(t)
+	_, slow := pair(t)
+	defer light.Release()
+	defer slow.Release()
+	l := &poller{n: 1} // The poller is not wanted, so it stops after this round.
+	l.events[0].Fd = int32(slow.fd)
+	waiting := make(chan int, 1)
+	light.poller = l
+	if !slow.Park(func() { waiting <- len(l.responses) }) || !light.SendAndPark([]byte("x"), func() {}) {
+		t.Fatal("could not set up the round")
+	}
+	l.run()
+	if n := <-waiting; n != 0 {
+		t.Errorf("%d responses waited for the next connection", n)
+	}
+	_ = client.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := io.ReadFull(client, make([]byte, 1)); err != nil {
+		t.Error(err)
+	}
+}

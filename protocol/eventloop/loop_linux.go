@@ -72,6 +72,9 @@ type poller struct {
 // run polls for events and serves connections. It returns when another goroutine has taken over the poller, or when
 // the load no longer requires this poller.
 func (p *poller) run() {
+	// After a handoff, the rest of the round may be slow too, so the responses that are ready do not wait for it.
+	p.send()
+	p.yield.Store(false) // This goroutine has just been scheduled. Yielding would queue it behind the slow work.
 	generation := p.generation.Load()
 	for {
 		for p.next < p.n {
