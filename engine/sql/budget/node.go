@@ -8,6 +8,7 @@ package budget
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,20 +38,23 @@ type Node struct {
 
 	rejected, canceled, terminated atomic.Uint64
 
-	mu      sync.Mutex
-	long    []longValue
-	longAll atomic.Int64 // Total bytes of the values in long; included in used.
+	mu       sync.Mutex
+	long     []longValue
+	examined uint64       // Number of completed garbage collections when forget last examined long.
+	longAll  atomic.Int64 // Total bytes of the values in long; included in used.
 	// collecting is held while a statement that ran out of memory forces a garbage collection. begun counts these
 	// collections.
 	collecting sync.Mutex
 	begun      atomic.Int64
+	forcing    atomic.Bool               // One of these collections is running.
+	runGC      func()                    // runtime.GC, except in tests.
 	restUntil  atomic.Pointer[time.Time] // End of the pause after the last of these collections; see resting.
 }
 
 // NewNode returns a Node with the given memory limits in bytes, per statement and for all sessions together.
 // processors is the number of CPUs.
 func NewNode(statement, all int64, processors int) *Node {
-	n := &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1}
+	n := &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1, runGC: runtime.GC}
 	n.sessions, n.unowned.node = map[*SessionAccount]struct{}{}, n
 	n.limit.Store(all)
 	return n
@@ -104,9 +108,20 @@ func (l longValue) charge(bytes int64) {
 }
 
 // forget releases the charges for large values that have been garbage collected.
+//
+// It examines the values only once per garbage collection. Reading a weak pointer while the collector is marking
+// keeps the value alive for that cycle, so frequent calls would prevent the collector from freeing any of them.
 func (n *Node) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if len(n.long) == 0 {
+		return
+	}
+	cycles := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
+	if metrics.Read(cycles); cycles[0].Value.Uint64() == n.examined {
+		return
+	}
+	n.examined = cycles[0].Value.Uint64()
 	kept := n.long[:0]
 	for _, l := range n.long {
 		if l.data.Value() != nil {
@@ -128,9 +143,11 @@ func (n *Node) collect(fits func() bool) bool {
 	if n.forget(); fits() || n.begun.Load() > asked { // Another caller has collected in the meantime.
 		return fits()
 	}
+	n.forcing.Store(true)
+	defer n.forcing.Store(false)
 	n.begun.Add(1)
 	began := time.Now()
-	runtime.GC()
+	n.runGC()
 	n.restUntil.Store(new(time.Now().Add(min(2*time.Since(began), maxRest))))
 	n.forget()
 	n.adjustLimit()
@@ -143,6 +160,9 @@ const maxRest = 250 * time.Millisecond
 // resting reports whether it is too early to force another garbage collection. Sessions that keep hitting the limit
 // would otherwise run the collector without a break, which delays nextval.
 func (n *Node) resting() bool {
+	if n.forcing.Load() {
+		return true
+	}
 	until := n.restUntil.Load()
 	return until != nil && time.Now().Before(*until)
 }
