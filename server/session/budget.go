@@ -1,6 +1,7 @@
 package session
 
 import (
+	"runtime"
 	"time"
 
 	"seqd/engine/sql/budget"
@@ -39,6 +40,16 @@ func (s *sliceSession) Interrupted() error {
 // need that time slice to finish.
 func (s *state) yieldCPU() { s.slice.Leave() }
 
+// handOffIfSlow frees the event loop at the start of a request if the session's previous request was not brief. The
+// new request is probably similar, and could parse, allocate and assist the garbage collector for milliseconds
+// before it first checks the clock.
+func (s *Session) handOffIfSlow() {
+	if s.ready && s.slice.WasSlow() {
+		s.conn.HandOff()
+		runtime.Gosched() // Let the new poller run first.
+	}
+}
+
 // longStatement is the length of SQL text, in bytes, at which parsing starts to take noticeable time.
 const longStatement = 32 << 10
 
@@ -54,6 +65,14 @@ func (s *Session) admitText(sql string) error {
 	}
 	s.timeSlice().Enter() // Waiting for memory gives up the time slice.
 	return s.interrupted()
+}
+
+// admitInput is called before a message is processed. If the message is large, it waits for a CPU time slice, because
+// converting the message's contents cannot be interrupted.
+func (s *Session) admitInput() {
+	if a := s.memory.Load(); a != nil && a.input >= slowInput {
+		s.timeSlice().Enter()
+	}
 }
 
 // disconnectCheckInterval is the interval between calls of terminateDisconnected. It is also how long a statement

@@ -18,6 +18,7 @@ func (s *Session) handle(msg pgproto3.FrontendMessage) error {
 			return nil
 		}
 	}
+	s.handOffIfSlow()
 	switch msg := msg.(type) {
 	case *pgproto3.Query:
 		return s.cycle(func() error { return s.simpleQuery(msg.String) })
@@ -117,6 +118,7 @@ func (s *Session) runGuarded(f func() error) (failed bool, err error) {
 		err = s.checkDatabaseExists()
 	}
 	if err == nil {
+		s.admitInput()
 		err = s.recoverPanic(f)
 	}
 	s.cachedSettings() // Apply any change of client_encoding before the next message is decoded.

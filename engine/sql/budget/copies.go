@@ -49,15 +49,21 @@ func (a *Account) Parse(size int, parse func() pgtypes.Value) error {
 	})
 }
 
-// slowCopy is the size in bytes from which copying a value makes a statement long-running.
-const slowCopy = 1 << 20
+// Sizes in bytes from which copying a value means that a statement is not brief, and that it is long-running.
+const (
+	noticeableCopy = 128 << 10
+	slowCopy       = 1 << 20
+)
 
 // BeforeCopy must be called before a statement is charged for a copy that it cannot interrupt. If the copy is large,
 // the statement waits for its turn as a long-running statement. It then neither delays the connections that share its
-// thread, nor holds memory while it waits.
+// thread, nor holds memory while it waits. A smaller copy may still be large enough to hand off the event loop.
 func (t *TimeSlice) BeforeCopy(bytes int) {
-	if bytes >= slowCopy {
+	switch {
+	case bytes >= slowCopy:
 		t.Enter()
+	case bytes >= noticeableCopy && t != nil:
+		t.notify()
 	}
 }
 

@@ -50,6 +50,7 @@ type TimeSlice struct {
 	rested   time.Duration
 	inside   bool // Whether the statement holds a slot of the gate.
 	notified bool // Whether stop has been called, which notifies the session that the statement is not brief.
+	wasSlow  bool // Whether a statement has not been brief since the last call of WasSlow.
 
 	left, every int32 // Ticks until the next clock check, and ticks between two checks.
 }
@@ -130,12 +131,24 @@ func (t *TimeSlice) Step() {
 	t.checked = clock()
 }
 
-// notify informs the session, once per statement, that the statement is not brief.
+// notify informs the session, once per statement, that the statement is not brief. The session hands the event
+// loop off to a goroutine that the Go scheduler queues behind this one. If no CPU is idle, that goroutine runs only
+// when the statement yields.
 func (t *TimeSlice) notify() {
 	if !t.notified {
-		t.notified = true
+		t.notified, t.wasSlow = true, true
 		t.stop()
+		runtime.Gosched()
 	}
+}
+
+// WasSlow reports whether a statement has turned out not to be brief since the previous call.
+func (t *TimeSlice) WasSlow() bool {
+	if t == nil || !t.wasSlow {
+		return false
+	}
+	t.wasSlow = false
+	return true
 }
 
 // Enter waits for one of the slots for long-running statements. Call it before work that is known to be slow.

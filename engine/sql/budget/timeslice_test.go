@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"runtime"
 	"sync/atomic"
 	"testing"
 )
@@ -44,4 +45,27 @@ func TestMeterSharesSlot(t *testing.T) {
 		slow.Meter().Tick(1)
 	}
 	slow.Leave()
+}
+
+// The goroutine that takes over the event loop must run before the statement continues, even if no CPU is idle.
+func TestStatementYieldsAfterHandOff(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const statements = 200
+	polled, first := make(chan struct{}, 1), 0
+	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} {
+		go func() { polled <- struct{}{} }()
+		return nil
+	})
+	for range statements {
+		ts.Begin()
+		ts.BeforeCopy(noticeableCopy)
+		if first += len(polled); !ts.WasSlow() {
+			t.Fatal("the copy did not notify the session")
+		}
+		<-polled
+	}
+	// The Go scheduler occasionally prefers the goroutine that has yielded.
+	if first < statements/2 {
+		t.Errorf("the new poller ran first in %d of %d statements", first, statements)
+	}
 }
