@@ -46,10 +46,6 @@ type Result struct {
 const (
 	// largestArgument is the size in bytes of the largest arguments in random SQL.
 	largestArgument = 4 << 20
-	// callInterval is the bystander's pause between two calls.
-	callInterval = time.Millisecond
-	// callsPerLogin is the number of calls after which the bystander logs in again.
-	callsPerLogin = 200
 	// backoff is how long a session pauses after an error.
 	backoff = 50 * time.Millisecond
 )
@@ -78,7 +74,10 @@ func Run(ctx context.Context, opts Options) (Result, error) {
 	for id := range opts.Connections {
 		sessions.Go(func() { r.work(ctx, id) })
 	}
-	latencies, err := r.callNextval(ctx)
+	began := time.Now()
+	latencies, err := runBystander(ctx, r.Addr, func() bool {
+		return time.Since(began) >= r.Duration && r.shortages() >= r.MinShortages
+	})
 	cancel()
 	sessions.Wait()
 	r.result.BystanderErr, r.result.Calls = err, len(latencies)
@@ -86,26 +85,6 @@ func Run(ctx context.Context, opts Options) (Result, error) {
 		r.result.P99, r.result.Max = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
 	}
 	return r.result, nil
-}
-
-// callNextval runs the bystander until the run is over or an error occurs.
-func (r *run) callNextval(ctx context.Context) (latencies []time.Duration, err error) {
-	for began := time.Now(); time.Since(began) < r.Duration || r.shortages() < r.MinShortages; {
-		c, err := connect(ctx, r.Addr, "bystander")
-		if err != nil {
-			return latencies, errors.Join(fmt.Errorf("log in: %w", err), ctx.Err())
-		}
-		for i := 0; i < callsPerLogin && err == nil; i++ {
-			start := time.Now()
-			err = c.query("SELECT nextval('bystander_ids')")
-			latencies = append(latencies, time.Since(start))
-			time.Sleep(callInterval)
-		}
-		if c.close(); err != nil {
-			return latencies, errors.Join(fmt.Errorf("nextval: %w", err), ctx.Err())
-		}
-	}
-	return latencies, nil
 }
 
 func (r *run) shortages() int {
