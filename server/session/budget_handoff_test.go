@@ -17,16 +17,23 @@ type handOffCounter struct {
 func (c *handOffCounter) HandOff() { c.count++ }
 
 func TestRequestAfterSlowRequestStartsWithHandOff(t *testing.T) {
-	s := openBudgeted(t, newMemory(), nil, budget.NewNode(5<<20, 5<<20, 2), 1)
+	node := budget.NewNode(5<<20, 5<<20, 2)
+	s := openBudgeted(t, newMemory(), nil, node, 1)
 	conn := &handOffCounter{script: s.c}
 	s.conn = conn
-	s.send(simple("SELECT sum(g) FROM generate_series(1, 100000) g"))
-	for request, want := range []int{1, 0} {
+	expectHandOffs := func(when string, want int) {
 		conn.count = 0
 		if s.send(&pgproto3.Sync{}); conn.count != want {
-			t.Errorf("request %d after the slow one: %d handoffs, want %d", request+1, conn.count, want)
+			t.Errorf("%s: %d handoffs, want %d", when, conn.count, want)
 		}
 	}
+	slow := simple("SELECT sum(g) FROM generate_series(1, 100000) g")
+	s.send(slow)
+	expectHandOffs("on an idle node", 0)
+	s.send(slow)
+	node.NewTimeSlice(func() <-chan struct{} { return nil }).Enter()
+	expectHandOffs("on a busy node", 1)
+	expectHandOffs("after a brief request", 0)
 }
 
 func TestLargeMessageTakesTimeSlice(t *testing.T) {

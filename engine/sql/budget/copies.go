@@ -57,12 +57,12 @@ const (
 
 // BeforeCopy must be called before a statement is charged for a copy that it cannot interrupt. If the copy is large,
 // the statement waits for its turn as a long-running statement. It then neither delays the connections that share its
-// thread, nor holds memory while it waits. A smaller copy may still be large enough to hand off the event loop.
+// thread, nor holds memory while it waits. If the CPUs are busy, a smaller copy still hands off the event loop.
 func (t *TimeSlice) BeforeCopy(bytes int) {
 	switch {
 	case bytes >= slowCopy:
 		t.Enter()
-	case bytes >= noticeableCopy && t != nil:
+	case bytes >= noticeableCopy && t.Contended():
 		t.notify()
 	}
 }

@@ -137,9 +137,16 @@ func (t *TimeSlice) Step() {
 func (t *TimeSlice) notify() {
 	if !t.notified {
 		t.notified, t.wasSlow = true, true
-		t.stop()
-		runtime.Gosched()
+		if t.stop(); t.Contended() {
+			runtime.Gosched()
+		}
 	}
+}
+
+// Contended reports whether the CPUs are probably all busy, because every slot for long-running statements is taken
+// or a garbage collection is being forced. Otherwise, yielding would only move the statement to another thread.
+func (t *TimeSlice) Contended() bool {
+	return t != nil && t.node != nil && (len(t.node.gate) == cap(t.node.gate) || t.node.forcing.Load())
 }
 
 // WasSlow reports whether a statement has turned out not to be brief since the previous call.

@@ -52,10 +52,15 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const statements = 200
 	polled, first := make(chan struct{}, 1), 0
-	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} {
+	node := NewNode(1, 1, 2)
+	ts := node.NewTimeSlice(func() <-chan struct{} {
 		go func() { polled <- struct{}{} }()
 		return nil
 	})
+	if ts.BeforeCopy(noticeableCopy); ts.WasSlow() {
+		t.Fatal("a statement on an idle node handed off the event loop")
+	}
+	node.NewTimeSlice(func() <-chan struct{} { return nil }).Enter()
 	for range statements {
 		ts.Begin()
 		ts.BeforeCopy(noticeableCopy)
