@@ -62,7 +62,8 @@ type messages struct {
 
 // Owner is the session that uses a connection. Its methods are called on the goroutine that reads and writes.
 type Owner = interface {
-	// BeforeWait is called before any write that may block, with the number of bytes in the output buffer.
+	// BeforeWait is called before any write that may block, with the number of bytes in the output buffer. It is
+	// also called with 0 before each further part of a large message is read.
 	BeforeWait(buffered int)
 	// ReserveInput is called with the new size of the input buffer each time the buffer grows for a large message,
 	// and with 0 when the buffer is released. If it returns an error, the message is discarded.

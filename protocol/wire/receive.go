@@ -107,7 +107,11 @@ func (c *Conn) readLarge(typ byte, size int) error {
 			return unexpectedEOF(err)
 		}
 		n = min(2*n, size)
-		if err := c.out.owner.ReserveInput(n); err != nil {
+		err := c.out.owner.ReserveInput(n)
+		if err == nil && c.in.buffered() < n {
+			c.in.makeRoom(n) // The owner may hold a CPU time slice for this allocation, but not for the read.
+		}
+		if c.out.owner.BeforeWait(0); err != nil {
 			return c.reject(typ, size, sqlstate.From(err))
 		}
 	}

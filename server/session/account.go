@@ -212,7 +212,7 @@ func (o connOwner) ReserveInput(bytes int) error {
 		return nil
 	}
 	if bytes >= slowInput {
-		o.s.conn.HandOff()
+		o.s.timeSlice().Enter() // BeforeWait releases the time slice.
 	}
 	return o.s.reserve()
 }

@@ -28,9 +28,10 @@ func gcPercent(live uint64) int {
 
 // collector tunes Go's garbage collector. After each collection, it adjusts GOGC to the size of the live heap.
 type collector struct {
-	sample  [1]metrics.Sample
-	percent int
-	set     func(int) int
+	sample   [1]metrics.Sample
+	percent  int
+	pressure *pressure
+	set      func(int) int
 }
 
 // tuneCollector starts adjusting GOGC after each garbage collection, for the rest of the process's lifetime. It
@@ -67,11 +68,12 @@ func afterEachCollection(f func() bool) {
 
 func (c *collector) collected() {
 	metrics.Read(c.sample[:])
+	c.pressure = lastPressure.Load()
 	c.adjust(c.sample[0].Value.Uint64())
 }
 
 func (c *collector) adjust(live uint64) {
-	percent := gcPercent(live)
+	percent := c.pressure.raiseGCPercent(gcPercent(live), live)
 	if max(percent-c.percent, c.percent-percent) < minChange {
 		return
 	}

@@ -49,7 +49,7 @@ func hidePasswords(src string, literals Strings) string {
 // indexFold returns where s has an ASCII word in whatever case, or -1.
 func indexFold(s, word string) int {
 	for i := 0; i+len(word) <= len(s); i++ {
-		if strings.EqualFold(s[i:i+len(word)], word) {
+		if s[i]|0x20 == word[0]|0x20 && strings.EqualFold(s[i:i+len(word)], word) {
 			return i
 		}
 	}
