@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
@@ -70,6 +71,15 @@ type Commit struct {
 	Notifications []Notification
 	// Sender identifies the session that sent the notifications. See Notification.
 	Sender uint64
+	// Keys holds the changes to counters per key and idempotent requests.
+	Keys []ChangeKeys
+	// ClearKeys removes all keys of the database before Keys is executed. It is set if the transaction dropped the
+	// extension KeysExtension and created it again.
+	ClearKeys bool
+	// KeySeed and KeyRoom are like Allocate.Seed and Allocate.Room. The leader sets them if Keys is not empty, and
+	// they are zero otherwise. Until then, KeyRoom is UnlimitedRoom.
+	KeySeed counters.Seed
+	KeyRoom int64
 }
 
 // Notification is a message sent with NOTIFY. Listeners see the low 32 bits of Commit.Sender as the sender's
@@ -78,7 +88,8 @@ type Notification struct{ Channel, Payload string }
 
 // SkipAll advances every sequence in every database by the number of values given in Steps. It prevents duplicate
 // values after the newest Raft log entries were lost: those entries may have reserved values that clients have
-// already received. The command invalidates all earlier reservations and cached values.
+// already received. The command invalidates all earlier reservations and cached values. It also advances every
+// existing key.
 type SkipAll struct{ Steps uint64 }
 
 // CreateDatabase creates a database as a branch (a copy-on-write copy) of a template database. The branch starts
@@ -211,6 +222,8 @@ type Result struct {
 	Err *sqlstate.Error
 	// Effects lists, in order, how the command affected sequences. A Reserve has one effect per item.
 	Effects []Effect
+	// Keys holds the outcome of each call of an Allocate.
+	Keys []KeyResult
 }
 
 // EffectKind describes how a command affected a sequence.

@@ -11,6 +11,7 @@ type Savepoint struct {
 	writes int // length of Tx.writes
 	undone int // length of undo.steps
 	rows   dense[*txRows]
+	keys   txKeys
 	usage  RowUsage
 }
 
@@ -33,8 +34,10 @@ type undoStep struct {
 
 // Savepoint returns a savepoint for the current state.
 func (t *Tx) Savepoint() *Savepoint {
-	t.undo.on = true
-	return &Savepoint{base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), usage: t.usage}
+	t.undo.on, t.openKeys = true, nil
+	return &Savepoint{
+		base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), keys: t.keys, usage: t.usage,
+	}
 }
 
 // RollbackTo undoes all changes made since s. The savepoint s remains valid, but later savepoints become invalid.

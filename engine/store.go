@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
@@ -23,7 +24,10 @@ type Store struct {
 	// changing them does not invalidate cached plans, in particular those of nextval queries.
 	rows     dense[dense[*Rows]]
 	contents *Contents // cached result of Contents; nil after rows have changed
-	// owner is the copy-on-write token for the position trees. The Store may modify a tree node in place only if
+	// keys holds the counters per key and the idempotent requests of each database, and keyUsage is their total size.
+	keys     dense[databaseKeys]
+	keyUsage counters.Usage
+	// owner is the copy-on-write token for positions and keys. The Store may modify a tree node in place only if
 	// the node carries this token.
 	//
 	// Invariant: a shared node never carries the current token. Snapshot and CreateDatabase share all nodes with a
@@ -52,9 +56,9 @@ func (s *Store) Position(id SequenceID) (Position, bool) {
 // Snapshot returns a copy of the state in constant time. Later changes to s do not affect the copy. Snapshot
 // modifies s, so it requires the same exclusive access as Apply.
 func (s *Store) Snapshot() *Store {
-	c := &Store{catalog: s.catalog, positions: s.positions.fork(), rows: s.rows.fork()}
+	c := &Store{catalog: s.catalog, positions: s.positions.fork(), rows: s.rows.fork(), keys: s.keys.fork(), keyUsage: s.keyUsage}
 	// The Store now shares its nodes with the copy and must no longer modify them in place.
-	s.positions, s.rows, s.owner = c.positions.fork(), c.rows.fork(), nil
+	s.positions, s.rows, s.keys, s.owner = c.positions.fork(), c.rows.fork(), c.keys.fork(), nil
 	return c
 }
 
@@ -73,11 +77,17 @@ func (s *Store) Apply(index uint64, c Command) Result {
 		return s.applyCommit(index, c)
 	case *SkipAll:
 		s.applySkipAll(index, c)
+		s.skipKeys(c.Steps)
 		return Result{} // no effects are listed, because SkipAll always affects every sequence
 	case *CreateDatabase:
 		return s.applyCreateDatabase(index, c)
 	case *DropDatabase:
 		return s.applyDropDatabase(c)
+	case *Allocate:
+		return s.applyAllocate(c)
+	case *Tick:
+		s.applyTick()
+		return Result{}
 	case *Recheck:
 		return Result{}
 	}
@@ -204,6 +214,10 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err == nil {
 		err = v.checkTables(c)
 	}
+	var keys *keyDraft
+	if err == nil {
+		keys, err = s.draftKeys(c, v.d)
+	}
 	if err != nil {
 		return Result{Err: err}
 	}
@@ -211,6 +225,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 		s.catalog = v.c
 	}
 	s.commitRows(index, c, v, before)
+	keys.commit()
 	return Result{Effects: s.commitPositions(index, c)}
 }
 
@@ -296,7 +311,7 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 }
 
 // applyCreateDatabase creates a database as a copy-on-write copy of its template. The two databases share all
-// objects, positions and rows until one of the databases changes them.
+// objects, positions, rows and keys until one of the databases changes them.
 func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	template, ok := s.catalog.DatabaseByOID(c.Template)
 	if !ok {
@@ -325,6 +340,8 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	if rows, ok := s.rows.get(c.Template); ok {
 		s.rows.put(info.OID, rows)
 	}
+	keys, _ := s.keys.get(c.Template)
+	s.putDatabaseKeys(info.OID, keys)
 	for _, item := range c.Exact {
 		id := SequenceID{info.OID, item.ID.Sequence}
 		seq, pos, ok := s.at(id, item.Epoch)
@@ -347,5 +364,6 @@ func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	s.catalog = v.c
 	s.positions.delete(c.OID)
 	s.rows.delete(c.OID)
+	s.putDatabaseKeys(c.OID, databaseKeys{})
 	return Result{Effects: []Effect{{Kind: EffectDatabaseDropped, ID: SequenceID{Database: c.OID}}}}
 }

@@ -22,6 +22,8 @@ type Tx struct {
 	epoch    uint64 // counter that generates PrivatePosition.Epoch; used only if the field temp is nil
 	undo     undo
 	rows     map[OID]*txRows // keyed by table OID
+	keys     txKeys
+	openKeys map[OID]int // for each sequence, the element of keys.changes that its next change is added to
 	usage    RowUsage
 	retired  int64 // see the method Retired
 	// saved is the state of the tables at the latest savepoint, and unsaved lists the tables that have changed since.
@@ -169,8 +171,8 @@ func (t *Tx) Private(oid OID) (*PrivatePosition, bool) {
 	return t.temp.Position(oid)
 }
 
-// Dirty reports whether the transaction has pending writes, or has changed or depends on table rows.
-func (t *Tx) Dirty() bool { return t.live > 0 || len(t.rows) > 0 }
+// Dirty reports whether the transaction has pending writes, has changed keys, or has changed or depends on table rows.
+func (t *Tx) Dirty() bool { return t.live > 0 || len(t.rows) > 0 || len(t.keys.changes) > 0 }
 
 // ChangesObjects reports whether the transaction creates, alters or drops any object.
 func (t *Tx) ChangesObjects() bool { return t.live > 0 }
@@ -196,7 +198,8 @@ func (t *Tx) Commit() *Commit {
 		c.Writes = append(c.Writes, w)
 	}
 	c.Rows = t.rowChanges()
-	if len(c.Writes)+len(c.Rows) == 0 {
+	t.addKeys(c)
+	if len(c.Writes)+len(c.Rows)+len(c.Keys) == 0 {
 		return nil
 	}
 	return c
@@ -316,6 +319,9 @@ func (t *Tx) Drop(k Key) error {
 		return nil
 	}
 	t.discardAttached(k)
+	if k == keysExtensionKey {
+		t.dropKeys()
+	}
 	if t.rows[k.OID] != nil && k.Class == ClassRelation {
 		t.dropRows(t.modify(k.OID))
 	}

@@ -6,7 +6,8 @@ type RowUsage struct {
 	// Growth is the size of the inserted rows minus the size of the deleted rows. It does not include the committed
 	// rows of dropped tables; see Tx.DroppedBytes.
 	Growth int64
-	// Written is the size of the row versions that the transaction has written and not deleted again.
+	// Written is the size of the row versions that the transaction has written and not deleted again. It
+	// includes the pending changes to keys.
 	Written int64
 	// discarded is the size of the row versions that the transaction has written and then deleted.
 	discarded int64
@@ -44,13 +45,14 @@ func (t *Tx) DroppedBytes(c *Contents) (sum int64) {
 	return sum
 }
 
-// RollbackRows undoes the changes to rows since the savepoint s, or all of them if s is nil. A failed transaction
+// RollbackRows undoes the changes to rows and keys since the savepoint s, or all of them if s is nil. A failed transaction
 // calls it to free their memory before the client rolls back.
 func (t *Tx) RollbackRows(s *Savepoint) {
 	if s == nil {
 		s = &Savepoint{}
 	}
 	t.restoreRows(s.rows)
+	t.rollbackKeys(s.keys)
 	t.retired += max(0, t.usage.Written+t.usage.discarded-s.usage.Written-s.usage.discarded)
 	t.usage = s.usage
 }

@@ -17,6 +17,7 @@ type Chunk struct {
 	ID     uint64 // shared by all chunks of a transaction; see ChunkID
 	Writes []engine.Write
 	Rows   []engine.ChangeRows
+	Keys   []engine.ChangeKeys
 }
 
 // chunkBits is the number of low bits in a chunk ID that hold a counter of chunked transactions. The remaining bits
@@ -34,7 +35,7 @@ func appendChunk(b []byte, p *Chunk) []byte {
 	for _, w := range p.Writes {
 		b = appendMessage(b, 2, func(b []byte) []byte { return appendWrite(b, w) })
 	}
-	return appendAll(b, 3, p.Rows, appendChangeRows)
+	return appendAll(appendAll(b, 3, p.Rows, appendChangeRows), 4, p.Keys, appendChangeKeys)
 }
 
 func decodeChunk(b []byte, p *Chunk) error {
@@ -50,10 +51,12 @@ func decodeChunk(b []byte, p *Chunk) error {
 			})
 		case 3:
 			return repeated(x, &p.Rows, decodeChangeRows)
+		case 4:
+			return repeated(x, &p.Keys, decodeChangeKeys)
 		}
 		return errUnknownField
 	})
-	if err == nil && (p.ID == 0 || len(p.Writes)+len(p.Rows) == 0) {
+	if err == nil && (p.ID == 0 || len(p.Writes)+len(p.Rows)+len(p.Keys) == 0) {
 		err = errMalformed
 	}
 	return err
@@ -90,5 +93,5 @@ func Encodable(e Entry) error {
 			return fmt.Errorf("cannot encode a catalog write of type %T", w)
 		}
 	}
-	return nil
+	return checkKeys(e)
 }

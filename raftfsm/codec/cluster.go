@@ -160,7 +160,7 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	for i := range o.Result.Effects {
 		b = appendMessage(b, 4, func(b []byte) []byte { return appendEffect(b, &o.Result.Effects[i]) })
 	}
-	return b
+	return appendAll(b, 5, o.Result.Keys, AppendKeyResult)
 }
 
 // outcome decodes an Outcome record, which is the stored result of a request. It adds the result to the Gateway of
@@ -184,6 +184,8 @@ func (l *loader) outcome(b []byte) error {
 				o.Result.Effects = append(o.Result.Effects, e)
 				return err
 			})
+		case 5:
+			return repeated(x, &o.Result.Keys, DecodeKeyResult)
 		}
 		return errUnknownField
 	})

@@ -25,6 +25,9 @@ const (
 	typePacked  byte = 11 // since format 3; a compressed entry, see Pack
 	typeRecheck byte = 12 // since format 3
 	typeChunk   byte = 13 // since format 3
+
+	typeAllocate byte = 14 // since format 7
+	typeTick     byte = 15 // since format 7
 )
 
 // maySkip is a flag in the entry type. A replica that does not recognize a type with this flag may ignore the
@@ -49,6 +52,10 @@ func typeOf(e Entry) (byte, error) {
 		return typeDropDatabase, nil
 	case *engine.Recheck:
 		return typeRecheck, nil
+	case *engine.Allocate:
+		return typeAllocate, nil
+	case *engine.Tick:
+		return typeTick, nil
 	}
 	switch {
 	case e.Command != nil:
@@ -88,6 +95,10 @@ func appendCommand(b []byte, c engine.Command) []byte {
 		b = appendAll(b, 4, c.Rows, appendChangeRows)
 		b = appendAll(b, 5, c.Notifications, appendNotification)
 		b = appendUint(appendUint(b, 6, c.Sender), 7, c.Ticket)
+		b = appendBool(appendAll(b, 8, c.Keys, appendChangeKeys), 9, c.ClearKeys)
+		b = appendSint(appendSeed(b, 10, c.KeySeed), 11, c.KeyRoom)
+	case *engine.Allocate:
+		b = appendAllocate(b, c)
 	case *engine.SkipAll:
 		b = appendUint(b, 1, c.Steps)
 	case *engine.CreateDatabase:
@@ -117,6 +128,10 @@ func decodeCommand(typ byte, b []byte) (engine.Command, error) {
 		return decodeCreateDatabase(b)
 	case typeDropDatabase:
 		return decodeDropDatabase(b)
+	case typeAllocate:
+		return decodeAllocate(b)
+	case typeTick:
+		return &engine.Tick{}, eachField(b, func(field) error { return errUnknownField })
 	case typeRecheck:
 		return &engine.Recheck{}, eachField(b, func(field) error { return errUnknownField })
 	}
@@ -275,6 +290,14 @@ func decodeCommit(b []byte) (engine.Command, error) {
 			return x.uint(&c.Sender)
 		case 7:
 			return x.uint(&c.Ticket)
+		case 8:
+			return repeated(x, &c.Keys, decodeChangeKeys)
+		case 9:
+			return x.bool(&c.ClearKeys)
+		case 10:
+			return decodeSeed(x, &c.KeySeed)
+		case 11:
+			return x.sint(&c.KeyRoom)
 		}
 		return errUnknownField
 	})

@@ -28,7 +28,7 @@ const LargeFormat = 6
 // When you add something to entries or snapshots, increment EntryVersion (at most once per release) and return the
 // new format here for the entries that need it.
 func FormatOf(e Entry) uint64 {
-	if writesKinds(e) {
+	if writesKinds(e) || hasKeys(e) {
 		return KindsFormat
 	}
 	if writesOptions(e) {

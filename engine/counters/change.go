@@ -1,0 +1,191 @@
+package counters
+
+import (
+	"bytes"
+	"errors"
+
+	"seqd/engine/sequence"
+)
+
+// ErrFull means that a new key or request needs more memory than Rules.Room allows.
+var ErrFull = errors.New("no memory is left for new keys and requests")
+
+// ExhaustedError reports that a key has reached the limit of a sequence without CYCLE.
+type ExhaustedError struct {
+	Key string
+	Err error // a *sequence.LimitError
+}
+
+// Error implements error.
+func (e *ExhaustedError) Error() string { return e.Err.Error() }
+
+// Rules holds the inputs of an allocation that are not stored in the Set.
+type Rules struct {
+	Params sequence.Params
+	Seed   Seed  // used if the set has no keys yet
+	Room   int64 // number of bytes by which the set may grow
+}
+
+// prepare must be called before the tries are modified.
+func (s *Set) prepare(seed Seed) {
+	if s.owner == nil {
+		s.owner = &owner{}
+	}
+	if s.keys.root == nil {
+		s.seed = seed
+	}
+}
+
+// settle restores the invariants of the fields that only apply while the set has keys or requests.
+func (s *Set) settle() {
+	if s.keys.root == nil {
+		s.seed, s.skipped = Seed{}, nil
+	}
+	if s.newer.root == nil && s.older.root == nil {
+		s.age = 0
+	}
+}
+
+func (b *table) put(t *trie, hash uint64, name []byte, v int64, isNew bool) {
+	b.root = t.put(b.root, 0, hash, name, v, isNew)
+	if isNew {
+		b.add(name)
+	}
+}
+
+func (b *table) remove(t *trie, levels int, hash uint64, match func(name []byte) bool) {
+	var removed tally
+	b.root = t.remove(b.root, 0, levels, hash, match, &removed)
+	b.count -= removed.count
+	b.bytes -= removed.bytes
+}
+
+// next allocates one value from a key. The argument extra is the memory that the caller needs in addition to the
+// key. It returns the key's previous value, if the key existed. On error it changes nothing.
+func (s *Set) next(r *Rules, key string, extra int64) (v, previous int64, existed bool, err error) {
+	s.prepare(r.Seed)
+	var buffer [MaxKey]byte
+	t, name := s.trie(false), append(buffer[:0], key...)
+	hash := t.hash(name)
+	previous, existed = t.get(s.keys.root, hash, name)
+	at := position(r.Params, previous)
+	if !existed {
+		at = sequence.Skip(r.Params, sequence.State{LastValue: r.Params.Start}, s.offset)
+		if extra += entryBytes(len(key)); s.keys.root == nil {
+			extra += setBytes
+		}
+	}
+	block, _, err := sequence.Reserve(r.Params, at, 1)
+	if err != nil {
+		err = &ExhaustedError{Key: key, Err: err}
+	} else if extra > max(r.Room, 0) {
+		err = ErrFull
+	}
+	if err != nil {
+		s.settle()
+		return 0, 0, false, err
+	}
+	r.Room -= extra
+	s.keys.put(&t, hash, name, block.First, !existed)
+	return block.First, previous, existed, nil
+}
+
+// Allocate returns the next value of each key, in order. A key can occur several times. If one allocation fails,
+// the set stays unchanged, and the error is ErrFull or an *ExhaustedError.
+func (s *Set) Allocate(r Rules, keys []string) ([]int64, error) {
+	type step struct {
+		previous int64
+		existed  bool
+	}
+	values, undo := make([]int64, len(keys)), make([]step, 0, 16)
+	for i, key := range keys {
+		v, previous, existed, err := s.next(&r, key, 0)
+		if err == nil {
+			values[i], undo = v, append(undo, step{previous, existed})
+			continue
+		}
+		for i--; i >= 0; i-- {
+			if !undo[i].existed {
+				s.Delete(keys[i])
+				continue
+			}
+			t, name := s.trie(false), []byte(keys[i])
+			s.keys.put(&t, t.hash(name), name, undo[i].previous, false)
+		}
+		return nil, err
+	}
+	return values, nil
+}
+
+// AllocateOnce returns the value that is stored for a request. If there is none, it allocates the next value of the
+// key and stores it. It fails like Allocate.
+func (s *Set) AllocateOnce(r Rules, key, request string) (int64, error) {
+	if v, ok := s.Request(key, request); ok {
+		return v, nil
+	}
+	var buffer [maxName]byte
+	name := requestName(buffer[:0], key, request)
+	v, _, _, err := s.next(&r, key, entryBytes(len(name)))
+	if err == nil {
+		t := s.trie(true)
+		s.newer.put(&t, t.hash(name), name, v, true)
+	}
+	return v, err
+}
+
+// Load creates a key with the given last value, or moves an existing key forward to it. It never moves a key
+// backward. The value may be outside the bounds, as it can be after ALTER SEQUENCE. Load ignores r.Room.
+func (s *Set) Load(r Rules, key string, last int64) {
+	s.prepare(r.Seed)
+	t, name := s.trie(false), []byte(key)
+	hash := t.hash(name)
+	if v, ok := t.get(s.keys.root, hash, name); !ok || v != last && (last > v) == (r.Params.Increment > 0) {
+		s.keys.put(&t, hash, name, last, !ok)
+	}
+}
+
+// LoadRequest stores a request and loads its key. The retention period of the request starts again. If the request
+// is already stored with another value, LoadRequest changes nothing and returns false. It ignores r.Room.
+func (s *Set) LoadRequest(r Rules, q Request) bool {
+	v, stored := s.Request(q.Key, q.ID)
+	if stored && v != q.Value {
+		return false
+	}
+	s.Load(r, q.Key, q.Value)
+	var buffer [maxName]byte
+	t, name := s.trie(true), requestName(buffer[:0], q.Key, q.ID)
+	hash := t.hash(name)
+	if stored {
+		if _, newer := t.get(s.newer.root, hash, name); newer {
+			return true
+		}
+		s.older.remove(&t, maxDepth, hash, func(other []byte) bool { return bytes.Equal(other, name) })
+	}
+	s.newer.put(&t, hash, name, q.Value, true)
+	return true
+}
+
+// Delete removes a key and its requests. It does not scan the requests of other keys.
+func (s *Set) Delete(key string) {
+	s.prepare(s.seed)
+	t := s.trie(false)
+	s.keys.remove(&t, maxDepth, t.hash([]byte(key)), func(name []byte) bool { return string(name) == key })
+	t = s.trie(true)
+	hash := t.hash(requestName(nil, key, ""))
+	match := func(name []byte) bool {
+		other, _ := splitName(name)
+		return string(other) == key
+	}
+	s.newer.remove(&t, keyDepth, hash, match)
+	s.older.remove(&t, keyDepth, hash, match)
+	s.settle()
+}
+
+// Tick records that one unit of time has passed. It drops the older generation of requests if all of them have been
+// stored for at least retain units. The value of retain may differ from one call to the next.
+func (s *Set) Tick(retain uint32) {
+	if s.age++; s.age >= retain {
+		s.older, s.newer, s.age = s.newer, table{}, 0
+	}
+	s.settle()
+}

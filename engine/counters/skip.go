@@ -1,0 +1,77 @@
+package counters
+
+import (
+	"math"
+
+	"seqd/engine/sequence"
+)
+
+// skip records that all keys of a Set were advanced. Rewriting millions of values would block the Raft log, so a
+// leaf is rewritten only when it is next modified. Until then, readers apply the skip to each value that they read.
+type skip struct {
+	previous *skip
+	params   sequence.Params
+	steps    uint64
+}
+
+// since applies the skips after done, up to and including k, to the value of a key.
+func (k *skip) since(done *skip, v int64) int64 {
+	if k == done {
+		return v
+	}
+	v = k.previous.since(done, v)
+	if !k.params.InBounds(v) && !k.params.Cycle {
+		return v // the key is exhausted
+	}
+	return sequence.Skip(k.params, position(k.params, v), k.steps).LastValue
+}
+
+// applyTo applies the skips after done to all entries of a leaf.
+func (k *skip) applyTo(data []byte, done *skip) {
+	for i := 0; i < len(data); {
+		_, i = entryAt(data, i)
+		setValueAt(data, i, k.since(done, valueAt(data, i)))
+	}
+}
+
+// Skipper advances the keys of many sets. Sets that share nodes in memory and are advanced by the same Skipper can
+// still be written to a snapshot without visiting those nodes twice. The zero value is ready to use.
+type Skipper struct{ known map[skip]*skip }
+
+// Skip advances every existing key of s by the given number of values, in constant time.
+func (k *Skipper) Skip(s *Set, p sequence.Params, steps uint64) {
+	if steps == 0 || s.keys.root == nil {
+		return
+	}
+	next := skip{previous: s.skipped, params: p, steps: steps}
+	if k.known == nil {
+		k.known = map[skip]*skip{}
+	}
+	if k.known[next] == nil {
+		k.known[next] = &next
+	}
+	s.skipped = k.known[next]
+}
+
+// Suspend marks the set as suspended. The caller must then reject allocations.
+func (s *Set) Suspend() { s.suspended = true }
+
+// Resume ends a suspension, and advances every key by the given number of values. That includes the keys that do not
+// exist yet, because lost log entries may have created them.
+func (s *Set) Resume(p sequence.Params, steps uint64) {
+	new(Skipper).Skip(s, p, steps)
+	s.suspended = false
+	s.offset += min(steps, math.MaxUint64-s.offset)
+}
+
+// position returns the position of a key whose last value is v. A key that is outside the bounds is at its limit.
+func position(p sequence.Params, v int64) sequence.State {
+	switch {
+	case p.InBounds(v):
+	case p.Increment > 0:
+		v = p.Max
+	default:
+		v = p.Min
+	}
+	return sequence.State{LastValue: v, IsCalled: true}
+}

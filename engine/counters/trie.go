@@ -1,0 +1,289 @@
+package counters
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/dchest/siphash"
+)
+
+// The shape of a trie is part of the snapshot format, so these constants must never change.
+//
+// With four children per node, a leaf holds between about 32 and 128 entries at any size of the trie. A wider node
+// would split a full leaf into many small ones, which costs memory and garbage collection time.
+const (
+	slotBits = 2
+	fanout   = 1 << slotBits
+	maxDepth = 64 / slotBits
+	leafMax  = 128
+	// keyDepth is the number of levels of a request trie that depend on the key alone. All requests of a key are
+	// therefore in one subtree.
+	keyDepth = 12
+)
+
+const valueSize = 8
+
+// owner is a copy-on-write token. It must not be zero-sized, because such values may share one address.
+type owner struct{ _ byte }
+
+// node is a subtree of a trie. An empty subtree is nil.
+//
+// Invariant: a node is a leaf if and only if it has at most leafMax entries or is at maxDepth.
+type node struct {
+	owner    *owner
+	count    int // number of entries in the subtree
+	children [fanout]*node
+	// data holds the entries of a leaf, sorted by name, and is nil in an inner node. An entry consists of the length
+	// of its name (uvarint), the name, and the value (8 bytes, little endian).
+	data []byte
+	// skipped is the latest skip that the values in data include.
+	skipped *skip
+}
+
+// trie provides the operations on the nodes of one trie. It lives for the duration of one call to a Set.
+type trie struct {
+	k0, k1   uint64 // the key of the hash function
+	requests bool   // the names are those of requests (see requestName)
+	owner    *owner // only nodes with this token are modified in place
+	skipped  *skip  // the latest skip of the Set; nil for requests
+}
+
+// hash returns the path of a name. The highest bits select the child of the root.
+func (t *trie) hash(name []byte) uint64 {
+	h := siphash.Hash(t.k0, t.k1, name)
+	if !t.requests {
+		return h
+	}
+	const low = 1<<(64-keyDepth*slotBits) - 1
+	key, _ := splitName(name)
+	return siphash.Hash(t.k0, t.k1, key)&^low | h&low
+}
+
+func slot(hash uint64, depth int) uint64 { return hash >> (64 - slotBits*(depth+1)) % fanout }
+
+// entryAt returns the name of the entry that starts at offset i of a leaf, and the offset of the next entry.
+func entryAt(data []byte, i int) (name []byte, end int) {
+	length := int(data[i])
+	if i++; length >= 0x80 {
+		length = length&0x7f | int(data[i])<<7
+		i++
+	}
+	return data[i : i+length], i + length + valueSize
+}
+
+// valueAt returns the value of the entry that ends at the given offset.
+func valueAt(data []byte, end int) int64 {
+	return int64(binary.LittleEndian.Uint64(data[end-valueSize:]))
+}
+
+func setValueAt(data []byte, end int, v int64) {
+	binary.LittleEndian.PutUint64(data[end-valueSize:], uint64(v))
+}
+
+// find returns the offset at which the entry with the given name ends, or 0 if the leaf has no such entry.
+func find(data, name []byte) int {
+	last := len(name) - 1
+	for i := 0; i < len(data); {
+		other, end := entryAt(data, i)
+		// Names often have a common prefix, so the last byte rules out most entries without a call.
+		if len(other) == len(name) && (last < 0 || other[last] == name[last]) && bytes.Equal(other, name) {
+			return end
+		}
+		i = end
+	}
+	return 0
+}
+
+// resized returns a copy of data with room for at least size bytes. It rounds the capacity up only to the size class
+// of the allocator, whereas append would double it.
+func resized(data []byte, size int) []byte {
+	return append(slices.Grow([]byte(nil), size), data...)
+}
+
+// insert adds an entry to a leaf that does not contain the name.
+func insert(data, name []byte, v int64) []byte {
+	at := 0
+	for at < len(data) {
+		other, end := entryAt(data, at)
+		if bytes.Compare(other, name) > 0 {
+			break
+		}
+		at = end
+	}
+	var buffer [2 + maxName + valueSize]byte
+	entry := append(binary.AppendUvarint(buffer[:0], uint64(len(name))), name...)
+	entry = binary.LittleEndian.AppendUint64(entry, uint64(v))
+	if size := len(data) + len(entry); size > cap(data) {
+		data = resized(data, size)
+	}
+	data = data[:len(data)+len(entry)]
+	copy(data[at+len(entry):], data[at:])
+	copy(data[at:], entry)
+	return data
+}
+
+// descend follows a path for at most the given number of levels. It stops early at a leaf.
+func descend(n *node, hash uint64, levels int) *node {
+	for depth := 0; depth < levels && n != nil && n.data == nil; depth++ {
+		n = n.children[slot(hash, depth)]
+	}
+	return n
+}
+
+func (t *trie) get(root *node, hash uint64, name []byte) (int64, bool) {
+	if n := descend(root, hash, maxDepth); n != nil {
+		if end := find(n.data, name); end > 0 {
+			return t.skipped.since(n.skipped, valueAt(n.data, end)), true
+		}
+	}
+	return 0, false
+}
+
+// own returns a version of n that may be modified. The values of a leaf then include all skips.
+func (t *trie) own(n *node) *node {
+	if n.owner != t.owner {
+		next := *n
+		next.owner, next.data = t.owner, slices.Clone(n.data)
+		n = &next
+	}
+	if n.data != nil && n.skipped != t.skipped {
+		t.skipped.applyTo(n.data, n.skipped)
+		n.skipped = t.skipped
+	}
+	return n
+}
+
+// put stores an entry in the subtree n, and returns the new subtree. The caller states whether the name is new.
+func (t *trie) put(n *node, depth int, hash uint64, name []byte, v int64, isNew bool) *node {
+	if n == nil {
+		return &node{owner: t.owner, count: 1, data: insert(nil, name, v), skipped: t.skipped}
+	}
+	if n = t.own(n); isNew {
+		n.count++
+	}
+	switch {
+	case n.data == nil:
+		child := &n.children[slot(hash, depth)]
+		if next := t.put(*child, depth+1, hash, name, v, isNew); next != *child {
+			*child = next
+		}
+	case isNew:
+		n.data = insert(n.data, name, v)
+		t.split(n, depth)
+	default:
+		setValueAt(n.data, find(n.data, name), v)
+	}
+	return n
+}
+
+// split turns a leaf that has too many entries into an inner node.
+func (t *trie) split(n *node, depth int) {
+	if n.count <= leafMax || depth == maxDepth {
+		return
+	}
+	for i := 0; i < len(n.data); {
+		name, end := entryAt(n.data, i)
+		child := &n.children[slot(t.hash(name), depth)]
+		if *child == nil {
+			*child = &node{owner: t.owner, skipped: t.skipped, data: make([]byte, 0, len(n.data))}
+		}
+		(*child).count++
+		(*child).data = append((*child).data, n.data[i:end]...)
+		i = end
+	}
+	n.data, n.skipped = nil, nil
+	for _, child := range n.children {
+		if child != nil {
+			child.data = slices.Clone(child.data)
+			t.split(child, depth+1)
+		}
+	}
+}
+
+// remove deletes the entries that match, and returns the new subtree. It follows the path for the given number of
+// levels, and searches all nodes below that level. It adds the deleted entries to removed.
+func (t *trie) remove(n *node, depth, levels int, hash uint64, match func(name []byte) bool, removed *tally) *node {
+	if n == nil {
+		return nil
+	}
+	if n.data != nil {
+		return t.removeFromLeaf(n, match, removed)
+	}
+	before, children := removed.count, n.children
+	for i, child := range children {
+		if depth >= levels || uint64(i) == slot(hash, depth) {
+			children[i] = t.remove(child, depth+1, levels, hash, match, removed)
+		}
+	}
+	if removed.count == before {
+		return n
+	}
+	n = t.own(n)
+	n.children = children
+	if n.count -= int(removed.count - before); n.count > leafMax {
+		return n
+	}
+	return t.collapse(n)
+}
+
+func (t *trie) removeFromLeaf(n *node, match func(name []byte) bool, removed *tally) *node {
+	kept := 0 // length of the entries that stay
+	for i := 0; i < len(n.data); {
+		name, end := entryAt(n.data, i)
+		if match(name) {
+			removed.add(name)
+			n = t.own(n)
+			n.count--
+		} else {
+			if kept < i {
+				copy(n.data[kept:], n.data[i:end])
+			}
+			kept += end - i
+		}
+		i = end
+	}
+	switch {
+	case kept == 0:
+		return nil
+	case kept == len(n.data):
+	case kept+kept/8 < cap(n.data):
+		n.data = slices.Clone(n.data[:kept])
+	default:
+		n.data = n.data[:kept]
+	}
+	return n
+}
+
+// collapse replaces an inner node that has at most leafMax entries with a leaf.
+func (t *trie) collapse(n *node) *node {
+	if n.count == 0 {
+		return nil
+	}
+	var data []byte
+	t.all(n, func(name []byte, v int64) bool {
+		data = insert(data, name, v)
+		return true
+	})
+	return &node{owner: t.owner, count: n.count, data: data, skipped: t.skipped}
+}
+
+// all yields the entries of a subtree, and reports whether yield accepted all of them.
+func (t *trie) all(n *node, yield func(name []byte, v int64) bool) bool {
+	if n == nil {
+		return true
+	}
+	for _, child := range n.children {
+		if !t.all(child, yield) {
+			return false
+		}
+	}
+	for i := 0; i < len(n.data); {
+		name, end := entryAt(n.data, i)
+		if !yield(name, t.skipped.since(n.skipped, valueAt(n.data, end))) {
+			return false
+		}
+		i = end
+	}
+	return true
+}

@@ -1,0 +1,208 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+
+	"seqd/engine/counters"
+	"seqd/protocol/sqlstate"
+)
+
+// databaseKeys holds the keys and requests of one database. A branch starts with a copy of its template's.
+//
+// Invariant: only a database with the extension KeysExtension has keys, and only its existing sequences have sets.
+type databaseKeys struct {
+	sets  dense[*ownedSet] // keyed by sequence
+	usage counters.Usage   // sum over all sets
+	// suspendedBelow suspends every sequence that has a lower OID and no set. Such a sequence therefore keeps its
+	// set after it is resumed, even if the set is empty.
+	suspendedBelow OID
+}
+
+// ownedSet is a set with the copy-on-write token of the Store that may modify it (see Store.owner).
+type ownedSet struct {
+	owner *owner
+	set   *counters.Set
+}
+
+var keysExtensionKey = extensionKey(ExtensionOID(KeysExtension))
+
+// HasKeysExtension reports whether the extension KeysExtension is installed. It does not allocate memory.
+func (d *Database) HasKeysExtension() bool { return d.notes.find(keysExtensionKey) != nil }
+
+// KeyUsage returns the size of the keys and requests of all databases, in constant time.
+func (s *Store) KeyUsage() counters.Usage { return s.keyUsage }
+
+// DatabaseKeyUsage returns the size of the keys and requests of one database, in constant time.
+func (s *Store) DatabaseKeyUsage(database OID) counters.Usage {
+	d, _ := s.keys.get(database)
+	return d.usage
+}
+
+// Counters returns an immutable view of the keys and requests of a sequence, in constant time. The result is never
+// nil. Like Snapshot, Counters requires the same exclusive access as Apply.
+func (s *Store) Counters(id SequenceID) *counters.Set {
+	set, owned := s.set(id)
+	if owned {
+		return set.Snapshot()
+	}
+	return set.Fork()
+}
+
+// set returns the set of a sequence, which can be nil, and reports whether s may modify it in place.
+func (s *Store) set(id SequenceID) (set *counters.Set, owned bool) {
+	d, _ := s.keys.get(id.Database)
+	if o, ok := d.sets.get(id.Sequence); ok {
+		return o.set, s.owner != nil && o.owner == s.owner
+	}
+	if id.Sequence < d.suspendedBelow {
+		set = &counters.Set{}
+		set.Suspend()
+	}
+	return set, false
+}
+
+// changeSet lets a function modify the set of a sequence, and updates the usage.
+func (s *Store) changeSet(id SequenceID, change func(*counters.Set)) {
+	set, owned := s.set(id)
+	before := set.Usage()
+	if !owned {
+		set = set.Fork()
+	}
+	change(set)
+	if !owned || set.Usage() != before || set.IsZero() {
+		s.putSet(id, set, before)
+	}
+}
+
+// putSet stores a set that nothing else refers to, or removes the sequence's set if the argument is nil. The last
+// argument is the usage of the set that it replaces.
+func (s *Store) putSet(id SequenceID, set *counters.Set, before counters.Usage) {
+	if s.owner == nil {
+		s.owner = &owner{}
+	}
+	d, _ := s.keys.get(id.Database)
+	d.sets.owner = s.owner
+	if set == nil || set.IsZero() && id.Sequence >= d.suspendedBelow {
+		d.sets.delete(id.Sequence)
+	} else if o, ok := d.sets.get(id.Sequence); !ok || o.set != set {
+		d.sets.put(id.Sequence, &ownedSet{s.owner, set})
+	}
+	d.usage = d.usage.Plus(set.Usage()).Minus(before)
+	s.putDatabaseKeys(id.Database, d)
+}
+
+// putDatabaseKeys replaces the keys of a database.
+func (s *Store) putDatabaseKeys(database OID, d databaseKeys) {
+	s.keyUsage = s.keyUsage.Plus(d.usage).Minus(s.DatabaseKeyUsage(database))
+	if d.sets.root == nil && d.suspendedBelow == 0 {
+		s.keys.delete(database)
+	} else {
+		s.keys.put(database, d)
+	}
+}
+
+// eachSet calls visit for every set, in the order of the IDs. The callback may change the sets, but not add any.
+func (s *Store) eachSet(visit func(SequenceID, *Sequence, *counters.Set)) {
+	var ids []SequenceID
+	s.keys.all(func(database OID, d databaseKeys) bool {
+		d.sets.all(func(oid OID, _ *ownedSet) bool { ids = append(ids, SequenceID{database, oid}); return true })
+		return true
+	})
+	for _, id := range ids {
+		seq, _ := s.sequence(id)
+		set, _ := s.set(id)
+		visit(id, seq, set)
+	}
+}
+
+func (s *Store) applyAllocate(c *Allocate) Result {
+	r := Result{Keys: make([]KeyResult, len(c.Calls))}
+	start := s.keyUsage.Bytes
+	for i := range c.Calls {
+		call, result := &c.Calls[i], &r.Keys[i]
+		db, _ := s.catalog.DatabaseByOID(call.ID.Database)
+		seq, err := keyedSequence(db, call.ID.Sequence)
+		if err == nil {
+			err = call.Check()
+		}
+		if set, _ := s.set(call.ID); err == nil && set.Suspended() {
+			err = errSuspended(seq)
+		}
+		if result.Err = err; err != nil || len(call.Keys) == 0 {
+			continue
+		}
+		rules := counters.Rules{Params: seq.Params, Seed: c.Seed, Room: max(c.Room, 0) - (s.keyUsage.Bytes - start)}
+		s.changeSet(call.ID, func(set *counters.Set) { *result = allocate(set, seq, rules, call) })
+	}
+	return r
+}
+
+// keyedSequence returns a sequence that can have keys. The database may be nil.
+func keyedSequence(db *Database, oid OID) (*Sequence, *sqlstate.Error) {
+	var seq *Sequence
+	if db != nil {
+		seq, _ = db.SequenceByOID(oid)
+	}
+	switch {
+	case seq == nil:
+		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", oid)
+	case !db.HasKeysExtension():
+		return nil, errNoKeysExtension()
+	}
+	return seq, CheckKeyed(seq)
+}
+
+func allocate(set *counters.Set, seq *Sequence, rules counters.Rules, call *KeyCall) KeyResult {
+	var values []int64
+	var err error
+	if call.Idempotent {
+		values = make([]int64, 1)
+		values[0], err = set.AllocateOnce(rules, call.Keys[0], call.Request)
+	} else {
+		values, err = set.Allocate(rules, call.Keys)
+	}
+	if err == nil {
+		return KeyResult{Values: values}
+	}
+	if exhausted, ok := errors.AsType[*counters.ExhaustedError](err); ok {
+		e := LimitReached(seq, exhausted.Err)
+		e.Message += fmt.Sprintf(" for key \"%s\"", exhausted.Key)
+		return KeyResult{Err: e}
+	}
+	return KeyResult{Err: errKeyMemory()}
+}
+
+func (s *Store) applyTick() {
+	s.eachSet(func(id SequenceID, seq *Sequence, set *counters.Set) {
+		if set.Usage().Requests > 0 && seq.Retain() != RetainForever {
+			s.changeSet(id, func(set *counters.Set) { set.Tick(seq.Retain()) })
+		}
+	})
+}
+
+// skipKeys advances every existing key. Its running time does not depend on the number of keys.
+func (s *Store) skipKeys(steps uint64) {
+	var skipper counters.Skipper
+	s.eachSet(func(id SequenceID, seq *Sequence, set *counters.Set) {
+		if set.Len() > 0 {
+			s.changeSet(id, func(set *counters.Set) { skipper.Skip(set, seq.Params, steps) })
+		}
+	})
+}
+
+// SuspendKeys suspends keyed calls on every sequence of the databases that have the extension KeysExtension, and
+// returns those databases. Sequences without keys are included, because lost log entries may have created their first
+// keys. The change is not replicated, so use SuspendKeys only to prepare the initial state of a new cluster.
+func (s *Store) SuspendKeys() (suspended []*Database) {
+	s.eachSet(func(id SequenceID, _ *Sequence, _ *counters.Set) { s.changeSet(id, (*counters.Set).Suspend) })
+	for db := range s.catalog.Databases {
+		if db.HasKeysExtension() && db.SequenceCount() > 0 {
+			d, _ := s.keys.get(db.OID)
+			d.suspendedBelow = s.catalog.NextOID()
+			s.putDatabaseKeys(db.OID, d)
+			suspended = append(suspended, db)
+		}
+	}
+	return suspended
+}

@@ -1,0 +1,169 @@
+package engine
+
+import (
+	"math"
+
+	"seqd/engine/counters"
+	"seqd/protocol/sqlstate"
+)
+
+// KeysExtension is the name of the extension that provides counters per key and idempotent requests.
+const KeysExtension = "seqd_keys"
+
+// MaxAllocate is the maximum number of keys in one Allocate command, and therefore also in one call.
+const MaxAllocate = 4096
+
+// UnlimitedRoom is the value of Allocate.Room and Commit.KeyRoom that imposes no limit.
+const UnlimitedRoom int64 = math.MaxInt64
+
+// Allocate is the command that allocates values from keys. Its calls are executed in order, and each succeeds or
+// fails independently. Result.Keys has one element per call. The command never changes the catalog or a position.
+type Allocate struct {
+	Calls []KeyCall
+	// Seed is a random number that the leader chooses. A sequence that receives its first key adopts it.
+	Seed counters.Seed
+	// Room is the number of bytes that new keys and requests may use. The leader computes it from its memory limit
+	// and Store.KeyUsage. If it is zero or negative, only existing keys and requests work.
+	Room int64
+}
+
+// KeyCall is one SQL call. It allocates one value for each element of Keys, or no values at all.
+type KeyCall struct {
+	ID   SequenceID
+	Keys []string
+	// Request is the client's request ID. It is used if Idempotent is set, and Keys must then have one element.
+	Request    string
+	Idempotent bool
+}
+
+// KeyResult is the outcome of a KeyCall: either one value per key, or an error.
+type KeyResult struct {
+	Values []int64
+	Err    *sqlstate.Error
+}
+
+// Tick is the command that ages the stored requests by one minute. The leader proposes it only while requests are
+// stored.
+//
+// Invariant: the leader proposes a Tick at least one minute after it applied the previous one, and at least one
+// minute after it became leader.
+type Tick struct{}
+
+func (*Allocate) command() {}
+func (*Tick) command()     {}
+
+// ChangeKeys holds changes to the keys of one sequence. A Commit can have several for the same sequence. It first
+// executes the deletions of all of them, because a transaction does not see the keys that it loads. It then executes
+// the other fields, in the order of the list and of the fields.
+type ChangeKeys struct {
+	Sequence OID
+	// Delete lists keys to delete, each with the value that the transaction read. The commit fails with 40001
+	// (serialization_failure) if a key exists with another value.
+	Delete []KeyValue
+	// Load lists keys to create or to move forward.
+	Load []KeyValue
+	// Requests lists requests to store. The commit fails with 23505 (unique_violation) if a request is already stored
+	// with another value.
+	Requests []counters.Request
+	// Resume ends a suspension, and advances all existing and future keys by Skip values.
+	Resume bool
+	Skip   uint64
+}
+
+// KeyValue is a key with its last value.
+type KeyValue struct {
+	Key   string
+	Value int64
+}
+
+// Len returns the number of changes.
+func (c *ChangeKeys) Len() int {
+	n := len(c.Delete) + len(c.Load) + len(c.Requests)
+	if c.Resume {
+		n++
+	}
+	return n
+}
+
+// Size returns the approximate size of c in a log entry, in bytes.
+func (c *ChangeKeys) Size() int {
+	size := 16 * (1 + c.Len())
+	for _, list := range [][]KeyValue{c.Delete, c.Load} {
+		for i := range list {
+			size += len(list[i].Key)
+		}
+	}
+	for i := range c.Requests {
+		size += len(c.Requests[i].Key) + len(c.Requests[i].ID)
+	}
+	return size
+}
+
+// Check returns an error if the call exceeds a limit. A call that fails this check must not be proposed.
+func (c *KeyCall) Check() *sqlstate.Error {
+	if len(c.Keys) > MaxAllocate {
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(c.Keys), MaxAllocate).
+			WithHint("Split the array into several calls.")
+	}
+	if c.Idempotent && len(c.Keys) != 1 || !c.Idempotent && c.Request != "" {
+		return sqlstate.New(sqlstate.InternalError, "a request ID requires an idempotent call with exactly one key")
+	}
+	for _, key := range c.Keys {
+		if err := CheckKey(key, c.Request); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckKey returns an error if a key or a request ID is too long.
+func CheckKey(key, request string) *sqlstate.Error {
+	what, length, limit := "key", len(key), counters.MaxKey
+	if length <= limit {
+		what, length, limit = "request ID", len(request), counters.MaxRequest
+	}
+	if length <= limit {
+		return nil
+	}
+	return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "%s is too long: %d bytes, the limit is %d", what, length, limit).
+		WithHint("Use a shorter " + what + ", or a hash of it.")
+}
+
+// CheckKeyed returns an error if a sequence cannot have keys.
+func CheckKeyed(seq *Sequence) *sqlstate.Error {
+	switch {
+	case seq.Persistence == Temporary:
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "temporary sequence \"%s\" cannot have keys", seq.Name).
+			WithHint("Use a permanent sequence.")
+	case seq.Values() != PlainValues:
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"sequence \"%s\" cannot have keys, because it has the option values=%s", seq.Name, seq.Values()).
+			WithHint("Use a separate sequence for the keys.")
+	}
+	return nil
+}
+
+// ErrHasKeys returns the error for setting the "values" option of a sequence that has keys.
+func ErrHasKeys(seq *Sequence) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot set values=%s on sequence \"%s\", because it has keys", seq.Values(), seq.Name).
+		WithHint("Use a separate sequence, or delete the keys from sequence_keys first.")
+}
+
+func errSuspended(seq *Sequence) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the keys of sequence \"%s\" are suspended", seq.Name).
+		WithDetail("The cluster was restored or recovered, so the most recent allocations may have been lost.").
+		WithHint("Insert the highest value in use of each key into sequence_keys, and then call seqd.resume_keys(sequence). " +
+			"To skip n values of every key instead, call seqd.resume_keys(sequence, skip => n).")
+}
+
+func errKeyMemory() *sqlstate.Error {
+	return sqlstate.New(sqlstate.OutOfMemory, "out of memory for new keys and requests").
+		WithDetail("Existing keys and stored requests continue to work.").
+		WithHint("Delete unused keys from sequence_keys, shorten the \"retain\" option, or raise --key-memory on every node.")
+}
+
+func errNoKeysExtension() *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "extension \"%s\" is not installed in this database", KeysExtension).
+		WithHint("Run CREATE EXTENSION " + KeysExtension + ", and commit the transaction.")
+}

@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"seqd/engine/counters"
+	"seqd/protocol/sqlstate"
+)
+
+// keyDraft holds the changes that a Commit makes to keys, until the whole Commit is known to be valid.
+type keyDraft struct {
+	store *Store
+	c     *Commit
+	db    *Database // the database after the Commit's writes
+	clear bool      // the Commit drops the extension, and with it all existing keys
+	sets  map[OID]*counters.Set
+	order []OID // the keys of sets, in the order of their first use
+}
+
+// draftKeys validates the effects of a Commit on keys and computes the new sets. It does not modify s.
+func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) {
+	if _, has := s.keys.get(c.Database); !has && len(c.Keys) == 0 {
+		return nil, nil
+	}
+	d := &keyDraft{store: s, c: c, db: db, clear: c.ClearKeys || !db.HasKeysExtension(), sets: map[OID]*counters.Set{}}
+	for i := range c.Keys {
+		if err := d.delete(&c.Keys[i]); err != nil {
+			return nil, err
+		}
+	}
+	for i := range c.Keys {
+		if err := d.load(&c.Keys[i]); err != nil {
+			return nil, err
+		}
+	}
+	for _, w := range c.Writes {
+		if put, ok := w.(*PutSequence); ok && put.Sequence.Values() != PlainValues && d.current(put.Sequence.OID).Len() > 0 {
+			return nil, ErrHasKeys(&put.Sequence)
+		}
+	}
+	var growth int64
+	for _, oid := range d.order {
+		growth += d.sets[oid].Bytes() - d.committed(oid).Bytes()
+	}
+	if d.clear {
+		growth -= s.DatabaseKeyUsage(c.Database).Bytes
+	}
+	if growth > max(c.KeyRoom, 0) {
+		return nil, errKeyMemory()
+	}
+	return d, nil
+}
+
+// committed returns the set that the changes to a sequence start from.
+func (d *keyDraft) committed(oid OID) *counters.Set {
+	if d.clear {
+		return nil
+	}
+	set, _ := d.store.set(SequenceID{d.c.Database, oid})
+	return set
+}
+
+func (d *keyDraft) current(oid OID) *counters.Set {
+	if set := d.sets[oid]; set != nil {
+		return set
+	}
+	return d.committed(oid)
+}
+
+// writable returns the new set of a sequence. It shares nodes with the committed set, which is not modified while
+// the draft exists.
+func (d *keyDraft) writable(oid OID) *counters.Set {
+	if d.sets[oid] == nil {
+		d.sets[oid], d.order = d.committed(oid).Fork(), append(d.order, oid)
+	}
+	return d.sets[oid]
+}
+
+func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
+	seq, ok := d.db.SequenceByOID(change.Sequence)
+	if !ok || !d.db.HasKeysExtension() {
+		return errConcurrentUpdate()
+	}
+	set := d.writable(seq.OID)
+	for _, k := range change.Delete {
+		if v, exists := set.Get(k.Key); exists && v != k.Value {
+			return errConcurrentUpdate().WithDetail("Key \"" + k.Key + "\" of sequence \"" + seq.Name + "\" has advanced since the transaction read it.")
+		} else if exists {
+			set.Delete(k.Key)
+		}
+	}
+	return nil
+}
+
+func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
+	seq, _ := d.db.SequenceByOID(change.Sequence)
+	if err := CheckKeyed(seq); err != nil && len(change.Load)+len(change.Requests) > 0 {
+		return err
+	}
+	set, rules := d.writable(seq.OID), counters.Rules{Params: seq.Params, Seed: d.c.KeySeed}
+	for _, k := range change.Load {
+		set.Load(rules, k.Key, k.Value)
+	}
+	for _, q := range change.Requests {
+		if !set.LoadRequest(rules, q) {
+			stored, _ := set.Request(q.Key, q.ID)
+			return sqlstate.Errorf(sqlstate.UniqueViolation, "request \"%s\" for key \"%s\" of sequence \"%s\" already has the value %d",
+				q.ID, q.Key, seq.Name, stored).WithHint("To replace the requests of a key, delete the key from sequence_keys first.")
+		}
+	}
+	if change.Resume {
+		set.Resume(seq.Params, change.Skip)
+	}
+	return nil
+}
+
+// commit stores the new sets, and removes those of dropped sequences. A nil draft has no changes.
+func (d *keyDraft) commit() {
+	if d == nil {
+		return
+	}
+	if d.clear {
+		d.store.putDatabaseKeys(d.c.Database, databaseKeys{})
+	}
+	replace := func(oid OID, set *counters.Set) {
+		if old := d.committed(oid); old != nil || set != nil {
+			d.store.putSet(SequenceID{d.c.Database, oid}, set, old.Usage())
+		}
+	}
+	for _, oid := range d.order {
+		replace(oid, d.sets[oid])
+	}
+	for _, w := range d.c.Writes {
+		if drop, ok := w.(*DropSequence); ok {
+			replace(drop.OID, nil)
+		}
+	}
+}

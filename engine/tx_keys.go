@@ -1,0 +1,122 @@
+package engine
+
+import (
+	"strings"
+
+	"seqd/engine/bigslice"
+	"seqd/engine/counters"
+)
+
+// txKeys holds a transaction's changes to keys. A savepoint is a copy of this struct.
+//
+// Invariant: an element of changes is modified only while Tx.openKeys refers to it, and a savepoint clears that map.
+type txKeys struct {
+	changes []ChangeKeys
+	// dropped is set if the transaction has dropped the extension. That discards the changes before the index first.
+	dropped bool
+	first   int
+}
+
+// maxChangeKeys is the maximum number of changes in one ChangeKeys, so that a large commit can be split into chunks
+// between the elements of Commit.Keys.
+const maxChangeKeys = 512
+
+// The memory that a transaction needs for a ChangeKeys and for one change, excluding the strings, in bytes.
+const (
+	changeKeysBytes = 128
+	keyChangeBytes  = 48
+)
+
+// LoadKey creates a key or moves it forward when the transaction commits.
+func (t *Tx) LoadKey(seq *Sequence, key string, last int64) error {
+	c, err := t.changeKeys(seq, key, "")
+	if err == nil {
+		c.Load = append(c.Load, KeyValue{strings.Clone(key), last})
+	}
+	return err
+}
+
+// LoadRequest stores a request and moves its key forward when the transaction commits.
+func (t *Tx) LoadRequest(seq *Sequence, key, request string, value int64) error {
+	c, err := t.changeKeys(seq, key, request)
+	if err == nil {
+		c.Requests = append(c.Requests, counters.Request{Key: strings.Clone(key), ID: strings.Clone(request), Value: value})
+	}
+	return err
+}
+
+// DeleteKey deletes a key and its requests when the transaction commits. The last argument is the value that the
+// transaction read. The deletion does not affect the keys and requests that the transaction itself loads.
+func (t *Tx) DeleteKey(seq *Sequence, key string, seen int64) error {
+	c, err := t.changeKeys(seq, key, "")
+	if err == nil {
+		c.Delete = append(c.Delete, KeyValue{strings.Clone(key), seen})
+	}
+	return err
+}
+
+// ResumeKeys ends the suspension of a sequence when the transaction commits. It also advances all existing and
+// future keys by the given number of values, even if the sequence is not suspended.
+func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
+	c, err := t.changeKeys(seq, "", "")
+	if err == nil {
+		c.Resume, c.Skip = true, skip
+		delete(t.openKeys, seq.OID) // later changes must be executed after this one
+	}
+	return err
+}
+
+// KeyChanges returns the pending changes to keys. The caller must not modify them.
+func (t *Tx) KeyChanges() []ChangeKeys {
+	if t == nil {
+		return nil
+	}
+	return t.keys.changes[t.keys.first:]
+}
+
+// changeKeys validates one change, counts it toward RowUsage.Written, and returns the ChangeKeys to add it to.
+func (t *Tx) changeKeys(seq *Sequence, key, request string) (*ChangeKeys, error) {
+	if err := CheckKeyed(seq); err != nil {
+		return nil, err
+	}
+	if err := CheckKey(key, request); err != nil {
+		return nil, err
+	}
+	i, ok := t.openKeys[seq.OID]
+	if !ok || t.keys.changes[i].Len() == maxChangeKeys {
+		if t.openKeys == nil {
+			t.openKeys = map[OID]int{}
+		}
+		i = len(t.keys.changes)
+		t.openKeys[seq.OID], t.keys.changes = i, bigslice.Append(t.keys.changes, ChangeKeys{Sequence: seq.OID})
+		t.usage.Written += changeKeysBytes
+	}
+	t.usage.Written += int64(keyChangeBytes + len(key) + len(request))
+	return &t.keys.changes[i], nil
+}
+
+// dropKeys records that the transaction has dropped the extension.
+func (t *Tx) dropKeys() {
+	t.keys.dropped, t.keys.first, t.openKeys = true, len(t.keys.changes), nil
+}
+
+// rollbackKeys undoes the changes to keys since a savepoint.
+func (t *Tx) rollbackKeys(saved txKeys) {
+	n := min(len(saved.changes), len(t.keys.changes))
+	clear(t.keys.changes[n:])
+	t.keys, t.openKeys = txKeys{t.keys.changes[:n], saved.dropped, min(saved.first, n)}, nil
+}
+
+// addKeys adds the changes to keys to c, except those of sequences that the transaction has dropped.
+func (t *Tx) addKeys(c *Commit) {
+	if i, written := t.at[keysExtensionKey]; written && t.keys.dropped {
+		// Dropping an extension and creating it again results in a single write, which replaces the extension.
+		put, ok := t.writes[i].(*Put)
+		c.ClearKeys = ok && put.Expect != 0
+	}
+	for _, change := range t.KeyChanges() {
+		if _, exists := t.Get(RelationKey(change.Sequence)).(*Sequence); exists {
+			c.Keys, c.KeyRoom = append(c.Keys, change), UnlimitedRoom
+		}
+	}
+}
