@@ -210,6 +210,8 @@ func (*SkipAll) command()        {}
 func (*CreateDatabase) command() {}
 func (*DropDatabase) command()   {}
 func (*Recheck) command()        {}
+func (*Allocate) command()       {}
+func (*Tick) command()           {}
 
 func (w *PutSequence) key() Key  { return w.Sequence.Key() }
 func (w *DropSequence) key() Key { return RelationKey(w.OID) }

@@ -43,6 +43,9 @@
 // Tx.Commit returns the command to propose, or nil if only temporary objects changed. After the command is
 // committed, Tx.KeepTemp saves the changes to temporary objects, which each session stores in its own Temp.
 //
+// Counters per key are not part of the catalog. The commands Allocate and Tick change them directly. Tx.LoadKey and
+// the methods next to it collect changes that take effect at commit. Store.Counters reads them (see engine/counters).
+//
 // CREATE DATABASE and DROP DATABASE are separate commands, CreateDatabase and DropDatabase. To rename a database or
 // change its owner, Put its DatabaseInfo.
 package engine

@@ -102,17 +102,24 @@ func (s *Store) putDatabaseKeys(database OID, d databaseKeys) {
 	}
 }
 
-// eachSet calls visit for every set, in the order of the IDs. The callback may change the sets, but not add any.
-func (s *Store) eachSet(visit func(SequenceID, *Sequence, *counters.Set)) {
-	var ids []SequenceID
+// eachSet calls visit for every set whose usage passes the filter, in the order of the IDs. The filter must also
+// accept the total of the set's database. The callback may change the set.
+func (s *Store) eachSet(filter func(counters.Usage) bool, visit func(SequenceID, *Sequence, *counters.Set)) {
+	var sets []StoredSet
 	s.keys.all(func(database OID, d databaseKeys) bool {
-		d.sets.all(func(oid OID, _ *ownedSet) bool { ids = append(ids, SequenceID{database, oid}); return true })
+		if filter(d.usage) {
+			d.sets.all(func(oid OID, o *ownedSet) bool {
+				if filter(o.set.Usage()) {
+					sets = append(sets, StoredSet{SequenceID{database, oid}, o.set})
+				}
+				return true
+			})
+		}
 		return true
 	})
-	for _, id := range ids {
-		seq, _ := s.sequence(id)
-		set, _ := s.set(id)
-		visit(id, seq, set)
+	for _, x := range sets {
+		seq, _ := s.sequence(x.ID)
+		visit(x.ID, seq, x.Set)
 	}
 }
 
@@ -174,8 +181,8 @@ func allocate(set *counters.Set, seq *Sequence, rules counters.Rules, call *KeyC
 }
 
 func (s *Store) applyTick() {
-	s.eachSet(func(id SequenceID, seq *Sequence, set *counters.Set) {
-		if set.Usage().Requests > 0 && seq.Retain() != RetainForever {
+	s.eachSet(hasRequests, func(id SequenceID, seq *Sequence, _ *counters.Set) {
+		if seq.Retain() != RetainForever {
 			s.changeSet(id, func(set *counters.Set) { set.Tick(seq.Retain()) })
 		}
 	})
@@ -184,10 +191,8 @@ func (s *Store) applyTick() {
 // skipKeys advances every existing key. Its running time does not depend on the number of keys.
 func (s *Store) skipKeys(steps uint64) {
 	var skipper counters.Skipper
-	s.eachSet(func(id SequenceID, seq *Sequence, set *counters.Set) {
-		if set.Len() > 0 {
-			s.changeSet(id, func(set *counters.Set) { skipper.Skip(set, seq.Params, steps) })
-		}
+	s.eachSet(hasKeys, func(id SequenceID, seq *Sequence, _ *counters.Set) {
+		s.changeSet(id, func(set *counters.Set) { skipper.Skip(set, seq.Params, steps) })
 	})
 }
 
@@ -195,7 +200,10 @@ func (s *Store) skipKeys(steps uint64) {
 // returns those databases. Sequences without keys are included, because lost log entries may have created their first
 // keys. The change is not replicated, so use SuspendKeys only to prepare the initial state of a new cluster.
 func (s *Store) SuspendKeys() (suspended []*Database) {
-	s.eachSet(func(id SequenceID, _ *Sequence, _ *counters.Set) { s.changeSet(id, (*counters.Set).Suspend) })
+	sets, _ := s.StoredKeys()
+	for _, x := range sets {
+		s.changeSet(x.ID, (*counters.Set).Suspend)
+	}
 	for db := range s.catalog.Databases {
 		if db.HasKeysExtension() && db.SequenceCount() > 0 {
 			d, _ := s.keys.get(db.OID)

@@ -49,9 +49,6 @@ type KeyResult struct {
 // minute after it became leader.
 type Tick struct{}
 
-func (*Allocate) command() {}
-func (*Tick) command()     {}
-
 // ChangeKeys holds changes to the keys of one sequence. A Commit can have several for the same sequence. It first
 // executes the deletions of all of them, because a transaction does not see the keys that it loads. It then executes
 // the other fields, in the order of the list and of the fields.

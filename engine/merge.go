@@ -32,6 +32,8 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 		return id.Database == earlier.Template || id.Database == earlier.Database.OID
 	case *DropDatabase:
 		return id.Database == earlier.OID
+	case *Allocate, *Tick:
+		return false
 	}
 	return true
 }
@@ -46,8 +48,8 @@ func (w *PutSequence) definesOnly() bool {
 // Merge adds to s the changes that were made in a copy of s. The first argument is the copy before those changes,
 // and the second is the copy after them. The result is the same as if s had applied all commands in Raft log order.
 //
-// Invariant: since the copy was made, nothing but sequence positions has changed in s. Conflicts returned false for
-// each of those sequences.
+// Invariant: since the copy was made, nothing but sequence positions and keys has changed in s. Conflicts returned
+// false for each of those positions, and KeyScope.Overlaps for each Allocate.
 func (s *Store) Merge(start, next *Store) {
 	s.catalog, s.rows, s.contents = next.catalog, next.rows.fork(), nil
 	positions := next.positions.fork()
@@ -68,30 +70,39 @@ func (s *Store) Merge(start, next *Store) {
 		return true
 	})
 	s.positions = positions
+	s.mergeKeys(start, next)
 }
 
-// The function "changed" compares two versions of the radix tree that holds a database's sequence positions. It
-// yields the positions that were added or modified in the newer version. The newer version must still contain every
-// OID of the older one.
-func changed(was, now *node[packed], yield func(OID, packed)) {
+// The function "changed" compares two versions of a radix tree. It yields the entries that were added or modified in
+// the newer version. The newer version must still contain every OID of the older one.
+func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 	if was == now {
 		return
 	}
-	before := dense[packed]{root: was}
-	for i, c := range now.children {
-		var old *node[packed]
-		if was != nil && was.first == now.first && was.level == now.level {
-			old = was.children[i]
-		}
-		changed(old, c, yield)
+	before := dense[V]{root: was}
+	for _, c := range now.children {
+		changed(was.within(c), c, yield)
 	}
 	if now.level > 0 {
 		return
 	}
-	now.all(func(oid OID, p packed) bool {
+	now.all(func(oid OID, p V) bool {
 		if old, ok := before.get(oid); !ok || old != p {
 			yield(oid, p)
 		}
 		return true
 	})
+}
+
+// within descends from n to the first node whose level is at most that of other, following the range of other. It
+// returns nil if n has no entries in that range. The receiver may be nil.
+func (n *node[V]) within(other *node[V]) *node[V] {
+	for n != nil && n.level > other.level {
+		i, _, found := n.at(other.first)
+		if !found || !n.covers(other.first) {
+			return nil
+		}
+		n = n.children[i]
+	}
+	return n
 }

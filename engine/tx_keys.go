@@ -24,7 +24,7 @@ const maxChangeKeys = 512
 // The memory that a transaction needs for a ChangeKeys and for one change, excluding the strings, in bytes.
 const (
 	changeKeysBytes = 128
-	keyChangeBytes  = 48
+	keyChangeBytes  = 40
 )
 
 // LoadKey creates a key or moves it forward when the transaction commits.

@@ -16,6 +16,9 @@ import (
 // Invariant: the final state is the same as if all commands had been applied in log order. Two rules ensure this.
 // First, later commits and other catalog changes are queued after the transaction and are also applied
 // asynchronously. Second, a command that changes sequence positions waits if it conflicts with a queued command.
+//
+// An engine.Allocate is also applied immediately, unless it overlaps with a queued command. It is then queued too,
+// because waiting for the queue would block the reservations that follow it in the log.
 
 // task is a command that a background goroutine applies, so that it does not block Raft's FSM goroutine.
 type task struct {
@@ -23,8 +26,9 @@ type task struct {
 	request     codec.Request
 	command     engine.Command
 	writes      map[engine.OID]engine.Write // the writes of a Commit, keyed by relation OID
-	chunked     bool                        // the command was assembled from chunks
-	done        bool                        // the command has been applied and its changes have been merged into FSM.store
+	keys        engine.KeyScope
+	chunked     bool // the command was assembled from chunks
+	done        bool // the command has been applied and its changes have been merged into FSM.store
 	result      chan Response
 }
 
@@ -86,11 +90,12 @@ func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.
 		whole.Writes = append(whole.Writes, f.state.Chunks[i].Writes...)
 	}
 	whole.Writes = append(whole.Writes, c.Writes...)
-	whole.Rows = nil
+	whole.Rows, whole.Keys = nil, nil
 	for i := range f.state.Chunks {
 		whole.Rows = append(whole.Rows, f.state.Chunks[i].Rows...)
+		whole.Keys = append(whole.Keys, f.state.Chunks[i].Keys...)
 	}
-	whole.Rows = append(whole.Rows, c.Rows...)
+	whole.Rows, whole.Keys = append(whole.Rows, c.Rows...), append(whole.Keys, c.Keys...)
 	writes := f.tasks.next
 	bySequence(writes, c.Writes)
 	f.discardChunks()
@@ -105,7 +110,7 @@ func (f *FSM) assemble(id uint64, c *engine.Commit) (*engine.Commit, map[engine.
 //
 // The caller must hold f.mu, which is released while waiting.
 func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
-	if e.Command == nil || e.Join == 0 && len(f.tasks.list) == 0 {
+	if e.Command == nil || e.Join == 0 && len(f.tasks.list) == 0 && !f.store.SlowOnKeys(e.Command) {
 		return false
 	}
 	if e.Request.Counter != 0 {
@@ -129,13 +134,18 @@ func (f *FSM) applyAsync(index, term uint64, e *codec.Entry, r *Response) bool {
 			r.Fenced = true
 			return false
 		}
-	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll:
+	case *engine.CreateDatabase, *engine.DropDatabase, *engine.SkipAll, *engine.Tick:
+	case *engine.Allocate:
+		if !slices.ContainsFunc(f.tasks.list, func(t *task) bool { return t.keys.Overlaps(c) }) {
+			return false
+		}
 	default:
 		if f.conflictsWithTasks(e.Command) {
 			f.await()
 		}
 		return false
 	}
+	t.keys = engine.KeyScopeOf(t.command, t.writes)
 	if t.request.Counter != 0 {
 		remember(f.state, index, t.request, engine.Result{})
 	}

@@ -75,3 +75,18 @@ func position(p sequence.Params, v int64) sequence.State {
 	}
 	return sequence.State{LastValue: v, IsCalled: true}
 }
+
+// CountExhausted returns the number of keys that have no values left. It reads every key.
+func (s *Set) CountExhausted(p sequence.Params) (n int64) {
+	if s == nil || p.Cycle {
+		return 0
+	}
+	t := s.trie(false)
+	t.all(s.keys.root, func(_ []byte, v int64) bool {
+		if p.StepsLeft(position(p, v).LastValue) == 0 {
+			n++
+		}
+		return true
+	})
+	return n
+}

@@ -228,31 +228,31 @@ func (t *trie) remove(n *node, depth, levels int, hash uint64, match func(name [
 }
 
 func (t *trie) removeFromLeaf(n *node, match func(name []byte) bool, removed *tally) *node {
-	kept := 0 // length of the entries that stay
+	count, size := 0, 0 // of the entries that stay
 	for i := 0; i < len(n.data); {
 		name, end := entryAt(n.data, i)
 		if match(name) {
 			removed.add(name)
-			n = t.own(n)
-			n.count--
 		} else {
-			if kept < i {
-				copy(n.data[kept:], n.data[i:end])
-			}
-			kept += end - i
+			count, size = count+1, size+end-i
 		}
 		i = end
 	}
-	switch {
-	case kept == 0:
+	switch count {
+	case 0:
 		return nil
-	case kept == len(n.data):
-	case kept+kept/8 < cap(n.data):
-		n.data = slices.Clone(n.data[:kept])
-	default:
-		n.data = n.data[:kept]
+	case n.count:
+		return n
 	}
-	return n
+	next := &node{owner: t.owner, count: count, data: resized(nil, size), skipped: n.skipped}
+	for i := 0; i < len(n.data); {
+		name, end := entryAt(n.data, i)
+		if !match(name) {
+			next.data = append(next.data, n.data[i:end]...)
+		}
+		i = end
+	}
+	return next
 }
 
 // collapse replaces an inner node that has at most leafMax entries with a leaf.

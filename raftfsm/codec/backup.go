@@ -16,6 +16,9 @@ import (
 // BackupVersion is the backup format version that this release writes. All earlier versions can be read too.
 const BackupVersion = 1
 
+// This declaration stops compiling when a format is added. WriteBackup must then detect the data that needs it.
+const _ uint = KindsFormat - EntryVersion
+
 const backupMagic = "seqdback"
 
 // maxBackupInfo is the maximum size of an encoded BackupInfo, in bytes. It limits the reader's allocation.
@@ -61,8 +64,12 @@ func WriteBackup(out io.Writer, info BackupInfo, h Header, s *engine.Store, clus
 	// Prefer format 5 (viewsFormat), so that release 0.3.0 can verify and restore the backup. Format 6
 	// (LargeFormat) is needed only for longer records, and for the options and row values of OptionsFormat. To find
 	// out whether format 5 is sufficient, first write the snapshot in that format and discard the output.
-	if EntryVersion > LargeFormat || info.ExtendedValues || WriteSnapshot(&trialWriter{}, h, s, c) != nil {
-		c.Format = EntryVersion
+	// KindsFormat is needed only if the catalog uses its features.
+	switch {
+	case usesKinds(s):
+		c.Format = KindsFormat
+	case info.ExtendedValues || WriteSnapshot(&trialWriter{}, h, s, c) != nil:
+		c.Format = LargeFormat
 	}
 	return WriteSnapshot(out, h, s, c)
 }

@@ -28,7 +28,9 @@
 //	message Commit       { uint32 database = 1; repeated Write writes = 2;               // type 4
 //	                       repeated ReleaseItem exact = 3 /* since format 3 */;
 //	                       repeated ChangeRows rows = 4; repeated Notification notifications = 5;
-//	                       uint64 sender = 6 /* since format 4 */; uint64 ticket = 7 /* since format 5 */; }
+//	                       uint64 sender = 6 /* since format 4 */; uint64 ticket = 7 /* since format 5 */;
+//	                       repeated ChangeKeys keys = 8; bool clear_keys = 9; bytes key_seed = 10;
+//	                       sint64 key_room = 11 /* since format 7 */; }
 //	message ChangeRows   { uint32 table = 1; uint64 expect = 2; bool touch = 3; bool clear = 4;
 //	                       bytes delete = 5 /* varints */; repeated Row put = 6; uint64 relied = 7;
 //	                       bool locked = 8 /* since format 5 */; }  // since format 4
@@ -47,7 +49,10 @@
 //	message DropDatabase { uint32 oid = 1; uint64 expect = 2; }         // type 10, since format 2
 //	message Recheck      { }                                            // type 12, since format 3
 //	message Chunk        { uint64 id = 1; repeated Write writes = 2;
-//	                       repeated ChangeRows rows = 3 /* since format 4 */; }  // type 13, since format 3
+//	                       repeated ChangeRows rows = 3 /* since format 4 */;
+//	                       repeated ChangeKeys keys = 4 /* since format 7 */; }  // type 13, since format 3
+//	message Allocate     { … }                                          // type 14, since format 7; see keys.go
+//	message Tick         { }                                            // type 15, since format 7
 //
 //	message Put          { Object object = 1; uint64 expect = 2; }
 //	message Drop         { Key key = 1; uint64 expect = 2; }

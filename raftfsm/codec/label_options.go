@@ -3,6 +3,7 @@ package codec
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 
 	"seqd/engine"
 )
@@ -14,18 +15,53 @@ const KindsFormat = 7
 // kindsSnapshot is the snapshot version that corresponds to KindsFormat.
 const kindsSnapshot = 8
 
-var errKinds = errors.New("the catalog contains sequences that require snapshot version 8")
+var errKinds = errors.New("the catalog contains objects that require snapshot version 8")
 
 // needsKinds reports whether an object requires KindsFormat.
 func needsKinds(o engine.Object) bool {
-	s, ok := o.(*engine.Sequence)
-	return ok && s.Options != nil
+	switch o := o.(type) {
+	case *engine.Sequence:
+		return o.Options != nil
+	case *engine.SecurityLabel:
+		x := o.Extension()
+		return x != nil && x.Name == engine.KeysExtension
+	}
+	return false
+}
+
+// usesKinds reports whether any object of a store requires KindsFormat. It visits the sequences that databases share
+// only once.
+func usesKinds(s *engine.Store) (found bool) {
+	seen := map[engine.Part]bool{nil: true}
+	var visit func(engine.Part)
+	visit = func(p engine.Part) {
+		if found || seen[p] {
+			return
+		}
+		seen[p] = true
+		_, level := p.Range()
+		for i := range bits.OnesCount64(p.Occupied()) {
+			if level > 0 {
+				visit(p.Child(i))
+			} else {
+				p.Objects(i, func(o engine.Object) { found = found || needsKinds(o) })
+			}
+		}
+	}
+	for db := range s.Catalog().Databases {
+		found = found || db.HasKeysExtension()
+		visit(s.Parts(db)[engine.SequenceParts])
+	}
+	return found
 }
 
 // writesKinds reports whether an entry writes an object that requires KindsFormat.
 func writesKinds(e Entry) bool {
 	for _, w := range writesOf(e) {
 		if put, ok := w.(*engine.PutSequence); ok && needsKinds(&put.Sequence) {
+			return true
+		}
+		if put, ok := w.(*engine.Put); ok && needsKinds(put.Object) {
 			return true
 		}
 	}

@@ -15,6 +15,7 @@ type loader struct {
 	header   Header
 	restore  *engine.Restore // nil until the header was read
 	pipeline pipeline
+	keys     keyLoader
 	cluster  Cluster
 	filling  int  // index in cluster.Gateways of the element that the current Outcome records belong to
 	last     int  // position of the previous record's tag in the required tag order
@@ -35,7 +36,7 @@ func (l *loader) read(in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	l.bare, l.parts = r.version < 3, r.version >= 4
+	l.bare, l.parts, l.keys.allowed = r.version < 3, r.version >= 4, r.version >= kindsSnapshot
 	for count := uint64(0); ; count++ {
 		l.pipeline.record = count
 		tag, body, err := r.record()
@@ -61,12 +62,14 @@ func (l *loader) read(in io.Reader) error {
 // order lists the record tags in the order in which they must appear. The tags for roles, databases, schemas and
 // sequences are used only in snapshot version 2.
 var order = []byte{tagHeader, tagRole, tagDatabase, tagSchema, tagSequence, tagShared, tagObject,
-	tagPosition, tagRoots, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagChunk}
+	tagPosition, tagRoots, tagKeySets, tagSuspension, tagLease, tagMember, tagGateway, tagOutcome, tagFormat, tagChunk}
 
 func (l *loader) record(tag byte, body []byte) error {
 	rank := slices.Index(order, tag)
 	if tag == tagPart {
 		rank = slices.Index(order, tagRoots) // each database's Part records directly precede its Roots record
+	} else if tag == tagKeyNode {
+		rank = slices.Index(order, tagKeySets) // likewise
 	}
 	if rank < 0 {
 		return fmt.Errorf("record of unknown type %d", tag)
@@ -96,6 +99,8 @@ func (l *loader) record(tag byte, body []byte) error {
 		return l.part(body)
 	case tagRoots:
 		return l.roots(body)
+	case tagKeyNode, tagKeySets, tagSuspension:
+		return l.keys.record(tag, body)
 	case tagLease:
 		return l.lease(body)
 	case tagMember:

@@ -49,8 +49,6 @@ func formatOfLabel(put *engine.Put) uint64 {
 	switch id := l.WorkerID(); {
 	case id != nil && id.Number != engine.LastToken:
 		return workerIDsFormat
-	case l.Extension() != nil && l.Extension().Name == engine.KeysExtension:
-		return KindsFormat
 	case put.Expect == 0 && l.Extension() != nil:
 		return extensionsFormat
 	case put.Expect == 0 && l.Audits():

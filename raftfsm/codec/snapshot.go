@@ -75,7 +75,12 @@ const (
 	tagPart     byte = 14
 	tagRoots    byte = 15
 	tagChunk    byte = 16
-	tagEnd      byte = 0xff
+
+	tagKeyNode    byte = 17 // since version 8
+	tagKeySets    byte = 18 // since version 8
+	tagSuspension byte = 19 // since version 8
+
+	tagEnd byte = 0xff
 )
 
 // maxRecord returns the maximum length of a record, in bytes, for a snapshot version. Three kinds of records can be
@@ -111,6 +116,7 @@ type Header struct {
 //   - The Header.
 //   - The shared objects and then the databases, as Object messages (see the package comment).
 //   - For each database, the Part records that no earlier database shares, followed by a Roots record.
+//   - The KeyNode, KeySets and Suspension records (see keys_snapshot.go).
 //   - The LeaseRecord, if a leader lease has ever been recorded.
 //   - The Member, Gateway and Outcome records.
 //   - The Format record.
@@ -135,7 +141,8 @@ type Header struct {
 //	message LeaseRecord { bytes holder = 1; bytes boot = 2; uint64 term = 3; uint64 millis = 4; }
 //	message Member   { bytes id = 1; bytes address = 2; uint64 version = 3; bool voter = 4; }
 //	message Gateway  { uint64 id = 1; uint64 used = 2; uint64 below = 3; }
-//	message Outcome  { uint64 gateway = 1; uint64 counter = 2; Error error = 3; repeated Effect effects = 4; }
+//	message Outcome  { uint64 gateway = 1; uint64 counter = 2; Error error = 3; repeated Effect effects = 4;
+//	                   repeated KeyResult keys = 5 /* since version 8 */; }
 //	message Error    { bytes severity = 1; bytes code = 2; bytes message = 3; bytes detail = 4; bytes hint = 5;
 //	                   bytes where = 6; sint64 position = 7; }
 //	message Effect   { uint32 kind = 1; uint32 database = 2; uint32 sequence = 3; uint64 epoch = 4; Block block = 5; State state = 6; }
@@ -171,6 +178,7 @@ func WriteSnapshot(out io.Writer, h Header, s *engine.Store, cluster *Cluster) e
 		w.shared(c)
 		w.databases(s)
 	}
+	w.keys(s)
 	w.cluster(cluster)
 	count := w.count
 	w.record(tagEnd, func(b []byte) []byte { return appendUint(b, 1, count) })
@@ -304,6 +312,9 @@ func newRecordReader(in io.Reader) (*recordReader, error) {
 func ReadSnapshot(in io.Reader) (Header, *engine.Store, *Cluster, error) {
 	load := &loader{}
 	err := load.all(in)
+	if err == nil {
+		err = load.keys.finish(load.restore)
+	}
 	if err != nil {
 		return Header{}, nil, nil, err
 	}

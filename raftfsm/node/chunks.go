@@ -18,6 +18,9 @@ const (
 	chunkWrites = 4096
 	// chunkRowBytes is the maximum size of the rows in one entry, unless a single row is larger.
 	chunkRowBytes = 256 << 10
+	// chunkKeyBytes is the maximum size of the changes to keys in one entry, unless a single engine.ChangeKeys is
+	// larger. It amounts to a few thousand keys, which take a few milliseconds to apply.
+	chunkKeyBytes = 128 << 10
 	// chunkObjectBytes is the maximum size of the object definitions in one entry, unless a single definition is
 	// larger.
 	chunkObjectBytes = 1 << 20
@@ -37,7 +40,18 @@ func (c *Config) isLarge(commit *engine.Commit) bool {
 	for i := range commit.Rows {
 		size += sizeOfRows(&commit.Rows[i])
 	}
-	return c.firstChunk(commit.Writes) < len(commit.Writes) || size > chunkRowBytes
+	return c.firstChunk(commit.Writes) < len(commit.Writes) || size > chunkRowBytes || firstKeys(commit.Keys) < len(commit.Keys)
+}
+
+// firstKeys returns how many changes to keys, counted from the start of the slice, fit in one log entry.
+func firstKeys(keys []engine.ChangeKeys) int {
+	size := 0
+	for i := range keys {
+		if size += keys[i].Size(); size > chunkKeyBytes && i > 0 {
+			return i
+		}
+	}
+	return len(keys)
 }
 
 // firstChunk returns how many catalog writes, counted from the start of the slice, fit in one log entry.
@@ -114,14 +128,18 @@ func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 	n.large++
 	e.Join = codec.ChunkID(e.Term, n.large)
 	rest, size := c.Writes, n.config.firstChunk(c.Writes)
-	rows := divideRows(c.Rows)
-	for len(rest) > size || len(rows) > 1 {
+	rows, keys := divideRows(c.Rows), c.Keys
+	for len(rest) > size || len(rows) > 1 || firstKeys(keys) < len(keys) {
 		chunk := &codec.Chunk{ID: e.Join}
-		if len(rest) > size {
+		switch {
+		case len(rest) > size:
 			chunk.Writes, rest = rest[:size], rest[size:]
 			size = n.config.firstChunk(rest)
-		} else {
+		case len(rows) > 1:
 			chunk.Rows, rows = rows[0], rows[1:]
+		default:
+			fit := firstKeys(keys)
+			chunk.Keys, keys = keys[:fit], keys[fit:]
 		}
 		if _, err := n.log(codec.Entry{Term: e.Term, Chunk: chunk}, stalled); err != nil {
 			if sqlstate.OutcomeOf(err) == sqlstate.Unknown {
@@ -133,7 +151,7 @@ func (n *Node) logChunks(e codec.Entry, h allocator.Held, c *engine.Commit, stal
 		}
 	}
 	last := *c
-	last.Writes, last.Rows = rest, rows[0]
+	last.Writes, last.Rows, last.Keys = rest, rows[0], keys
 	e.Command = &last
 	return n.logPinned(e, h, c, stalled)
 }

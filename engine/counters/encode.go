@@ -1,0 +1,93 @@
+package counters
+
+import (
+	"crypto/sha256"
+)
+
+// Node is the stored form of a trie node. Nodes are numbered from 1 in the order in which they are written, and the
+// number 0 stands for an empty subtree.
+type Node struct {
+	// Entries is empty in an inner node. In a leaf it holds the entries, sorted by name: the length of the name
+	// (uvarint), the name, and the value (8 bytes, little endian). The name of a key is the key itself. The name of a
+	// request is the length of the key (1 byte), the key and the request ID.
+	Entries  []byte
+	Children [fanout]uint32
+}
+
+// Header is the stored form of a Set.
+type Header struct {
+	Seed               Seed
+	Keys, Newer, Older uint32 // the numbers of the root nodes
+	Age                uint32
+	Suspended          bool
+	Offset             uint64
+}
+
+// Encode converts sets to their stored form. It calls write for each node, children first, and returns one Header
+// per set. The callback must not keep Node.Entries.
+//
+// Equal subtrees of different sets are written once. They are recognized by their contents, so the output does not
+// depend on which nodes the sets share in memory.
+func Encode(sets []*Set, write func(Node)) []Header {
+	e := &encoder{write: write}
+	if len(sets) > 1 { // a single set has nothing to share, and the maps would only take time
+		e.visited, e.written = map[visit]uint32{}, map[content]uint32{}
+	}
+	headers := make([]Header, len(sets))
+	for i, s := range sets {
+		headers[i] = Header{Seed: s.seed, Age: s.age, Suspended: s.suspended, Offset: s.offset,
+			Keys: e.node(s.keys.root, s.skipped), Newer: e.node(s.newer.root, nil), Older: e.node(s.older.root, nil)}
+	}
+	return headers
+}
+
+type encoder struct {
+	write   func(Node)
+	count   uint32 // number of nodes written
+	visited map[visit]uint32
+	written map[content]uint32
+	buffer  []byte
+}
+
+// visit identifies a subtree in memory. Its values also depend on the latest skip of the set that it belongs to.
+type visit struct {
+	node    *node
+	skipped *skip
+}
+
+// content identifies a Node by its contents.
+type content struct {
+	entries  [sha256.Size]byte
+	children [fanout]uint32
+}
+
+// node writes a subtree unless an equal one has been written, and returns its number.
+func (e *encoder) node(n *node, skipped *skip) uint32 {
+	if number, ok := e.visited[visit{n, skipped}]; ok || n == nil {
+		return number
+	}
+	out := Node{Entries: n.data}
+	for i, child := range n.children {
+		out.Children[i] = e.node(child, skipped)
+	}
+	if n.data != nil && n.skipped != skipped {
+		e.buffer = append(e.buffer[:0], n.data...)
+		skipped.applyTo(e.buffer, n.skipped)
+		out.Entries = e.buffer
+	}
+	if e.written == nil {
+		return e.add(out)
+	}
+	c := content{sha256.Sum256(out.Entries), out.Children}
+	if e.written[c] == 0 {
+		e.written[c] = e.add(out)
+	}
+	e.visited[visit{n, skipped}] = e.written[c]
+	return e.written[c]
+}
+
+func (e *encoder) add(n Node) uint32 {
+	e.write(n)
+	e.count++
+	return e.count
+}
