@@ -207,7 +207,7 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 
 // printFounded reports what a restore or a recovery did, and what the operator must check.
 func printFounded(out io.Writer, f node.Founded) error {
-	text := fmt.Sprintf("%s now holds node %s, the only member of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Skipped)
+	text := fmt.Sprintf("%s now holds node %s, the only member of the new cluster %s\n%s\n", f.DataDir, f.Node, f.Cluster, f.Summary())
 	if path, err := f.WriteChecklist(); err != nil { // Only warn, because the new data directory is usable without the checklist.
 		text += fmt.Sprintf("WARNING: could not write the checklist: %v\n", err)
 	} else {

@@ -58,7 +58,7 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
 
 %s
-`, self, s.Preview(c.Recover.Skip).Skipped)
+`, self, s.Preview(c.Recover.Skip).Summary())
 		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --data-dir %s", shellWord(s.DataDir))
 	}
 	founded, err := s.Recover(c.Recover.Skip)

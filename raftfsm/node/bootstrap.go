@@ -57,15 +57,16 @@ type bootstrapState struct {
 	largest uint64 // Size of the old cluster's largest reservation, in values.
 	address string // Address of the new cluster's only node, used until that node advertises another.
 	skipped *skip.Report
+	keys    skip.Suspended
 	lease   lease.Record
 }
 
 // newBootstrapState derives a new cluster's initial state from the state of an old cluster. It advances every
-// sequence according to the skip.Plan, to skip values that the old cluster may have returned. The new state's log
-// index is one higher than the old state's.
+// sequence according to the skip.Plan, to skip values that the old cluster may have returned. It also suspends
+// all counters per key. The new state's log index is one higher than the old state's.
 func newBootstrapState(h codec.Header, s *engine.Store, newCluster string, plan skip.Plan) *bootstrapState {
 	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), newCluster
-	return &bootstrapState{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index)}
+	return &bootstrapState{header: h, store: s, largest: plan.Largest, skipped: plan.Apply(s, h.Index), keys: skip.SuspendKeys(s)}
 }
 
 // cluster returns the new cluster's metadata, such as the log format version. The old cluster's members and stored
@@ -79,10 +80,14 @@ type Founded struct {
 	Node, Cluster string
 	DataDir       string
 	Skipped       *skip.Report
+	keys          skip.Suspended
 }
 
+// Summary describes what was advanced or suspended, and what the operator must check.
+func (f Founded) Summary() string { return f.Skipped.String() + f.keys.String() }
+
 func (f *bootstrapState) report(id identity, path string) Founded {
-	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped}
+	return Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, Skipped: f.skipped, keys: f.keys}
 }
 
 // ChecklistFile is the name of a file that a restore or a recovery writes to the data directory. The file lists the
@@ -96,7 +101,7 @@ func (f Founded) WriteChecklist() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(f.Skipped.WriteChecklist(out), out.Close()); err != nil {
+	if err := errors.Join(f.Skipped.WriteChecklist(out), f.keys.WriteChecklist(out), out.Close()); err != nil {
 		return "", errors.Join(err, os.Remove(path)) // A partial list would be mistaken for a complete one.
 	}
 	return path, nil

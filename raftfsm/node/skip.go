@@ -9,7 +9,7 @@ import (
 	"seqd/raftfsm/skip"
 )
 
-// Skip implements peer.Admin. It advances every sequence by the same number of values.
+// Skip implements peer.Admin. It advances every sequence and every existing key by the same number of values.
 func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipReply, err error) {
 	n := a.n
 	term, err := n.awaitServing(ctx)
@@ -30,22 +30,29 @@ func (a admin) Skip(ctx context.Context, r peer.SkipRequest) (reply peer.SkipRep
 	}
 	_, store, _ := n.fsm.State()
 	reply.Sequences, reply.AtLimits, reply.AtLimit = AtLimit(store)
+	reply.Keys, reply.KeysAtLimit = store.KeyUsage().Keys, store.CountExhaustedKeys()
 	n.config.Logger.Info("advanced all sequences (seqd cluster skip)",
-		"values", reply.Steps, "sequences", reply.Sequences, "exhausted", reply.AtLimits)
+		"values", reply.Steps, "sequences", reply.Sequences, "exhausted", reply.AtLimits, "keys", reply.Keys)
 	return reply, nil
 }
 
-// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence. That
+// checkDefaultSkip returns an error if skipping the default number of values would exhaust a sequence or a key. That
 // sequence cannot be advanced by a smaller amount than the others, because the engine.SkipAll command has a single
 // amount for all sequences.
 func (n *Node) checkDefaultSkip(steps uint64) error {
 	h, store, _ := n.fsm.State()
 	_, before, _ := AtLimit(store)
+	keysBefore := store.CountExhaustedKeys()
 	store.Apply(h.Index+1, &engine.SkipAll{Steps: steps})
 	if _, after, _ := AtLimit(store); after > before {
 		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
 			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the sequences; pass a smaller number (seqd cluster skip N), or use setval",
 			steps, after-before)
+	}
+	if after := store.CountExhaustedKeys(); after > keysBefore {
+		return sqlstate.Errorf(sqlstate.SequenceGeneratorLimitExceeded,
+			"no sequence was advanced: skipping %d values (the default) would exhaust %d of the counters per key; pass a smaller number (seqd cluster skip N)",
+			steps, after-keysBefore)
 	}
 	return nil
 }

@@ -95,6 +95,9 @@ type SkipReply struct {
 	// AtLimit names some of the exhausted sequences. AtLimits is the total number of exhausted sequences.
 	AtLimit  []string `json:"at_limit"`
 	AtLimits int      `json:"at_limits"`
+	// Keys is the number of counters per key that were advanced, and KeysAtLimit is the number of exhausted ones.
+	Keys        int64 `json:"keys,omitempty"`
+	KeysAtLimit int64 `json:"keys_at_limit,omitempty"`
 }
 
 // BackupRequest starts a backup, or requests the next part of a backup in progress.

@@ -1,0 +1,75 @@
+package skip
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"strings"
+
+	"seqd/engine"
+)
+
+// Suspended describes the counters per key that a restore or a recovery has suspended. Keys are not advanced like
+// sequences, because only the owner can decide whether a series of invoice numbers may have a gap.
+type Suspended struct {
+	store     *engine.Store
+	databases []*engine.Database
+}
+
+// SuspendKeys suspends all counters per key in s.
+func SuspendKeys(s *engine.Store) Suspended { return Suspended{s, s.SuspendKeys()} }
+
+// withKeys calls visit for each suspended sequence that has keys.
+func (k Suspended) withKeys(visit func(db *engine.Database, seq *engine.Sequence, keys int)) {
+	for _, db := range k.databases {
+		if k.store.DatabaseKeyUsage(db.OID).Keys == 0 {
+			continue
+		}
+		for seq := range db.Sequences {
+			if keys := k.store.Counters(engine.SequenceID{Database: db.OID, Sequence: seq.OID}).Len(); keys > 0 {
+				visit(db, seq, keys)
+			}
+		}
+	}
+}
+
+const resumeInstructions = `
+The most recent allocations from keys may be lost, and no key was advanced. In these databases, nextval(sequence, key)
+fails with 55000 (object_not_in_prerequisite_state) until you resume the sequence, even if it has no keys yet.
+To resume a sequence, insert the highest value in use of each key into sequence_keys, and then run:
+  SELECT seqd.resume_keys('NAME');
+To leave a gap of N values in every key instead, run:
+  SELECT seqd.resume_keys('NAME', skip => N);
+Recent idempotent requests may be lost too. Insert them into sequence_requests, or a retry will receive a new value.
+`
+
+// String returns the instructions for the operator, or "" if nothing is suspended.
+func (k Suspended) String() string {
+	if len(k.databases) == 0 {
+		return ""
+	}
+	b := &strings.Builder{}
+	var lines []string
+	for _, db := range k.databases[:min(len(k.databases), shown)] {
+		lines = append(lines, quote(db.Name))
+	}
+	printList(b, "CHECK MANUALLY: counters per key are suspended in these databases", len(k.databases), lines)
+	lines = nil
+	count := 0
+	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
+		if count++; count <= shown {
+			lines = append(lines, fmt.Sprintf("%s: %d keys", Name(db, seq.Schema, seq.Name), keys))
+		}
+	})
+	printList(b, "Suspended sequences that have keys", count, lines)
+	return b.String() + resumeInstructions
+}
+
+// WriteChecklist continues the output of Report.WriteChecklist with the suspended sequences that have keys.
+func (k Suspended) WriteChecklist(out io.Writer) error {
+	w := bufio.NewWriter(out)
+	k.withKeys(func(db *engine.Database, seq *engine.Sequence, _ int) {
+		fmt.Fprintf(w, "suspended_keys\t%s\t%s\t\t\t\n", quote(db.Name), qualified(db, seq.Schema, seq.Name))
+	})
+	return w.Flush()
+}
