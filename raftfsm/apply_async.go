@@ -170,6 +170,9 @@ func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 			ids = append(ids, c.Items[i].ID)
 		}
 	case *engine.SetVal:
+		if f.outOfBounds(c) && slices.ContainsFunc(f.tasks.list, func(t *task) bool { return t.writes[c.ID.Sequence] != nil }) {
+			return true
+		}
 		ids = append(ids, c.ID)
 	}
 	for _, t := range f.tasks.list {
@@ -180,6 +183,17 @@ func (f *FSM) conflictsWithTasks(c engine.Command) bool {
 		}
 	}
 	return false
+}
+
+// outOfBounds reports whether a setval fails with an error that names the sequence. The error is stored for retries,
+// so it must not depend on whether a queued command has renamed the sequence yet.
+func (f *FSM) outOfBounds(c *engine.SetVal) bool {
+	db, ok := f.store.Catalog().DatabaseByOID(c.ID.Database)
+	if !ok {
+		return false
+	}
+	seq, ok := db.SequenceByOID(c.ID.Sequence)
+	return ok && engine.CheckSetVal(seq, c.State.LastValue) != nil
 }
 
 // await waits until all commands queued for background apply have been applied. The caller must hold f.mu, which is
