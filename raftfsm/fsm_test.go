@@ -277,7 +277,7 @@ func TestDeterministicImports(t *testing.T) {
 		log log/slog syscall runtime unsafe golang.org/x/sys/unix`) {
 		banned[path] = true
 	}
-	for _, dir := range []string{"../engine", "../engine/sequence", ".", "codec"} {
+	for _, dir := range []string{"../engine", "../engine/counters", "../engine/sequence", ".", "codec"} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files in %s: %v", dir, err)

@@ -45,7 +45,7 @@ func goldenEntries() map[string]Entry {
 	owned := seq
 	owned.ACL = acl.ACL{{Grantee: 16385, Grantor: 10, Held: acl.Usage | acl.Select, Option: acl.Usage}, {Grantor: 10, Held: acl.Select}}
 	owned.OwnedBy = engine.OwnedBy{Table: 16386, Column: 3, Identity: true}
-	return map[string]Entry{
+	return withKindEntries(map[string]Entry{
 		"reserve": {Term: 3, Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: id, Epoch: 9, Count: 33}, {ID: id, Epoch: 1 << 60, Count: 1<<64 - 1}}}},
 		"release": {Term: 3, Command: &engine.Release{Items: []engine.ReleaseItem{{ID: id, Epoch: 9, State: state}, {ID: id}}}},
 		"setval":  {Term: 1<<64 - 1, Request: Request{Gateway: 4, Counter: 5}, Command: &engine.SetVal{ID: id, State: state}},
@@ -90,7 +90,7 @@ func goldenEntries() map[string]Entry {
 		"piece-rows":    {Term: 3, Chunk: &Chunk{ID: ChunkID(3, 1), Rows: []engine.ChangeRows{{Table: 16386, Touch: true, Put: []engine.Row{{Number: 9, Values: "a"}}}}}},
 		"joined":        {Term: 3, Join: ChunkID(3, 1), Command: &engine.Commit{Database: 5, Writes: []engine.Write{&engine.DropSequence{OID: 16385, Expect: 72}}}},
 		"drop-database": {Term: 3, Command: &engine.DropDatabase{OID: 16399, Expect: 88}},
-	}
+	})
 }
 
 // TestGoldenEntries checks that the encoding of every format is unchanged and can still be decoded.
@@ -98,7 +98,7 @@ func TestGoldenEntries(t *testing.T) {
 	for name, e := range goldenEntries() {
 		path := filepath.Join("testdata", fmt.Sprintf("entry-v%d-%s.hex", FormatOf(e), name))
 		got := encode(t, e)
-		if *rewrite {
+		if *rewrite && FormatOf(e) == EntryVersion {
 			if err := os.WriteFile(path, []byte(hex.EncodeToString(got)+"\n"), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -124,7 +124,7 @@ func TestGoldenEntries(t *testing.T) {
 func TestEntriesRoundTrip(t *testing.T) {
 	for seed := range uint64(20) {
 		g := logtest.New(seed)
-		g.Objects, g.Rows = true, true
+		g.Objects, g.Rows, g.Keys = true, true, seed%4 == 0
 		for range 200 {
 			e := Entry{Term: seed, Request: Request{Gateway: seed, Counter: seed / 2}, Command: g.Next()}
 			b := encode(t, e)
@@ -288,8 +288,8 @@ func TestGoldenSnapshots(t *testing.T) {
 	for version := oldestSnapshot; version <= SnapshotVersion; version++ {
 		name := filepath.Join("testdata", fmt.Sprintf("snapshot-v%d", version))
 		if *rewrite && version == SnapshotVersion {
-			s, h := someStore(1, 300)
-			if err := os.WriteFile(name+".bin", write(t, h, s, someCluster()), 0o644); err != nil {
+			h := Header{Index: 9, Term: 2, Cluster: "golden"}
+			if err := os.WriteFile(name+".bin", write(t, h, kindsStore(t, 140), kindsCluster()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -301,11 +301,11 @@ func TestGoldenSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if version == SnapshotVersion && !bytes.Equal(write(t, h, s, c), b) {
+		if version >= optionsSnapshot && !bytes.Equal(write(t, h, s, c), b) {
 			t.Error("what was read is written differently now")
 		}
 		said := describe(h, s) + describeCluster(c)
-		if *rewrite {
+		if *rewrite && version == SnapshotVersion {
 			if err := os.WriteFile(name+".txt", []byte(said), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -330,6 +330,9 @@ func describeCluster(c *Cluster) string {
 		fmt.Fprintf(&b, "gateway %d used %d below %d\n", g.ID, g.Used, g.Below)
 		for _, o := range g.Results {
 			fmt.Fprintf(&b, "%d: %v %+v\n", o.Counter, o.Result.Err, o.Result.Effects)
+			for _, r := range o.Result.Keys {
+				fmt.Fprintf(&b, "call: %v %v\n", r.Values, r.Err)
+			}
 		}
 	}
 	if c.Format != 0 {
@@ -352,6 +355,9 @@ func describe(h Header, s *engine.Store) string {
 			`,"Virtual":false,"NotNullName":""`, `,"NotEnforced":false`, `,"Inherit":0,"NoSet":false`, `,"Collate":"","Ctype":""`} {
 			text = bytes.ReplaceAll(text, []byte(added), nil)
 		}
+		if _, ok := o.(*engine.Sequence); ok {
+			text = bytes.ReplaceAll(text, []byte(`,"Options":null`), nil)
+		}
 		fmt.Fprintf(&b, "%T %s\n", o, text)
 		return err == nil
 	}
@@ -371,7 +377,7 @@ func describe(h Header, s *engine.Store) string {
 	for id, pos := range s.Positions {
 		fmt.Fprintf(&b, "%+v %+v\n", id, pos)
 	}
-	return b.String()
+	return b.String() + describeKeys(s)
 }
 
 func TestDamagedSnapshots(t *testing.T) {

@@ -44,6 +44,8 @@ func FuzzReadSnapshot(f *testing.F) {
 		s, h := someStore(seed, 10*int(seed))
 		f.Add(write(f, h, s, someCluster()))
 	}
+	f.Add(write(f, Header{}, kindsStore(f, 3), kindsCluster()))
+	f.Add(write(f, Header{}, kindsStore(f, 140), kindsCluster()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _, _ = ReadSnapshot(bytes.NewReader(b))
 		if len(b) < 4 {

@@ -21,6 +21,8 @@ type Generator struct {
 	Objects bool
 	// Rows enables commands on table rows. These commands require log format 4.
 	Rows bool
+	// Keys enables commands on keys, requests and label options. These commands require log format 7.
+	Keys bool
 }
 
 // New returns a generator. The same seed always produces the same log.
@@ -44,6 +46,11 @@ func (g *Generator) NextAt(index uint64) engine.Command {
 }
 
 func (g *Generator) command() engine.Command {
+	if g.Keys && g.rng.IntN(3) > 0 {
+		if c := g.keyCommand(); c != nil {
+			return c
+		}
+	}
 	if g.Rows && g.rng.IntN(5) == 0 {
 		if c := g.rowCommand(); c != nil {
 			return c

@@ -1,0 +1,367 @@
+package counters
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/engine/sequence"
+)
+
+var (
+	ascending = sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}
+	rules     = Rules{Params: ascending, Seed: Seed{1, 2, 3}, Room: math.MaxInt64}
+)
+
+// stored is the output of Encode.
+type stored struct {
+	nodes   []Node
+	headers []Header
+}
+
+func encode(sets ...*Set) (s stored) {
+	s.headers = Encode(sets, func(n Node) { s.nodes = append(s.nodes, Node{slices.Clone(n.Entries), n.Children}) })
+	return s
+}
+
+func (s stored) decode() (sets []*Set, err error) {
+	var d Decoder
+	for _, n := range s.nodes {
+		if err := d.Add(n); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range s.headers {
+		set, err := d.Set(h)
+		if err != nil {
+			return nil, err
+		}
+		sets = append(sets, set)
+	}
+	return sets, nil
+}
+
+func withKeys(n int) *Set {
+	s := &Set{}
+	for i := range n {
+		s.Load(rules, fmt.Sprintf("%08d", i), 1)
+	}
+	return s
+}
+
+// model is the reference implementation of a Set with the parameters ascending.
+type model struct {
+	keys         map[string]int64
+	newer, older map[[2]string]int64
+	offset       int64
+}
+
+func (m *model) clone() *model {
+	return &model{maps.Clone(m.keys), maps.Clone(m.newer), maps.Clone(m.older), m.offset}
+}
+
+func (m *model) next(key string) int64 {
+	if _, ok := m.keys[key]; !ok {
+		m.keys[key] = m.offset
+	}
+	m.keys[key]++
+	return m.keys[key]
+}
+
+func (m *model) requests() map[[2]string]int64 {
+	all := maps.Clone(m.older)
+	maps.Copy(all, m.newer)
+	return all
+}
+
+func (m *model) compare(t *testing.T, s *Set) {
+	t.Helper()
+	requests := map[[2]string]int64{}
+	for q := range s.AllRequests {
+		requests[[2]string{q.Key, q.ID}] = q.Value
+	}
+	if u := s.Usage(); !maps.Equal(maps.Collect(s.All), m.keys) || !maps.Equal(requests, m.requests()) ||
+		u.Keys != int64(len(m.keys)) || u.Requests != int64(len(requests)) {
+		t.Fatalf("the set has %+v, and the model has %d keys and %d requests", u, len(m.keys), len(m.requests()))
+	}
+	for key, want := range m.keys {
+		if got, ok := s.Get(key); !ok || got != want {
+			t.Fatalf("key %q is at %d, want %d", key, got, want)
+		}
+		for q := range s.RequestsOf(key) {
+			if v, _ := s.Request(key, q.ID); v != q.Value || requests[[2]string{key, q.ID}] != v {
+				t.Fatalf("unexpected request %+v", q)
+			}
+			delete(requests, [2]string{key, q.ID})
+		}
+	}
+	if len(requests) > 0 {
+		t.Fatalf("RequestsOf omits %d requests", len(requests))
+	}
+	// The decoder rejects any shape other than the canonical one, and computes the usage from scratch.
+	if back, err := encode(s).decode(); err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {
+		t.Fatalf("the set does not survive encoding: %v", err)
+	}
+}
+
+// step applies one random operation to a set and its model.
+func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
+	n := rng.IntN(1 + rng.IntN(1200))
+	key := strings.Repeat("k", n%5*n%250) + fmt.Sprint(n)
+	request := [2]string{key, strings.Repeat("r", rng.IntN(2)*200) + fmt.Sprint(rng.IntN(400))}
+	if rng.IntN(2) == 0 {
+		request[0] = "" // a key with many requests
+	}
+	want, stored := m.newer[request]
+	if !stored {
+		want, stored = m.older[request]
+	}
+	switch x := rng.IntN(1000); {
+	case x < 1:
+		s.Tick(1)
+		m.older, m.newer = m.newer, map[[2]string]int64{}
+	case x < 4:
+		s.Resume(ascending, 3)
+		m.offset += 3
+		for key := range m.keys {
+			m.keys[key] += 3
+		}
+	case x < 50 || deleting && x < 900:
+		if x == 4 {
+			key = ""
+		}
+		s.Delete(key)
+		if _, ok := m.keys[key]; ok {
+			delete(m.keys, key)
+			maps.DeleteFunc(m.newer, func(q [2]string, _ int64) bool { return q[0] == key })
+			maps.DeleteFunc(m.older, func(q [2]string, _ int64) bool { return q[0] == key })
+		}
+	case x < 150:
+		v := 1 + rng.Int64N(3)
+		if ok := s.LoadRequest(rules, Request{request[0], request[1], v}); ok != (!stored || want == v) {
+			t.Fatalf("LoadRequest returned %v", ok)
+		} else if ok {
+			delete(m.older, request)
+			m.newer[request], m.keys[request[0]] = v, max(v, m.keys[request[0]])
+		}
+	case x < 500:
+		if !stored {
+			want = m.next(request[0])
+			m.newer[request] = want
+		}
+		if got, err := s.AllocateOnce(rules, request[0], request[1]); err != nil || got != want {
+			t.Fatalf("AllocateOnce returned %d, %v; want %d", got, err, want)
+		}
+	default:
+		if got, err := s.Allocate(rules, []string{key, key}); err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
+			t.Fatalf("Allocate returned %v, %v", got, err)
+		}
+	}
+}
+
+// TestAgainstMap grows and shrinks a set at random, and also checks that its earlier copies never change.
+func TestAgainstMap(t *testing.T) {
+	for seed := range uint64(3) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		s, m := &Set{}, &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
+		copies := map[*Set]*model{}
+		for i := range 16000 {
+			if step(t, rng, s, m, i/4000%2 == 1); i%1000 == 0 {
+				copies[s.Snapshot()] = m.clone()
+			}
+		}
+		copies[s] = m
+		for s, m := range copies {
+			m.compare(t, s)
+		}
+	}
+}
+
+func TestOrderOfChangesDoesNotMatter(t *testing.T) {
+	build := func(seed uint64, extra int) *Set {
+		s, rng := &Set{}, rand.New(rand.NewPCG(seed, 2))
+		for _, i := range rng.Perm(3000 + extra) {
+			key := fmt.Sprint(i % 600)
+			if i >= 3000 {
+				key = fmt.Sprint("extra", i%700)
+			}
+			s.LoadRequest(rules, Request{key, fmt.Sprint(i), int64(i)})
+		}
+		for _, i := range rng.Perm(700) {
+			s.Delete(fmt.Sprint("extra", i))
+		}
+		return s
+	}
+	want := build(0, 0)
+	for seed := range uint64(4) {
+		if got := build(seed+1, int(seed)*2000); !reflect.DeepEqual(encode(got), encode(want)) || got.Usage() != want.Usage() {
+			t.Errorf("seed %d: the same entries have a different encoding or usage", seed)
+		}
+	}
+}
+
+func TestLimitsApplyToEachKey(t *testing.T) {
+	small := sequence.Params{Type: sequence.BigInt, Start: 12, Increment: 4, Min: 10, Max: 20, Cache: 7}
+	cycle, down := small, small
+	cycle.Cycle, down.Increment = true, -1
+	for _, test := range []struct {
+		name   string
+		params sequence.Params
+		loaded []int64
+		want   []int64 // the key is exhausted afterward, unless the sequence cycles
+	}{
+		{"new key", small, nil, []int64{12, 16, 20}},
+		{"cycle", cycle, nil, []int64{12, 16, 20, 10, 14}},
+		{"descending", down, nil, []int64{12, 11, 10}},
+		{"loads move forward only", small, []int64{11, 15, 13}, []int64{19}},
+		{"descending loads", down, []int64{15, 12, 13}, []int64{11, 10}},
+		{"above the bounds", small, []int64{math.MaxInt64}, nil},
+		{"below the bounds", small, []int64{math.MinInt64}, nil},
+		{"outside the bounds with cycle", cycle, []int64{99}, []int64{10}},
+	} {
+		s, r := &Set{}, Rules{Params: test.params, Room: 1 << 20}
+		for _, v := range test.loaded {
+			s.Load(r, "k", v)
+		}
+		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want))); err != nil || !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, %v; want %v", test.name, got, err, test.want)
+		}
+		_, err := s.Allocate(r, []string{"k"})
+		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1) {
+			t.Errorf("%s: the next call returned %v", test.name, err)
+		}
+		if got, _ := s.Allocate(r, []string{"other"}); !slices.Equal(got, []int64{12}) {
+			t.Errorf("%s: another key returned %v", test.name, got)
+		}
+	}
+}
+
+func TestFailedCallsChangeNothing(t *testing.T) {
+	for _, size := range []int{0, 100} {
+		s := withKeys(size)
+		before, keys := encode(s), []string{"00000001", "00000001"}
+		for i := range 200 {
+			keys = append(keys, fmt.Sprint("new", i%150))
+		}
+		tight, short := rules, rules
+		tight.Room, short.Params.Max = 2000, 3
+		if _, err := s.Allocate(tight, keys); !errors.Is(err, ErrFull) {
+			t.Errorf("with too little room: %v", err)
+		}
+		if _, err := s.Allocate(short, append(keys, "new1", "new1")); err == nil {
+			t.Error("a key exceeded its limit")
+		}
+		tight.Room = entryBytes(3)
+		if _, err := s.AllocateOnce(tight, "k", "r"); !errors.Is(err, ErrFull) {
+			t.Errorf("with room for the request but not the key: %v", err)
+		}
+		if !reflect.DeepEqual(encode(s), before) || s.Usage() != withKeys(size).Usage() {
+			t.Errorf("the set of %d keys has changed", size)
+		}
+	}
+}
+
+// TestRetention changes the retention period at random. A request must outlive the smallest period that has applied
+// since it was stored, and must be gone after twice the largest.
+func TestRetention(t *testing.T) {
+	const longest = 12
+	rng, s := rand.New(rand.NewPCG(3, 3)), &Set{}
+	type promise struct{ storedAt, retain uint32 }
+	live, retain := map[string]promise{}, uint32(5)
+	for now := range uint32(5000) { // the number of ticks so far
+		if rng.IntN(10) == 0 {
+			retain = 1 + rng.Uint32N(longest)
+		}
+		if id := fmt.Sprint(now); rng.IntN(6) == 0 {
+			_, _ = s.AllocateOnce(rules, "k", id)
+			live[id] = promise{now, retain}
+		}
+		s.Tick(retain)
+		for id, p := range live {
+			// The request may have been stored just before the first of its ticks, which therefore does not count.
+			age := now - p.storedAt
+			p.retain = min(p.retain, retain)
+			live[id] = p
+			if _, ok := s.Request("k", id); !ok && age < p.retain || ok && age >= 2*longest {
+				t.Fatalf("request %s at age %d with retain %d: stored is %v", id, age, p.retain, ok)
+			} else if !ok {
+				delete(live, id)
+			}
+		}
+	}
+}
+
+// TestWorkIsBounded counts the entries and nodes that operations touch in a large set.
+func TestWorkIsBounded(t *testing.T) {
+	s := withKeys(20000)
+	for i := range 20000 {
+		_, _ = s.AllocateOnce(rules, fmt.Sprint(i%2*(i%500)), fmt.Sprint(i))
+	}
+	requests, examined := s.trie(true), 0
+	requests.remove(s.newer.root, 0, keyDepth, requests.hash(requestName(nil, "7", "")), func([]byte) bool { examined++; return false }, &tally{})
+	if examined == 0 || examined > leafMax {
+		t.Errorf("deleting a key examines %d requests", examined)
+	}
+	root := s.Snapshot().keys.root
+	if s.Resume(ascending, 10); s.keys.root != root {
+		t.Error("skipping copies the keys")
+	}
+	keys := []string{"00000007"}
+	if n := testing.AllocsPerRun(100, func() { _, _ = s.Allocate(rules, keys) }); n > 1 {
+		t.Errorf("allocating from an existing key makes %v heap allocations", n)
+	}
+}
+
+func TestBranchesShareStoredNodes(t *testing.T) {
+	template := withKeys(20000)
+	alone := len(encode(template).nodes)
+	changed, same := template.Fork(), template.Fork()
+	_, _ = changed.Allocate(rules, []string{"00000001"})
+	out := encode(template, changed, same)
+	if extra := len(out.nodes) - alone; extra < 1 || extra > 8 {
+		t.Errorf("one change in a branch adds %d nodes", extra)
+	}
+	if !reflect.DeepEqual(encode(withKeys(20000), changed, withKeys(20000)), out) {
+		t.Error("the encoding depends on the sharing in memory")
+	}
+	back, err := out.decode()
+	if err != nil || back[0].keys.root != back[2].keys.root {
+		t.Fatalf("equal sets do not share memory after decoding: %v", err)
+	}
+	_, _ = back[0].Allocate(rules, []string{"00000002"})
+	if v, _ := back[2].Get("00000002"); v != 1 {
+		t.Errorf("an allocation in one decoded set moved the key of another to %d", v)
+	}
+	same.Resume(ascending, 5) // the nodes are still shared, but their values differ
+	if back, err = encode(template, same).decode(); err != nil {
+		t.Fatal(err)
+	}
+	if v, _ := back[1].Get("00000002"); v != 6 {
+		t.Errorf("the key is at %d after a skip, want 6", v)
+	}
+}
+
+func TestDecoderRejectsInvalidTries(t *testing.T) {
+	for name, damage := range map[string]func(*stored){
+		"another seed":          func(s *stored) { s.headers[0].Seed[0]++ },
+		"missing node":          func(s *stored) { s.headers[0].Keys++ },
+		"keys as requests":      func(s *stored) { s.headers[0].Newer = s.headers[0].Keys },
+		"requests without keys": func(s *stored) { s.headers[0] = Header{Newer: 1} },
+		"truncated entry":       func(s *stored) { s.nodes[0].Entries = s.nodes[0].Entries[:20] },
+		"repeated entry":        func(s *stored) { copy(s.nodes[0].Entries[17:34], s.nodes[0].Entries) },
+		"repeated child":        func(s *stored) { s.nodes[4].Children[1] = 1 },
+		"small inner node":      func(s *stored) { s.nodes[4].Children = [fanout]uint32{1} },
+	} {
+		s := encode(withKeys(200))
+		damage(&s)
+		if _, err := s.decode(); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}

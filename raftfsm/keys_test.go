@@ -1,0 +1,220 @@
+package raftfsm
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"seqd/engine"
+	"seqd/engine/counters"
+	"seqd/engine/sequence"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/logtest"
+)
+
+func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
+	t.Helper()
+	e.Term = 1
+	data, err := codec.EncodeEntry(e)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &raft.Log{Index: index, Term: 1, Data: data}
+}
+
+// keyLogs returns a random log with keys, and the same log with a chunk before each commit that can be split.
+func keyLogs(t *testing.T, seed uint64, n int) (whole, chunked []*raft.Log) {
+	g := logtest.New(seed)
+	g.Objects, g.Keys = true, true
+	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: codec.KindsFormat})}
+	chunked = slices.Clone(whole)
+	for i := range uint64(n) {
+		index := 10 + 2*i
+		e := codec.Entry{Command: g.NextAt(index)}
+		if _, ok := e.Command.(*engine.Allocate); ok {
+			e.Request = codec.Request{Gateway: i % 2, Counter: 1 + i, AckBelow: i / 2}
+		}
+		whole = append(whole, logOf(t, index, e))
+		if c, ok := e.Command.(*engine.Commit); ok && len(c.Writes)+len(c.Keys) > 0 {
+			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes, Keys: c.Keys[:(len(c.Keys)+1)/2]}
+			last.Writes, last.Keys = nil, c.Keys[len(chunk.Keys):]
+			e.Join, e.Command = chunk.ID, &last
+			chunked = append(chunked, logOf(t, index-1, codec.Entry{Chunk: chunk}))
+		}
+		chunked = append(chunked, logOf(t, index, e))
+	}
+	return whole, chunked
+}
+
+// overtake applies a log in the order that differs most from the log order. It holds back the background goroutine,
+// lets up to eight entries overtake a queued command, and applies them between that command's Snapshot and Merge.
+// It returns the results by index, and a snapshot after each entry.
+func overtake(t *testing.T, f *FSM, logs []*raft.Log) (results map[uint64]engine.Result, snapshots []raft.FSMSnapshot) {
+	results = map[uint64]engine.Result{}
+	placeholder := &task{command: &engine.Tick{}, done: true} // a queue that is not empty starts no goroutine
+	f.tasks.list = []*task{placeholder}
+	var start *engine.Store
+	drain := func() {
+		for _, x := range f.tasks.list[1:] {
+			next := start.Snapshot()
+			results[x.index] = next.Apply(x.index, x.command)
+			f.store.Merge(start, next)
+			updateResult(f.state, x.request, results[x.index])
+			start = f.store.Snapshot()
+		}
+		f.tasks.list, start = []*task{placeholder}, nil
+	}
+	for i, l := range logs {
+		if e, _ := codec.DecodeEntry(l.Data); i%8 == 0 || f.conflictsWithTasks(e.Command) {
+			drain()
+		}
+		if r := f.Apply(l).(Response); r.Async == nil {
+			results[r.Index] = r.Result
+		} else if start == nil {
+			start = f.store.Snapshot()
+		}
+		snapshots = append(snapshots, capture(t, f))
+	}
+	drain()
+	f.tasks.list = nil
+	return results, snapshots
+}
+
+// TestKeysFollowLogOrder checks that results and snapshots do not depend on which commands are applied in the
+// background, or on the snapshot from which a node starts.
+func TestKeysFollowLogOrder(t *testing.T) {
+	values := 0
+	for seed := range uint64(10) {
+		whole, chunked := keyLogs(t, seed, 250)
+		inOrder, reordered := New("c"), New("c")
+		results, snapshots := overtake(t, reordered, chunked)
+		for _, l := range whole {
+			want := inOrder.Apply(l).(Response).Result
+			if got := results[l.Index]; !reflect.DeepEqual(got, want) {
+				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, l.Index, got, want)
+			}
+			for _, r := range want.Keys {
+				values += len(r.Values)
+			}
+		}
+		want := persist(t, capture(t, inOrder))
+		if !bytes.Equal(persist(t, capture(t, reordered)), want) || reordered.KeyUsage() != inOrder.KeyUsage() {
+			t.Fatalf("seed %d: background apply leads to a different state", seed)
+		}
+		for i := 0; i < len(snapshots); i += 37 {
+			f := New("c")
+			if err := f.Restore(io.NopCloser(bytes.NewReader(persist(t, snapshots[i])))); err != nil {
+				t.Fatal(err)
+			}
+			replay(f, chunked[i+1:])
+			if f.WaitAsync(); !bytes.Equal(persist(t, capture(t, f)), want) || f.KeyUsage() != inOrder.KeyUsage() {
+				t.Fatalf("seed %d: the snapshot after %d entries leads to a different state", seed, i)
+			}
+		}
+	}
+	if values < 1000 {
+		t.Errorf("the logs allocated only %d values", values)
+	}
+}
+
+// keyed is a state machine with the extension and the sequences 20000 and 20001.
+type keyed struct {
+	*FSM
+	t *testing.T
+}
+
+func newKeyed(t *testing.T) keyed {
+	k := keyed{New("c"), t}
+	create := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
+	for oid := engine.OID(20000); oid <= 20001; oid++ {
+		create.Writes = append(create.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
+			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
+			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
+	}
+	k.apply(codec.Entry{Command: create})
+	k.apply(codec.Entry{Format: codec.KindsFormat})
+	return k
+}
+
+func (k keyed) apply(e codec.Entry) Response {
+	return k.Apply(logOf(k.t, k.LastIndex()+1, e)).(Response)
+}
+
+func (k keyed) allocate(oid engine.OID, counter uint64) Response {
+	return k.apply(codec.Entry{Request: codec.Request{Gateway: 1, Counter: counter}, Command: &engine.Allocate{Room: 1 << 20,
+		Calls: []engine.KeyCall{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}, Keys: []string{"k"}}}}})
+}
+
+func (k keyed) expect(r Response, value int64) {
+	k.t.Helper()
+	if want := []engine.KeyResult{{Values: []int64{value}}}; !reflect.DeepEqual(r.Result.Keys, want) {
+		k.t.Errorf("got %+v, want the value %d", r, value)
+	}
+}
+
+// stalled is an Observer that holds up the background goroutine after each commit until resume is closed.
+type stalled struct {
+	recorder
+	resume chan struct{}
+}
+
+func (s *stalled) Applied(_, _ uint64, c engine.Command, _ engine.Result) {
+	if _, ok := c.(*engine.Commit); ok {
+		<-s.resume
+	}
+}
+
+func TestLoadingKeysBlocksNoEntry(t *testing.T) {
+	k, observer := newKeyed(t), &stalled{resume: make(chan struct{})}
+	k.Observe(observer)
+	id := codec.ChunkID(1, 1)
+	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
+	k.expect(k.allocate(20000, 1), 1) // a chunk has no effect before its commit
+	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1}})
+	k.expect(k.allocate(20001, 2), 1)
+	queued := k.allocate(20000, 3)
+	if queued.Async == nil {
+		t.Fatal("an allocation overtook the commit that loads its key")
+	}
+	reserve := &engine.Reserve{Items: []engine.ReserveItem{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, Epoch: 1, Count: 5}}}
+	if r := k.apply(codec.Entry{Command: reserve}); r.Result.Effects[0].Kind != engine.EffectReserved {
+		t.Errorf("the reservation returned %+v", r)
+	}
+	snapshot := capture(t, k.FSM)
+	close(observer.resume)
+	k.expect(<-queued.Async, 71)
+
+	// A retry receives the stored values, also from a snapshot that was taken while the allocation was queued.
+	restored := keyed{New("c"), t}
+	if err := restored.Restore(io.NopCloser(bytes.NewReader(persist(t, snapshot)))); err != nil {
+		t.Fatal(err)
+	}
+	for _, k := range []keyed{k, restored} {
+		k.expect(k.allocate(20000, 3), 71)
+		k.expect(k.allocate(20000, 4), 72)
+		k.expect(k.allocate(20001, 5), 2)
+	}
+}
+
+func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
+	k, load := newKeyed(t), engine.ChangeKeys{Sequence: 20000}
+	for i := range 70000 {
+		load.Requests = append(load.Requests, counters.Request{Key: "k", ID: fmt.Sprint(i), Value: 1})
+	}
+	commit := func(c engine.ChangeKeys) Response {
+		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Keys: []engine.ChangeKeys{c}, KeyRoom: 1 << 30}})
+	}
+	commit(load)
+	r := commit(engine.ChangeKeys{Sequence: 20000, Delete: []engine.KeyValue{{Key: "k", Value: 1}}})
+	if r.Async == nil {
+		t.Fatal("the deletion blocked the log")
+	}
+	if r = <-r.Async; r.Result.Err != nil || k.KeyUsage() != (counters.Usage{}) {
+		t.Errorf("the deletion returned %v and left %+v", r.Result.Err, k.KeyUsage())
+	}
+}
