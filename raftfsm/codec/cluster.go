@@ -160,7 +160,7 @@ func appendOutcome(b []byte, gateway uint64, o *Outcome) []byte {
 	for i := range o.Result.Effects {
 		b = appendMessage(b, 4, func(b []byte) []byte { return appendEffect(b, &o.Result.Effects[i]) })
 	}
-	return appendAll(b, 5, o.Result.Keys, AppendKeyResult)
+	return appendAll(b, 5, o.Result.Keys, appendKeyResult)
 }
 
 // outcome decodes an Outcome record, which is the stored result of a request. It adds the result to the Gateway of
@@ -185,7 +185,7 @@ func (l *loader) outcome(b []byte) error {
 				return err
 			})
 		case 5:
-			return repeated(x, &o.Result.Keys, DecodeKeyResult)
+			return repeated(x, &o.Result.Keys, decodeKeyResult)
 		}
 		return errUnknownField
 	})

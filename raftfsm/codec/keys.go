@@ -137,8 +137,7 @@ func decodeKeyCall(b []byte, c *engine.KeyCall) error {
 	return err
 }
 
-// AppendKeyResult appends the encoding of a KeyResult message to b.
-func AppendKeyResult(b []byte, r *engine.KeyResult) []byte {
+func appendKeyResult(b []byte, r *engine.KeyResult) []byte {
 	if len(r.Values) > 0 {
 		b = appendMessage(b, 1, func(b []byte) []byte {
 			for _, v := range r.Values {
@@ -153,8 +152,7 @@ func AppendKeyResult(b []byte, r *engine.KeyResult) []byte {
 	return b
 }
 
-// DecodeKeyResult decodes a KeyResult message.
-func DecodeKeyResult(b []byte, r *engine.KeyResult) error {
+func decodeKeyResult(b []byte, r *engine.KeyResult) error {
 	return eachField(b, func(x field) error {
 		switch x.number {
 		case 1:
