@@ -10,6 +10,7 @@ import (
 	"seqd/engine"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
+	"seqd/raftfsm/keyed"
 	"seqd/raftfsm/usage"
 )
 
@@ -52,21 +53,23 @@ type Backend struct {
 	tasks    sync.WaitGroup // Background goroutines that Close waits for.
 	spawning sync.Mutex     // Held while spawn adds to tasks, and while Close cancels ctx.
 
-	route      atomic.Pointer[route]
-	routing    sync.Mutex // Held while route is replaced.
-	requests   requests
-	locks      locks
-	keys       keys
-	rows       rowLocks
-	oids       oids
-	cacheLease cacheLease
-	calls      atomic.Int64 // Number of calls to a leader, for tests.
-	usage      *usage.Table
-	name       string
-	retention  Retention
-	audit      auditBuffer
-	reporter   reporter
-	arrived    atomic.Bool // This node has caught up with the leader at least once; see AwaitInitialSync.
+	route       atomic.Pointer[route]
+	routing     sync.Mutex // Held while route is replaced.
+	requests    requests
+	locks       locks
+	keys        keys
+	rows        rowLocks
+	oids        oids
+	allocations keyed.Queue
+	allocates   atomic.Bool // The cluster's log format is known to support keyed calls.
+	cacheLease  cacheLease
+	calls       atomic.Int64 // Number of calls to a leader, for tests.
+	usage       *usage.Table
+	name        string
+	retention   Retention
+	audit       auditBuffer
+	reporter    reporter
+	arrived     atomic.Bool // This node has caught up with the leader at least once; see AwaitInitialSync.
 
 	mu        sync.RWMutex
 	sequences map[engine.SequenceID]*Sequence

@@ -29,7 +29,8 @@
 //   - Locks exist only in the leader's memory and can be lost. Every request for a change therefore lists the
 //     session's locks. The request fails with 40001 (serialization_failure) unless the session has held all of them
 //     without interruption.
-//   - A session's change is applied on its own node before the change is acknowledged (read-your-writes).
+//   - A session's change is applied on its own node before the change is acknowledged (read-your-writes). Keyed
+//     allocations are the exception: Backend.Counters catches up with the leader instead.
 package forward
 
 import (
@@ -37,6 +38,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/engine/counters"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/codec"
@@ -57,6 +59,8 @@ type Node interface {
 	// Replicated returns a sequence's position as stored in the Raft log. The sequence resumes there after a crash.
 	// For a sequence that the current leader has not used yet, this is also the exact current position.
 	Replicated(engine.SequenceID) (engine.Position, bool)
+	// Counters returns this node's copy of the keys and requests of a sequence.
+	Counters(engine.SequenceID) *counters.Set
 
 	// Leader returns the node ID and cluster address of the leader, or empty strings if the leader is unknown.
 	// LeaderChanged returns a channel that is closed the next time the result of Leader changes.

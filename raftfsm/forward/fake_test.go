@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/engine"
+	"seqd/engine/counters"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm"
@@ -161,6 +162,8 @@ func (c *fakeCluster) names() (list []string) {
 }
 
 func (n *fakeNode) Uses() []allocator.Use { return n.allocator.Uses() }
+
+func (n *fakeNode) Counters(id engine.SequenceID) *counters.Set { return n.fsm.Counters(id) }
 
 func (n *fakeNode) Replicated(id engine.SequenceID) (engine.Position, bool) {
 	_, pos, ok := n.fsm.Sequence(id)

@@ -43,6 +43,8 @@ const (
 	kindExecute byte = 27
 	// Report that the sender has reacquired its advisory locks from a new leader; see allocator.KeysReclaimed.
 	kindReclaimed byte = 28
+	// Allocate values from keys; the engine.Allocate command is encoded as a codec.Entry.
+	kindAllocate byte = 29
 )
 
 // maxBatch is the maximum number of nextval calls that one kindNext request can cover.
@@ -86,7 +88,7 @@ func (q *request) encode(kind byte) []byte {
 		for _, o := range q.owners {
 			b = binary.AppendUvarint(b, uint64(uint32(o)))
 		}
-	case kindSetVal, kindCommit, kindBranch, kindDropDB, kindReport:
+	case kindSetVal, kindCommit, kindBranch, kindDropDB, kindReport, kindAllocate:
 		b = appendBytes(b, q.entry)
 	case kindOIDs, kindAhead:
 		b = binary.AppendUvarint(b, uint64(q.count))
@@ -122,7 +124,7 @@ func (q *request) decode(kind byte, b []byte) error {
 		for i := range q.owners {
 			q.owners[i] = uint64(r.uint32())
 		}
-	case kindSetVal, kindCommit, kindBranch, kindDropDB, kindReport:
+	case kindSetVal, kindCommit, kindBranch, kindDropDB, kindReport, kindAllocate:
 		q.entry = r.bytes()
 	case kindOIDs, kindAhead:
 		q.count = r.uint32()

@@ -198,6 +198,7 @@ var handlers = map[byte]func(*Server, context.Context, *request) ([]byte, error)
 	kindReport:      (*Server).report,
 	kindExecute:     (*Server).execute,
 	kindReclaimed:   (*Server).reclaimed,
+	kindAllocate:    (*Server).allocate,
 	kindUses:        (*Server).uses,
 }
 

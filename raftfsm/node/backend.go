@@ -62,6 +62,8 @@ func (n *Node) Execute(ctx context.Context, id codec.Request, h allocator.Held, 
 		_, err = n.allocator.Commit(ctx, h.Owner, c, func(c *engine.Commit) (engine.Result, error) { return propose(ctx, c) })
 	case *engine.CreateDatabase:
 		_, err = n.allocator.Branch(ctx, c, func(c *engine.CreateDatabase) (engine.Result, error) { return propose(context.Background(), c) })
+	case *engine.Allocate:
+		return propose(ctx, c) // No node caches keys, so not even a retry has to wait for the other nodes.
 	default:
 		_, err = propose(ctx, c)
 	}

@@ -122,6 +122,7 @@ func (n *Node) serve() {
 	l.tasks.Go(func() { n.renewLease(l) })
 	l.tasks.Go(func() { n.manageMembership(l) })
 	l.tasks.Go(func() { n.sweepWorkers(l) })
+	l.tasks.Go(func() { n.ageRequests(l) })
 	n.markReady()
 	n.changes.notify()
 	n.logFailover(last, n.gap.Load())

@@ -19,10 +19,17 @@ import (
 //   - A new snapshot is taken as soon as it would free more bytes of the log than the budget.
 //
 // The log therefore holds at most twice the budget, plus the entries written during a snapshot.
+//
+// The library's own limits, which count entries, also grow with the snapshot (see scaleOf). Every keyed allocation is a
+// log entry, so a single client would otherwise cause a snapshot of any size every few minutes.
 const (
 	logBudget       = 32 << 20 // Minimum size limit for the Raft log, in bytes.
 	logCacheBytes   = 16 << 20
 	logCacheEntries = 1024
+	// scaleUnit is the snapshot size, in bytes, up to which the limits on the number of entries apply unchanged. With
+	// the default threshold, snapshots then add at most 4 KiB of disk writes per entry, which is less than the entry
+	// itself causes.
+	scaleUnit = 16 << 20
 
 	// While snapshots keep failing, the delay between attempts doubles from compactDelayMin to compactDelayMax.
 	compactDelayMin = 10 * time.Millisecond
@@ -42,6 +49,7 @@ type boundedLog struct {
 	slots    []logSlot // The sizes, and possibly cached copies, of the newest consecutive log entries.
 	budget   int64     // Size limit in bytes for the entries that the log keeps after a snapshot.
 	reported uint64    // The value last passed to onChange.
+	scale    uint64    // Factor for the limits on the number of entries; see scaleOf.
 }
 
 type logSlot struct {
@@ -54,7 +62,7 @@ type logSlot struct {
 // newBoundedLog wraps a log store that may already have entries. The parameter "last" is the index of the store's
 // last entry. The parameter "sizes" holds the sizes of the newest entries in bytes, in log order.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int) *boundedLog {
-	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, first: last + 1 - uint64(len(sizes))}
+	b := &boundedLog{LogStore: store, full: make(chan struct{}, 1), budget: budget, scale: 1, first: last + 1 - uint64(len(sizes))}
 	for _, size := range sizes {
 		b.add(size, nil)
 	}
@@ -179,6 +187,20 @@ func (b *boundedLog) setBudget(budget int64) {
 	b.changed()
 }
 
+// setScale changes the factor for the limits on the number of entries.
+func (b *boundedLog) setScale(scale uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if scale != b.scale && b.onChange != nil {
+		b.scale = scale
+		b.onChange(b.reported)
+	}
+}
+
+// scaleOf returns the factor by which a snapshot of the given size multiplies two limits: the number of entries that
+// trigger the next snapshot, and the number of entries that are kept for lagging followers.
+func scaleOf(snapshot int64) uint64 { return uint64(max(snapshot/scaleUnit, 1)) }
+
 // needsSnapshot reports whether a snapshot is due, given the index of the last applied entry.
 func (b *boundedLog) needsSnapshot(applied uint64) bool {
 	b.mu.Lock()
@@ -189,25 +211,30 @@ func (b *boundedLog) needsSnapshot(applied uint64) bool {
 // boundLog starts enforcing the size limit of the Raft log, which continues until the node stops.
 func (n *Node) boundLog() {
 	b, config := n.bounded, n.raft.ReloadableConfig()
-	most := config.TrailingLogs
+	kept, threshold := config.TrailingLogs, config.SnapshotThreshold
 	b.mu.Lock()
 	b.onChange = func(trailing uint64) {
-		config.TrailingLogs = most
+		config.TrailingLogs, config.SnapshotThreshold = kept*b.scale, threshold*b.scale
 		if trailing > 0 {
-			config.TrailingLogs = min(most, trailing)
+			config.TrailingLogs = min(config.TrailingLogs, trailing)
 		}
-		_ = n.raft.ReloadConfig(config) // This cannot fail, because every value of TrailingLogs is valid.
+		_ = n.raft.ReloadConfig(config) // This cannot fail, because every value of these fields is valid.
 	}
 	b.changed()
 	b.mu.Unlock()
-	go n.compactWhenFull()
+	go n.compactWhenFull(config.SnapshotInterval)
 }
 
-func (n *Node) compactWhenFull() {
+// compactWhenFull takes a snapshot whenever the log exceeds its budget. It also adapts the limits to the snapshots that
+// the raft library takes or receives. The argument is the library's shortest interval between two of its snapshots.
+func (n *Node) compactWhenFull(interval time.Duration) {
 	var delay time.Duration
+	tick := time.NewTicker(interval / 2)
+	defer tick.Stop()
 	for {
 		select {
 		case <-n.bounded.full:
+		case <-tick.C:
 		case <-n.down:
 			return
 		}
@@ -228,25 +255,25 @@ func (n *Node) compactWhenFull() {
 // did not get shorter.
 func (n *Node) compactLog() bool {
 	b := n.bounded
-	b.setBudget(n.logBudget())
+	n.adaptToSnapshot()
 	if !b.needsSnapshot(n.fsm.Applied()) {
 		return true
 	}
 	before, _ := b.FirstIndex()
-	_ = n.snapshot()           // The raft library logs any error.
-	b.setBudget(n.logBudget()) // The size limit depends on the size of the newest snapshot, so compute it again.
+	_ = n.snapshot() // The raft library logs any error.
+	n.adaptToSnapshot()
 	after, _ := b.FirstIndex()
 	return after != before
 }
 
-// logBudget returns the current size limit of the Raft log in bytes. It is never less than the size of the newest
-// snapshot.
-func (n *Node) logBudget() int64 {
-	budget := n.config.leastLogBudget()
+// adaptToSnapshot sets the limits of the Raft log from the size of the newest snapshot.
+func (n *Node) adaptToSnapshot() {
+	var size int64
 	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
-		budget = max(budget, list[0].Size)
+		size = list[0].Size
 	}
-	return budget
+	n.bounded.setBudget(max(n.config.leastLogBudget(), size))
+	n.bounded.setScale(scaleOf(size))
 }
 
 func (c *Config) leastLogBudget() int64 { return cmp.Or(c.logBudget, logBudget) }

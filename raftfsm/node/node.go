@@ -39,6 +39,8 @@ type Config struct {
 	// PrelogMax is the maximum number of values per sequence that are reserved ahead of use. A crash skips the
 	// reserved values. If PrelogMax is 0, every nextval waits for a write to the Raft log.
 	PrelogMax uint64
+	// KeyMemory limits the size of keys and requests while this node is the leader, in bytes. 0 means no limit.
+	KeyMemory int64
 	Logger    *slog.Logger
 	// Release is the release name that this node reports to other nodes. It may be empty.
 	Release string
@@ -123,6 +125,7 @@ type Timing struct {
 	Commit   time.Duration // Delay before followers learn the commit index when no new entries arrive.
 	Lease    time.Duration // Duration of the leader lease, called D in package lease.
 	Renew    time.Duration
+	Tick     time.Duration // Interval at which requests age; 0 means keyed.TickInterval. Only tests set it.
 }
 
 // With defaultTiming, failover takes 0.7 to 2.1 s, and usually less than 1.5 s.
@@ -188,11 +191,12 @@ type Node struct {
 	gap        atomic.Pointer[usage.Gap] // The values that this node skipped when it last started to serve.
 	unreleased atomic.Bool               // The node has served as leader and has not given back its reserved values.
 
-	gate   gate
-	chunks chan struct{} // Semaphore that lets one large transaction be proposed at a time.
-	large  uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
-	stall  stall
-	health health
+	gate    gate
+	chunks  chan struct{} // Semaphore that lets one large transaction be proposed at a time.
+	large   uint64        // Number of large transactions proposed so far. Guarded by the semaphore n.chunks.
+	loading atomic.Int64  // Approximate size of the keys in commits that are in flight, in bytes.
+	stall   stall
+	health  health
 
 	backups    backups
 	oids       oids
@@ -382,12 +386,14 @@ func (n *Node) awaitProposals(ctx context.Context) {
 	}
 }
 
-// A node normally takes a snapshot at shutdown. It skips the snapshot in two cases:
+// A node normally takes a snapshot at shutdown. It skips the snapshot in three cases:
 //   - Fewer than compactAt entries follow the last snapshot. So few entries replay quickly.
 //   - There are more than compactSize sequences. Writing them would delay the shutdown too long.
+//   - Keys and requests use more than compactKeyBytes, for the same reason.
 const (
-	compactAt   = 1024
-	compactSize = 100_000
+	compactAt       = 1024
+	compactSize     = 100_000
+	compactKeyBytes = 32 << 20
 )
 
 // compact takes a snapshot at shutdown to speed up the next start.
@@ -399,7 +405,8 @@ func (n *Node) compact() {
 	// Skip the snapshot if log writes are already blocked by a full disk. If the disk is only almost full, the
 	// snapshot is still taken, because the remaining space is reserved for snapshots.
 	_, stalled := n.stall.state()
-	if s := n.Status(); n.storage == nil || stalled || objects > compactSize || s.LastIndex-s.Snapshot < compactAt {
+	large := objects > compactSize || n.fsm.KeyUsage().Bytes > compactKeyBytes
+	if s := n.Status(); n.storage == nil || stalled || large || s.LastIndex-s.Snapshot < compactAt {
 		return
 	}
 	if err := n.snapshot(); err != nil {

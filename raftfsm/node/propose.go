@@ -136,7 +136,16 @@ func (n *Node) propose(ctx context.Context, id codec.Request, h allocator.Held, 
 			err = allocator.ErrNotServing
 		}
 		return r, err
+	case *engine.Allocate:
+		e.Command = n.withKeyRoom(c)
+		return n.log(e, stalled)
 	case *engine.Commit:
+		if len(c.Keys) > 0 {
+			var finished func()
+			c, finished = n.admitKeys(c)
+			defer finished()
+			e.Command = c
+		}
 		if n.config.isLarge(c) && n.fsm.Format() >= chunksFormat {
 			return n.logChunks(e, h, c, stalled)
 		}
