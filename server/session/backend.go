@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	keyset "seqd/engine/counters"
 	"seqd/engine/sequence"
 )
 
@@ -93,6 +94,13 @@ type Backend interface {
 	// AwaitCurrent waits until this node is up to date, as defined by Current. A nil result means that the node was
 	// up to date at some point during the call. It returns an error if no leader is available before a timeout.
 	AwaitCurrent(ctx context.Context) error
+	// Allocate executes the keyed calls in order, in one Raft log entry, and returns one result per call. Canceling
+	// ctx withdraws the calls only if they have not been proposed. Otherwise Allocate waits for their outcome. The
+	// backend may keep the keys of the calls, so the caller must not modify them.
+	Allocate(ctx context.Context, owner uint64, calls []engine.KeyCall) ([]engine.KeyResult, error)
+	// Counters returns the keys and requests of a sequence. It includes every change that was acknowledged before the
+	// call.
+	Counters(ctx context.Context, id engine.SequenceID) (*keyset.Set, error)
 	// Workers leases, renews, releases or lists the worker IDs of a database.
 	Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error)
 	// SequenceUses returns usage statistics for the recently used sequences of a database.

@@ -43,6 +43,7 @@ type fastEntry struct {
 	resolution string
 	complete   []byte // Encoded CommandComplete; set only for generate_series and for transaction control statements.
 	control    txControl
+	keyed      *keyedEntry // Set for a call of nextval with a key. See fastpath_keyed.go.
 }
 
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
@@ -56,7 +57,8 @@ type fastPath struct {
 	// values, and the field "left" counts the ones that have not been sent yet.
 	taken  sequence.Block
 	left   uint64
-	values []int64 // Current row of a statement with several columns.
+	values []int64    // Current row of a statement with several columns, or with a key.
+	keyed  *keyedPath // Nil until a keyed call is eligible for the fast path.
 }
 
 // maxFastMessage is the size in bytes of the largest message that the fast path caches.
@@ -77,8 +79,14 @@ const (
 func (s *Session) learnFast(p *portal, text string) {
 	message := s.conn.Message()
 	control := controlOf(p.stmt.stmt)
-	if p.name != "" || p.single.session == nil && p.series == nil && control == noControl || len(message) == 0 || len(message) > maxFastMessage {
+	if p.name != "" || len(message) == 0 || len(message) > maxFastMessage {
 		return
+	}
+	var keyed *keyedEntry
+	if p.single.session == nil && p.series == nil && control == noControl {
+		if keyed = keyedEntryOf(p.stmt, message); keyed == nil {
+			return
+		}
 	}
 	for _, f := range p.formats {
 		if f != pgproto3.TextFormat && f != pgproto3.BinaryFormat {
@@ -101,7 +109,7 @@ func (s *Session) learnFast(p *portal, text string) {
 		return
 	}
 	h := &fastEntry{
-		message: bytes.Clone(message), text: text, answer: answer,
+		message: bytes.Clone(message), text: text, answer: answer, keyed: keyed,
 		oids:    slices.Clone(p.single.oids), // The original slice points into the portal and would prevent its garbage collection.
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
 		catalog: p.stmt.catalog, resolution: p.stmt.resolution,
@@ -119,6 +127,9 @@ func (s *Session) learnFast(p *portal, text string) {
 	p.stmt.fast = h
 	if s.fast == nil {
 		s.fast = new(fastPath)
+	}
+	if keyed != nil {
+		s.learnKeyed(h)
 	}
 	s.findName(h, p)
 }
@@ -337,7 +348,7 @@ func (s *Session) scanQuery(u *fastUnit, in []byte) {
 // input, and nil otherwise. It also returns the message's length. If the message names a different sequence than
 // the cached one, that name is returned too.
 func matchStatement(p *prepared, in []byte) (h *fastEntry, n int, name []byte) {
-	if p == nil || p.fast == nil {
+	if p == nil || p.fast == nil || p.fast.keyed != nil {
 		return nil, 0, nil
 	}
 	n, name, ok := p.fast.match(in)

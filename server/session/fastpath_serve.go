@@ -18,6 +18,9 @@ func (s *Session) serveFast() (bool, error) {
 	}
 	buffer := fastUnitsPool.Get().(*fastUnits)
 	units := s.scanFast(in, buffer)
+	if len(units) == 0 && s.fast.keyed != nil {
+		units = s.scanKeyed(in, buffer)
+	}
 	var err error
 	if len(units) > 0 {
 		s.interrupt.begin()
@@ -186,6 +189,9 @@ func (s *Session) allocateForUnits(units []fastUnit) error {
 	u, n := &units[0], 1
 	s.unpublished = u.text
 	if u.single == 0 {
+		if u.keyed != nil {
+			return s.allocateKeyedUnit(len(units))
+		}
 		return s.allocateRow(u)
 	}
 	for n < len(units) && units[n].single == u.single {

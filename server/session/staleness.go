@@ -105,7 +105,7 @@ const staleWarningAfter = 4 * time.Second
 // without the leader.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.cachedSettings().maxStaleness
-	if p.plan == nil || !p.readsCatalog || p.plan.Nextvals() != nil {
+	if p.plan == nil || !p.readsCatalog || p.plan.NextvalSeries() == nil && onlyNextval(p.plan) {
 		return nil
 	}
 	silence := s.backend.Silence()

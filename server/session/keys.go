@@ -1,0 +1,115 @@
+package session
+
+import (
+	"seqd/engine"
+	"seqd/engine/acl"
+	"seqd/protocol/sqlstate"
+)
+
+// nextKeyed allocates one value from each of the given keys of a sequence, or none at all. If request is not nil,
+// there must be one key, and every call with that request ID returns the same value. The caller must not modify the
+// keys afterward, and must not modify the result.
+func (s *state) nextKeyed(oid engine.OID, keys []string, request *string) ([]int64, error) {
+	calls := []engine.KeyCall{{ID: engine.SequenceID{Database: s.database, Sequence: oid}, Keys: keys}}
+	if request != nil {
+		calls[0].Request, calls[0].Idempotent = *request, true
+	}
+	if len(keys) == 0 {
+		return nil, s.checkKeyCall(&calls[0])
+	}
+	results, err := s.allocateKeys(calls)
+	if err != nil {
+		return nil, err
+	}
+	return s.takeKeyed(&calls[0], results[0])
+}
+
+// checkKeyCall returns an error if the session cannot make the call.
+func (s *state) checkKeyCall(call *engine.KeyCall) error {
+	m, err := s.entryFor(call.ID.Sequence)
+	if err != nil {
+		return err
+	}
+	if err := s.checkSequencePrivilege(m, acl.Usage|acl.Update); err != nil {
+		return err
+	}
+	seq, err := s.sequenceByOID(m.oid)
+	if err != nil {
+		return err
+	}
+	if err := engine.CheckKeyed(seq); err != nil {
+		return err
+	}
+	if err := s.checkWritable("nextval()"); err != nil {
+		return err
+	}
+	if _, own := s.privatePosition(m.oid); own {
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot use the keys of sequence \"%s\", because this transaction has created or altered it", seq.Name).
+			WithHint("Commit the transaction first.")
+	}
+	if err := call.Check(); err != nil {
+		return err
+	}
+	return nil
+}
+
+// allocateKeys executes one or more calls from the start of the list in one command, and returns their results. The
+// caller must pass each result to takeKeyed, and stop at the first error.
+func (s *state) allocateKeys(calls []engine.KeyCall) ([]engine.KeyResult, error) {
+	if err := s.checkKeyCall(&calls[0]); err != nil {
+		return nil, err
+	}
+	calls = calls[:1]
+	if err := s.requireCurrent(); err != nil {
+		return nil, err
+	}
+	charged, rate := uint64(len(calls[0].Keys)), s.cachedSettings().valuesPerSecond // A quota disables the fast path, so there is one call.
+	if rate != 0 {
+		if err := s.chargeQuota(charged, rate); err != nil {
+			return nil, err
+		}
+	}
+	s.yieldCPU()
+	var results []engine.KeyResult
+	err := s.committing(func() (err error) {
+		results, err = s.backend.Allocate(s.interrupt, uint64(s.pid), calls)
+		return err
+	})
+	if rate != 0 && (err != nil || results[0].Err != nil) {
+		s.session.adjustQuota(charged, 0)
+	}
+	if err == nil {
+		return results, nil
+	}
+	e := *s.clientError(err) // The sessions of a batch share the error.
+	if len(calls) > 1 && sqlstate.OutcomeOf(err) == sqlstate.Unknown {
+		// An ordinary error would tell the client that the rest of its pipeline has not run yet.
+		e.Severity = sqlstate.SeverityFatal
+	}
+	return nil, &e
+}
+
+// takeKeyed returns the values of a call, and records them for currval, lastval and the statistics.
+func (s *state) takeKeyed(call *engine.KeyCall, r engine.KeyResult) ([]int64, error) {
+	m := s.sequences[call.ID.Sequence]
+	if r.Err == nil {
+		if m != nil {
+			m.last, m.defined, s.lastUsed = r.Values[len(r.Values)-1], true, m
+		}
+		s.counters.values += uint64(len(r.Values))
+		return r.Values, nil
+	}
+	e := *r.Err // The state machine keeps the original for retries.
+	if m == nil {
+		return nil, &e
+	}
+	next, err := s.recreatedSequence(m, &e)
+	switch {
+	case err != nil:
+		return nil, err
+	case call.Idempotent:
+		return s.nextKeyed(next, call.Keys, &call.Request)
+	}
+	return s.nextKeyed(next, call.Keys, nil)
+}
