@@ -124,6 +124,8 @@ func (w *adminServer) state() (s admin.State) {
 	rows, catalog := x.capacity.Usage(x.node.Contents())
 	s.TableBytes, s.TableLimit, s.MemoryLimit = rows.Used, rows.Limit, x.memory
 	s.CatalogBytes, s.CatalogLimit = catalog.Used, catalog.Limit
+	keys, keyLimit := x.node.KeyUsage()
+	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.DiskFree, s.DiskSize, _ = x.node.Space()
 	s.Sequences = x.exhaustion.metrics
 	for _, f := range x.node.Followers() {

@@ -48,6 +48,9 @@ type State struct {
 	TableBytes, TableLimit int64
 	// CatalogBytes is the memory used by the definitions of all objects, and CatalogLimit is the limit for it.
 	CatalogBytes, CatalogLimit int64
+	// Keys and Requests count the keys and idempotent requests of all sequences. KeyBytes is the memory that they use,
+	// and KeyLimit is the limit for it.
+	Keys, Requests, KeyBytes, KeyLimit int64
 	// SessionBytes is the memory charged to all sessions. SessionLimit is the effective limit for it.
 	SessionBytes, SessionLimit int64
 	// These fields count the requests that were rejected and the sessions that were interrupted for lack of memory.

@@ -57,6 +57,10 @@ var metrics = []metric{
 	counter("refills", "Total number of times that this node, as leader, reserved a range of sequence values in the Raft log.", func(s *State) float64 { return float64(s.Refills) }),
 	gauge("catalog_memory_bytes", "Memory used by the definitions of all objects, in bytes.", func(s *State) float64 { return float64(s.CatalogBytes) }),
 	gauge("catalog_memory_limit_bytes", "Memory limit for the definitions of all objects (--catalog-memory), in bytes.", func(s *State) float64 { return float64(s.CatalogLimit) }),
+	gauge("keys", "Number of keys of all sequences.", func(s *State) float64 { return float64(s.Keys) }),
+	gauge("key_requests", "Number of stored idempotent requests of all sequences.", func(s *State) float64 { return float64(s.Requests) }),
+	gauge("key_memory_bytes", "Memory used by keys and idempotent requests, in bytes.", func(s *State) float64 { return float64(s.KeyBytes) }),
+	gauge("key_memory_limit_bytes", "Memory limit for keys and idempotent requests (--key-memory), in bytes.", func(s *State) float64 { return float64(s.KeyLimit) }),
 	gauge("table_memory_bytes", "Memory used by the rows of all tables, in bytes.", func(s *State) float64 { return float64(s.TableBytes) }),
 	gauge("table_memory_limit_bytes", "Memory limit for the rows of all tables (--table-memory), in bytes; +Inf if there is no limit.", func(s *State) float64 {
 		if s.TableLimit == 0 {
