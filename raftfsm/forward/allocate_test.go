@@ -1,0 +1,73 @@
+package forward
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"seqd/engine"
+	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
+)
+
+// scriptedNode is a leader on which each Allocate command takes a second and ends with the next error of a script. The
+// last error repeats.
+type scriptedNode struct {
+	*fakeNode
+	script []error
+	ids    []uint64
+}
+
+func (n *scriptedNode) Format() uint64 { return codec.KindsFormat }
+
+func (n *scriptedNode) Execute(_ context.Context, id codec.Request, _ allocator.Held, _ engine.Command) (engine.Result, error) {
+	err := n.script[min(len(n.ids), len(n.script)-1)]
+	n.ids = append(n.ids, id.Counter)
+	time.Sleep(time.Second)
+	return engine.Result{Keys: []engine.KeyResult{{Values: []int64{7}}}}, err
+}
+
+func TestAllocateOutcomes(t *testing.T) {
+	unknown, full, noLeader := sqlstate.UnknownOutcome(nil), sqlstate.New(sqlstate.DiskFull, "full"), allocator.ErrNotServing
+	for _, x := range []struct {
+		name   string
+		script []error
+		cancel bool // The call is canceled during the first attempt.
+		want   sqlstate.Code
+	}{
+		{"canceled after the proposal", []error{nil}, true, ""},
+		{"canceled without a leader", []error{noLeader}, true, sqlstate.QueryCanceled},
+		{"canceled while in doubt", []error{unknown, noLeader, full, nil}, true, ""},
+		{"new leader", []error{noLeader, noLeader, nil}, false, ""},
+		{"no leader", []error{noLeader}, false, sqlstate.CannotConnectNow},
+		{"full disk", []error{full}, false, sqlstate.DiskFull},
+		{"in doubt without a leader", []error{unknown, noLeader}, true, sqlstate.StatementCompletionUnknown},
+		{"in doubt with a full disk", []error{unknown, full}, false, sqlstate.StatementCompletionUnknown},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 1, nil)
+				c.lead(0)
+				synctest.Wait()
+				n := &scriptedNode{fakeNode: c.nodes[0], script: x.script}
+				b := New(Config{Node: n})
+				defer b.Close()
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if x.cancel {
+					time.AfterFunc(time.Millisecond, cancel)
+				}
+				results, err := b.Allocate(ctx, 1, []engine.KeyCall{{Keys: []string{"k"}}})
+				if x.want == "" && (err != nil || results[0].Values[0] != 7) || x.want != "" && sqlstate.CodeOf(err) != x.want {
+					t.Errorf("got %v, %v; want SQLSTATE %q", results, err, x.want)
+				}
+				if x.script[0] == unknown && n.ids[0] != n.ids[len(n.ids)-1] {
+					t.Errorf("request IDs %v", n.ids)
+				}
+				time.Sleep(time.Second) // Let the sender exit.
+			})
+		})
+	}
+}

@@ -1,0 +1,149 @@
+package simcluster
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"seqd/engine"
+	"seqd/engine/counters"
+	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/codec"
+	"seqd/raftfsm/forward"
+	"seqd/raftfsm/node"
+)
+
+// keyBug is a bug that a run injects between package forward and the node, so that production code needs no switch.
+type keyBug int
+
+const (
+	noKeyBug       keyBug = iota
+	noRequestID           // An Allocate command is resent without its request ID.
+	earlyResponse         // The response is sent before the commit.
+	lateRequest           // A request is stored by a later log entry than its value.
+	wallClockTicks        // Requests age by the leader's wall clock.
+)
+
+// backendOf returns the backend for keyed calls in a process. With a bug, the first call replaces the process's backend
+// and server by those of a faulty node.
+func (r *keyRun) backendOf(l *process, s *served) *forward.Backend {
+	if r.bug == noKeyBug || r.bug == wallClockTicks {
+		return s.backend
+	}
+	r.callsMu.Lock()
+	defer r.callsMu.Unlock()
+	if r.backends[l] == nil {
+		n := &faultyNode{Node: s.node, bug: r.bug, promised: map[string]int64{}}
+		r.backends[l] = forward.New(forward.Config{Node: n, Dial: l.dial})
+		forward.NewServer(n).Register(l.port)
+		context.AfterFunc(l.ctx, r.backends[l].Close)
+	}
+	return r.backends[l]
+}
+
+// faultyNode is a node that executes Allocate commands with a bug.
+type faultyNode struct {
+	*node.Node
+	bug keyBug
+
+	mu       sync.Mutex
+	promised map[string]int64 // The last value of each key that was returned early.
+}
+
+// Execute implements forward.Node.
+func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.Held, c engine.Command) (engine.Result, error) {
+	a, ok := c.(*engine.Allocate)
+	switch {
+	case !ok:
+	case n.bug == noRequestID:
+		id = codec.Request{}
+	case n.bug == earlyResponse && n.Serving() && !slices.ContainsFunc(a.Calls, func(c engine.KeyCall) bool { return c.Idempotent }):
+		go n.Node.Execute(ctx, id, h, c)
+		return n.predict(a), nil
+	case n.bug == lateRequest && len(a.Calls) == 1 && a.Calls[0].Idempotent:
+		return n.storeLater(ctx, id, a.Calls[0])
+	}
+	return n.Node.Execute(ctx, id, h, c)
+}
+
+// predict returns the result that a command will have if it commits.
+func (n *faultyNode) predict(a *engine.Allocate) (r engine.Result) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, call := range a.Calls {
+		var values []int64
+		for _, key := range call.Keys {
+			committed, _ := n.Counters(call.ID).Get(key)
+			n.promised[key] = max(n.promised[key], committed) + 1
+			values = append(values, n.promised[key])
+		}
+		r.Keys = append(r.Keys, engine.KeyResult{Values: values})
+	}
+	return r
+}
+
+// storeLater executes an idempotent call in two log entries.
+func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, call engine.KeyCall) (engine.Result, error) {
+	if _, stored := n.Counters(call.ID).Request(call.Keys[0], call.Request); stored {
+		return n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: []engine.KeyCall{call}})
+	}
+	r, err := n.Node.Execute(ctx, id, allocator.Held{}, &engine.Allocate{Calls: []engine.KeyCall{{ID: call.ID, Keys: call.Keys}}})
+	if err != nil || r.Err != nil || r.Keys[0].Err != nil {
+		return r, err
+	}
+	request := counters.Request{Key: call.Keys[0], ID: call.Request, Value: r.Keys[0].Values[0]}
+	_, err = n.Propose(ctx, &engine.Commit{Database: call.ID.Database,
+		Keys: []engine.ChangeKeys{{Sequence: call.ID.Sequence, Requests: []counters.Request{request}}}})
+	return r, err
+}
+
+// tickByWallClock proposes the additional ticks that a leader would propose if it followed its wall clock, and that
+// clock occasionally jumped forward.
+func (r *keyRun) tickByWallClock() {
+	for rng := r.random(); !r.quiet.Load(); time.Sleep(time.Second) {
+		m := r.leader()
+		if m == nil {
+			continue
+		}
+		if l, s := m.open(); s != nil {
+			for jump := time.Duration(rng.IntN(3000)) * time.Millisecond; jump >= tickInterval; jump -= tickInterval {
+				_, _ = s.node.Propose(l.ctx, &engine.Tick{}) // The leader may be failing.
+			}
+		}
+	}
+}
+
+// TestKeyMistakesAreFound validates the checks of TestKeys: each bug must cause the expected violation within a few
+// seeds.
+func TestKeyMistakesAreFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("this test checks the simulation rather than seqd; it runs without -short")
+	}
+	const seeds = 40
+	crashes := []fault{{"crash", 1, (*nemesis).crash}}
+	for _, x := range []struct {
+		name   string
+		bug    keyBug
+		faults []fault
+		want   string
+	}{
+		{"resent without its request ID", noRequestID, resets, "missing values"},
+		{"response before the commit", earlyResponse, zombies, "twice"},
+		{"request stored by a later entry", lateRequest, append(crashes, resets...), "not numbered 1 to n"},
+		{"ticks by the wall clock", wallClockTicks, calm, "expired early"},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			for seed := uint64(1); seed <= seeds; seed++ {
+				r, _ := simulateKeys(t, seed, x.bug, x.faults)
+				if i := slices.IndexFunc(r.failures, func(f string) bool { return strings.Contains(f, x.want) }); i >= 0 {
+					t.Logf("seed %d: %s", seed, r.failures[i])
+					return
+				}
+			}
+			t.Errorf("%d seeds found nothing: the simulation would not notice", seeds)
+		})
+	}
+}
