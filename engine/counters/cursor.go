@@ -1,0 +1,61 @@
+package counters
+
+// Cursor reads the keys or the requests of a Set one at a time, in no particular order. Unlike the iterators, it can
+// be abandoned at any point. Its memory does not depend on the size of the set. The set must not be modified.
+type Cursor struct {
+	t       trie
+	pending []*node   // the subtrees that have not been read
+	leaf    []Request // the entries of the current leaf
+	at      int       // index of the next entry in leaf
+	only    *string   // if not nil, the key whose requests are wanted
+}
+
+// KeyCursor returns a Cursor over the keys. It returns each key as a Request without an ID.
+func (s *Set) KeyCursor() *Cursor {
+	return &Cursor{t: s.trie(false), pending: []*node{s.keys.root}}
+}
+
+// RequestCursor returns a Cursor over all requests.
+func (s *Set) RequestCursor() *Cursor {
+	return &Cursor{t: s.trie(true), pending: []*node{s.newer.root, s.older.root}}
+}
+
+// RequestCursorOf returns a Cursor over the requests of one key.
+func (s *Set) RequestCursorOf(key string) *Cursor {
+	c := &Cursor{t: s.trie(true), only: &key}
+	if len(key) <= MaxKey {
+		hash := c.t.hash(requestName(nil, key, ""))
+		c.pending = []*node{descend(s.newer.root, hash, keyDepth), descend(s.older.root, hash, keyDepth)}
+	}
+	return c
+}
+
+// Next returns the next entry. The second result is false after the last one.
+func (c *Cursor) Next() (Request, bool) {
+	for c.at == len(c.leaf) {
+		last := len(c.pending) - 1
+		if last < 0 {
+			return Request{}, false
+		}
+		n := c.pending[last]
+		c.pending, c.leaf, c.at = c.pending[:last], c.leaf[:0], 0
+		if n != nil && n.data == nil {
+			c.pending = append(c.pending, n.children[:]...)
+		} else {
+			c.t.all(n, c.add)
+		}
+	}
+	c.at++
+	return c.leaf[c.at-1], true
+}
+
+func (c *Cursor) add(name []byte, v int64) bool {
+	key, request := name, []byte(nil)
+	if c.t.requests {
+		key, request = splitName(name)
+	}
+	if c.only == nil || *c.only == string(key) {
+		c.leaf = append(c.leaf, Request{string(key), string(request), v})
+	}
+	return true
+}
